@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace Replication.Serialization;
@@ -277,14 +278,17 @@ public ref partial struct MessagePackReader
     {
         if (count * bytesPerItemMin > Remaining || count > int.MaxValue)
         {
-            throw new MessagePackSerializationException(
-                $"{count} items are announced before offset {Consumed}, but only {Remaining} bytes are left.");
+            ThrowTooMany(count);
         }
 
         return (int)count;
     }
 
-    private byte ReadCode()
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private byte ReadCode() => _index + 1 < _current.Length ? _current[_index++] : ReadLastCode();
+
+    // The last of a segment, or none.
+    private byte ReadLastCode()
     {
         byte code = NextCode;
         Advance(1);
@@ -298,6 +302,10 @@ public ref partial struct MessagePackReader
             ThrowCutShort(count);
         }
     }
+
+    [DoesNotReturn]
+    private readonly void ThrowTooMany(long count) => throw new MessagePackSerializationException(
+        $"{count} items are announced before offset {Consumed}, but only {Remaining} bytes are left.");
 
     [DoesNotReturn]
     private readonly void ThrowCutShort(long needed) => throw new MessagePackSerializationException(

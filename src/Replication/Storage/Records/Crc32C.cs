@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Numerics;
+using System.Runtime.InteropServices;
 
 namespace Replication.Storage.Records;
 
@@ -11,13 +12,13 @@ internal static class Crc32C
     /// <summary>Goes on with a running sum; starts at all ones and is inverted at the end.</summary>
     public static uint Append(uint running, ReadOnlySpan<byte> bytes)
     {
-        while (bytes.Length >= sizeof(ulong))
+        foreach (ulong word in MemoryMarshal.Cast<byte, ulong>(bytes))
         {
-            running = BitOperations.Crc32C(running, BinaryPrimitives.ReadUInt64LittleEndian(bytes));
-            bytes = bytes[sizeof(ulong)..];
+            running = BitOperations.Crc32C(
+                running, BitConverter.IsLittleEndian ? word : BinaryPrimitives.ReverseEndianness(word));
         }
 
-        foreach (byte value in bytes)
+        foreach (byte value in bytes[(bytes.Length & -sizeof(ulong))..])
         {
             running = BitOperations.Crc32C(running, value);
         }

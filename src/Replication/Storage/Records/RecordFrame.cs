@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Numerics;
 
 namespace Replication.Storage.Records;
 
@@ -41,8 +42,6 @@ internal readonly record struct RecordFrame(
 
     /// <summary>The length and our header: where the data begin, and the size of the smallest record.</summary>
     public const int HeaderBytes = 32;
-
-    private const int CrcEnd = 8;
 
     /// <summary>Gets the size of a record without padding but that to a multiple of 4.</summary>
     public static int SizeOf(int dataBytes) => (HeaderBytes + dataBytes + 3) & ~3;
@@ -135,11 +134,14 @@ internal readonly record struct RecordFrame(
         ~Crc32C.Append(HeaderSum(source, address), source.Slice(HeaderBytes, dataBytes))
         == BinaryPrimitives.ReadUInt32LittleEndian(source[LengthBytes..]);
 
+    // Field by field: the processor waits for a word that was just written in two parts.
     private static uint HeaderSum(ReadOnlySpan<byte> header, long address)
     {
-        Span<byte> place = stackalloc byte[sizeof(long) + LengthBytes];
-        BinaryPrimitives.WriteInt64LittleEndian(place, address);
-        header[..LengthBytes].CopyTo(place[sizeof(long)..]);
-        return Crc32C.Append(Crc32C.Append(~0u, place), header[CrcEnd..HeaderBytes]);
+        uint sum = BitOperations.Crc32C(~0u, (ulong)address);
+        sum = BitOperations.Crc32C(sum, BinaryPrimitives.ReadUInt32LittleEndian(header));
+        sum = BitOperations.Crc32C(sum, BinaryPrimitives.ReadUInt32LittleEndian(header[8..]));
+        sum = BitOperations.Crc32C(sum, BinaryPrimitives.ReadUInt64LittleEndian(header[12..]));
+        sum = BitOperations.Crc32C(sum, BinaryPrimitives.ReadUInt64LittleEndian(header[20..]));
+        return BitOperations.Crc32C(sum, BinaryPrimitives.ReadUInt32LittleEndian(header[28..]));
     }
 }

@@ -8,7 +8,8 @@ namespace Replication.Storage.Records;
 /// </summary>
 internal sealed class SegmentRecordLog : RecordLog
 {
-    private const int BufferBytesMin = 64 << 10;
+    // So much stays in the processor's cache until it is written.
+    private const int BufferBytes = 256 << 10;
     private readonly int _memoryBytes;
 
     // Rented while there is something to write: most logs of a node with many groups are idle.
@@ -19,7 +20,7 @@ internal sealed class SegmentRecordLog : RecordLog
     private SegmentRecordLog(RecordLogOpening opening, RecordLogOptions options)
         : base(opening, options)
     {
-        _memoryBytes = 1 << options.MemorySizeBits;
+        _memoryBytes = Math.Min(1 << options.MemorySizeBits, BufferBytes);
         _bufferAddress = TailAddress;
     }
 
@@ -34,9 +35,9 @@ internal sealed class SegmentRecordLog : RecordLog
             WriteOut();
         }
 
-        if (_buffer.Length < _buffered + frame.FrameBytes)
+        if (_buffered == 0)
         {
-            Grow(_buffered + frame.FrameBytes);
+            _buffer = ArrayPool<byte>.Shared.Rent(Math.Max(_memoryBytes, frame.FrameBytes));
         }
 
         Span<byte> target = _buffer.AsSpan(_buffered, frame.FrameBytes);
@@ -54,14 +55,6 @@ internal sealed class SegmentRecordLog : RecordLog
     }
 
     protected override void Release() => ReturnBuffer();
-
-    private void Grow(int bytes)
-    {
-        byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(Math.Max(_buffer.Length * 2, BufferBytesMin), bytes));
-        _buffer.AsSpan(0, _buffered).CopyTo(larger);
-        ReturnBuffer();
-        _buffer = larger;
-    }
 
     private void ReturnBuffer()
     {
