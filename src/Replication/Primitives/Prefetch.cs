@@ -9,6 +9,8 @@ namespace Replication.Primitives;
 internal static class Prefetch
 {
     private const int LineBytes = 64;
+    private const int SmallBytes = 32;
+    private const int ArrayHeadBytes = 16;
 
     // The processor goes on by itself behind so many.
     private const int HolderBytesMax = 512;
@@ -16,8 +18,21 @@ internal static class Prefetch
     /// <summary>Fetches the beginning of an object; nothing of it is read.</summary>
     /// <param name="instance">The object; null for nothing.</param>
     /// <param name="bytes">How much of it.</param>
-    public static void Object(object? instance, int bytes = LineBytes) =>
+    public static void Object(object? instance, int bytes = SmallBytes) =>
         Lines(Unsafe.As<object?, nint>(ref instance), bytes);
+
+    /// <summary>Fetches the beginning of each of some objects.</summary>
+    public static void Objects(ReadOnlySpan<object> instances, int bytes)
+    {
+        foreach (object instance in instances)
+        {
+            Object(instance, bytes);
+        }
+    }
+
+    /// <summary>Fetches the beginning of an array, of which so many bytes are needed; nothing of it is read.</summary>
+    public static void Bytes(byte[]? array, int count) =>
+        Object(array, Math.Min(count + ArrayHeadBytes, HolderBytesMax));
 
     /// <summary>Fetches the beginning of the object that holds some bytes; nothing of it is read.</summary>
     /// <param name="memory">The bytes.</param>
@@ -25,7 +40,7 @@ internal static class Prefetch
     /// first: if it did so no more, another address would be fetched, to no harm.</remarks>
     public static void Holder(in ReadOnlyMemory<byte> memory) => Lines(
         Unsafe.As<ReadOnlyMemory<byte>, nint>(ref Unsafe.AsRef(in memory)),
-        Math.Min(memory.Length + LineBytes, HolderBytesMax));
+        Math.Min(memory.Length + ArrayHeadBytes, HolderBytesMax));
 
     /// <summary>Fetches what a reference points to.</summary>
     /// <typeparam name="T">What it is.</typeparam>
@@ -38,9 +53,10 @@ internal static class Prefetch
         }
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static unsafe void Lines(nint address, int bytes)
     {
-        if (!Sse.IsSupported)
+        if (!Sse.IsSupported || address == 0)
         {
             return;
         }
@@ -49,5 +65,8 @@ internal static class Prefetch
         {
             Sse.Prefetch0((byte*)address + at);
         }
+
+        // Objects begin anywhere in a line, so that most end in one more.
+        Sse.Prefetch0((byte*)address + bytes - 1);
     }
 }

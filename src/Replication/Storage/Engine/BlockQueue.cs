@@ -49,10 +49,11 @@ internal sealed class BlockQueue<T>
         return true;
     }
 
-    /// <summary>Looks at an item that comes later, to have the processor fetch what it needs.</summary>
-    /// <param name="by">How many items after the oldest, behind <see cref="TryPeek"/>.</param>
-    /// <returns>The item; none where there is none yet, or where it lies in another block.</returns>
-    public T? Ahead(int by) => by < Count && _firstIndex + by < BlockLength ? _first.Items[_firstIndex + by] : default;
+    /// <summary>Looks at the oldest items, behind <see cref="TryPeek"/>.</summary>
+    /// <param name="most">How many are wanted.</param>
+    /// <returns>Fewer where there are no more, or where the next lies in another block.</returns>
+    public ReadOnlySpan<T> Oldest(int most) =>
+        new(_first.Items, _firstIndex, (int)Math.Min(Math.Min(most, BlockLength - _firstIndex), Count));
 
     /// <summary>Takes the item that <see cref="TryPeek"/> showed.</summary>
     public void Dequeue()

@@ -24,6 +24,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
 {
     // Work that is left over from earlier is done in small steps beside each apply: more than one apply can add.
     private const int StepsPerMutation = 4;
+    private const int StepsTogether = 128;
     private const int StepsPerPublish = 64;
     private const int StepsPerCheckpoint = 1024;
     private const long CopyBytesMin = 16 << 20;
@@ -48,6 +49,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     private LogId _id;
     private HybridTimestamp _timestamp;
     private int _mutationsSincePublish;
+    private int _stepsDue;
 
     /// <summary>Creates an engine in the state that was restored.</summary>
     public CopyOnWriteEngine(
@@ -106,9 +108,13 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         _timestamp = context.Timestamp;
         _timeline.Append(_id, _timestamp);
         _mutationsSincePublish += mutations.Length;
-        int steps = StepsPerMutation * (mutations.Length + 1);
-        _window.Prune(steps);
-        _ledger.Evict(steps);
+        _stepsDue += StepsPerMutation * (mutations.Length + 1);
+        if (_stepsDue >= StepsTogether)
+        {
+            _window.Prune(_stepsDue);
+            _ledger.Evict(_stepsDue);
+            _stepsDue = 0;
+        }
     }
 
     /// <inheritdoc/>

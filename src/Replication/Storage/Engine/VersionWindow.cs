@@ -13,9 +13,6 @@ internal sealed class VersionWindow
     private const int OpenGatesMax = 64;
     private const int FloorStepShare = 16;
 
-    // After so many others what was asked for has arrived.
-    private const int Distance = 3;
-
     private readonly VersionTree _tree;
     private readonly ValueLedger _ledger;
     private readonly long _length;
@@ -73,35 +70,55 @@ internal sealed class VersionWindow
     /// <param name="steps">The most versions to look at.</param>
     public void Prune(int steps)
     {
-        while (steps-- > 0 && _successors.TryPeek(out KeyVersion version) && version.Timestamp <= PruneFloor)
+        while (steps > 0 && _successors.TryPeek(out KeyVersion oldest) && oldest.Timestamp <= PruneFloor)
         {
-            FetchAhead();
-            _successors.Dequeue();
-            if (version.Older is { } older)
+            ReadOnlySpan<KeyVersion> due = FetchDue(_successors.Oldest(steps));
+            steps -= due.Length;
+            foreach (KeyVersion version in due)
             {
-                version.Older = null;
-                if (!version.IsDead)
-                {
-                    _ledger.Kill(older);
-                }
-            }
-
-            if (version.IsTombstone && !version.IsSuperseded)
-            {
-                _tree.Remove(version.Key);
-                _ledger.Kill(version);
+                _successors.Dequeue();
+                DropBehind(version);
             }
         }
     }
 
-    // They are as old as the window is long: nothing of them is in the processor's caches any more.
-    private void FetchAhead()
+    // Nothing of them is in the processor's caches any more, and each thing is known only by the one before: it waits
+    // for all of a kind at once.
+    private ReadOnlySpan<KeyVersion> FetchDue(ReadOnlySpan<KeyVersion> successors)
     {
-        Prefetch.Object(_successors.Ahead(3 * Distance), KeyVersion.ObjectBytes);
-        Prefetch.Object(_successors.Ahead(2 * Distance)?.Older, KeyVersion.ObjectBytes);
-        if (_successors.Ahead(Distance)?.Older is { } older)
+        Prefetch.Objects(successors, KeyVersion.ObjectBytes);
+        int count = 0;
+        for (; count < successors.Length && successors[count].Timestamp <= PruneFloor; count++)
         {
-            _ledger.Fetch(older);
+            Prefetch.Object(successors[count].Older, KeyVersion.ObjectBytes);
+        }
+
+        foreach (KeyVersion version in successors[..count])
+        {
+            if (version.Older is { } older)
+            {
+                _ledger.Fetch(older);
+            }
+        }
+
+        return successors[..count];
+    }
+
+    private void DropBehind(KeyVersion version)
+    {
+        if (version.Older is { } older)
+        {
+            version.Older = null;
+            if (!version.IsDead)
+            {
+                _ledger.Kill(older);
+            }
+        }
+
+        if (version.IsTombstone && !version.IsSuperseded)
+        {
+            _tree.Remove(version.Key);
+            _ledger.Kill(version);
         }
     }
 

@@ -76,6 +76,26 @@ public sealed class CopyOnWriteEngineTests
         }
     }
 
+    // The write-ahead log waits for a whole piece; a slow disk must not need a flush for each 256 KiB.
+    [Theory]
+    [InlineData(4, 15, 17)]
+    [InlineData(36, 45, 49)]
+    public void A_checkpoint_is_flushed_in_small_pieces_unless_it_is_large(int mebibytes, int least, int most)
+    {
+        InMemoryFileSystem disk = new();
+        int flushes = 0;
+        using EngineRig rig = new(
+            new CopyOnWriteEngineFactory(), KeyValueEngineSuite.Options(0, 64 << 20, 0.3), disk, seed: 8);
+        rig.Restart(disk, new InterceptingFileSystem(disk, change =>
+            flushes += change.StartsWith("sync ", StringComparison.Ordinal) && change.Contains("/log.") ? 1 : 0));
+        string value = new('v', 16 << 10);
+        rig.Apply([.. Enumerable.Range(0, mebibytes * 64).Select(key => EngineRig.Put($"{key}", value))]);
+
+        rig.Checkpoint();
+
+        Assert.InRange(flushes, least, most);
+    }
+
     // What is left of old versions goes in steps: a publication ends between the two of one entry.
     [Fact]
     public void What_came_before_two_writes_of_one_entry_goes_once()

@@ -34,6 +34,28 @@ public sealed class EngineCompactionTests
         rig.AssertNow();
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_value_is_copied_forward_from_memory_and_from_the_log_alike(bool isInMemory)
+    {
+        using EngineRig rig = new(
+            CopyOnWriteEngineTests.SmallSegments(), KeyValueEngineSuite.Options(0, 64 << 20, 0.3),
+            new InMemoryFileSystem(), seed: 57);
+        rig.Apply(EngineRig.Put("stays", "as it was"), EngineRig.Put("stays empty", ""));
+        rig.Checkpoint();
+        if (!isInMemory)
+        {
+            rig.Reopen();
+        }
+
+        Churn(rig, 40);
+
+        Assert.True(Begin(rig) > 1 << 14, $"the first records are still there: the log begins at {Begin(rig)}");
+        rig.Reopen();
+        rig.AssertNow();
+    }
+
     [Fact]
     public void An_open_snapshot_reads_everything_while_the_log_is_compacted_and_holds_back_only_the_truncation()
     {

@@ -13,7 +13,7 @@ namespace Replication.Storage.Engine.Tree;
 internal sealed class KeyVersion
 {
     /// <summary>About the bytes that the object itself takes.</summary>
-    public const int ObjectBytes = 112;
+    public const int ObjectBytes = 88;
 
     private readonly int _offset;
     private byte[]? _value;
@@ -164,11 +164,11 @@ internal sealed class KeyVersion
     public void FetchContent()
     {
         Prefetch.Object(Key);
-        Prefetch.Object(_value, ValueLength);
+        Prefetch.Bytes(_value, ValueLength);
     }
 
     /// <summary>Has the processor fetch the memory where another value will lie.</summary>
-    public void FetchRoom() => Prefetch.Object(_value, ValueLength);
+    public void FetchRoom() => Prefetch.Bytes(_value, ValueLength);
 
     /// <summary>Finds the version that was current at a moment of log time.</summary>
     /// <returns>Null if the key had none.</returns>

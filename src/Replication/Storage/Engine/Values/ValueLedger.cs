@@ -20,7 +20,7 @@ internal sealed class ValueLedger
     private const int PoolBytesMin = 64 << 10;
 
     // After so many others what was asked for has arrived.
-    private const int FetchDistance = 3;
+    private const int FetchDistance = 6;
 
     private readonly KeyValueEngineOptions _options;
     private readonly long _compactionBytesMin;
@@ -126,6 +126,8 @@ internal sealed class ValueLedger
     /// <summary>Has the processor fetch what <see cref="Kill"/> will change.</summary>
     public void Fetch(KeyVersion version)
     {
+        // The pool asks for the length of its memory, and gives it to one of the next writes.
+        version.FetchRoom();
         if (version.Batch == _pending.Number)
         {
             _pending.Fetch(version);
@@ -229,11 +231,9 @@ internal sealed class ValueLedger
 
     private void FetchDying()
     {
-        Prefetch.Object(_dying.Ahead(2 * FetchDistance), KeyVersion.ObjectBytes);
-        if (_dying.Ahead(FetchDistance) is { } version)
-        {
-            Fetch(version);
-        }
+        ReadOnlySpan<KeyVersion> next = _dying.Oldest(2 * FetchDistance);
+        Prefetch.Object(next[^1], KeyVersion.ObjectBytes);
+        Fetch(next[next.Length / 2]);
     }
 
     private void Bury(KeyVersion version)

@@ -8,12 +8,17 @@ namespace Replication.Storage.Engine.Values;
 /// <summary>Writes the value log; for the background worker, which alone owns the log.</summary>
 internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
 {
-    // Flushed in pieces, so that the log's memory for unwritten pages never fills up.
-    private const long FlushBytes = 2 << 20;
+    // Flushed in pieces: a flush of the write-ahead log waits for the one that the disk is at. They are larger where
+    // much waits, so that a slow disk keeps up, and never fill the log's memory for unwritten pages.
+    private const int Pieces = 48;
+    private const long PieceBytesMin = 256 << 10;
+    private const long PieceBytesMax = 2 << 20;
 
     private const int VersionsAhead = 12;
     private const int ContentsAhead = 5;
 
+    private byte[] _head = [];
+    private long _pieceBytes;
     private long _unflushedBytes;
 
     /// <summary>Writes what was handed over, durably: copies first, then what was applied since they were
@@ -24,23 +29,20 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     public (long End, long Last) Write(ValueHandOver handOver, long endBefore)
     {
         _unflushedBytes = 0;
+        _pieceBytes = Math.Clamp(handOver.Batch.RecordBytes / Pieces, PieceBytesMin, PieceBytesMax);
         long last = CopyForward(handOver);
         RecordBatch batch = handOver.Batch;
         LandedChunkBuilder written = new(handOver.FirstPlace);
-        byte[] head = new byte[4096];
         for (int at = 0; at < batch.Count; at++)
         {
-            Fetch(batch, at);
+            if (at + VersionsAhead < batch.Count)
+            {
+                Fetch(batch[at + VersionsAhead], batch[at + ContentsAhead]);
+            }
+
             if (batch[at] is { } version)
             {
-                if (head.Length < ValueRecord.HeaderBytes + version.Key.Length)
-                {
-                    head = new byte[ValueRecord.HeaderBytes + version.Key.Length];
-                }
-
-                int headBytes = ValueRecord.WriteHead(version, head);
-                version.TryGetCached(out ReadOnlyMemory<byte> value);
-                last = Append(head.AsSpan(0, headBytes), value.Span);
+                last = Append(version);
                 version.Address = last;
                 written.Add(version);
             }
@@ -60,6 +62,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     public (long First, long End, long Last) Write(IEnumerable<KeyValueRecord> records, IRecordVisitor visitor)
     {
         _unflushedBytes = 0;
+        _pieceBytes = PieceBytesMax;
         (long first, long last) = (0, 0);
         byte[] buffer = new byte[4096];
         foreach (KeyValueRecord record in records)
@@ -87,13 +90,10 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     }
 
     // What is read soon: the versions lie all over the memory, and so do their keys and values.
-    private static void Fetch(RecordBatch batch, int at)
+    private static void Fetch(KeyVersion? later, KeyVersion? sooner)
     {
-        if (at + VersionsAhead < batch.Count)
-        {
-            Prefetch.Object(batch[at + VersionsAhead], KeyVersion.ObjectBytes);
-            batch[at + ContentsAhead]?.FetchContent();
-        }
+        Prefetch.Object(later, KeyVersion.ObjectBytes);
+        sooner?.FetchContent();
     }
 
     private void MakeDurable()
@@ -107,26 +107,52 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     private long CopyForward(ValueHandOver handOver)
     {
         long last = 0;
-        for (int i = 0; i < handOver.Relocated.Length; i++)
+        KeyVersion[] versions = handOver.Relocated;
+        for (int at = 0; at < versions.Length; at++)
         {
-            KeyVersion version = handOver.Relocated[i];
-            int bytes = ValueRecord.SizeOf(version);
-            byte[] buffer = ArrayPool<byte>.Shared.Rent(bytes);
-            Span<byte> payload = buffer.AsSpan(0, bytes);
-            reader.ReadRecord(version, version.Address, payload);
-            last = Append(payload, []);
-            handOver.RelocatedTo[i] = last;
-            ArrayPool<byte>.Shared.Return(buffer);
+            if (at + VersionsAhead < versions.Length)
+            {
+                Fetch(versions[at + VersionsAhead], versions[at + ContentsAhead]);
+            }
+
+            handOver.RelocatedTo[at] = last = Append(versions[at]);
         }
 
         return last;
+    }
+
+    // Only a value that is in the log may have left the memory.
+    private long Append(KeyVersion version)
+    {
+        if (!version.TryGetCached(out ReadOnlyMemory<byte> value) && !version.IsTombstone)
+        {
+            return AppendFromLog(version);
+        }
+
+        if (_head.Length < ValueRecord.HeaderBytes + version.KeyBytes)
+        {
+            _head = new byte[ValueRecord.HeaderBytes + version.KeyBytes];
+        }
+
+        return Append(_head.AsSpan(0, ValueRecord.WriteHead(version, _head)), value.Span);
+    }
+
+    private long AppendFromLog(KeyVersion version)
+    {
+        int bytes = ValueRecord.SizeOf(version);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(bytes);
+        Span<byte> payload = buffer.AsSpan(0, bytes);
+        reader.ReadRecord(version, version.Address, payload);
+        long address = Append(payload, []);
+        ArrayPool<byte>.Shared.Return(buffer);
+        return address;
     }
 
     private long Append(ReadOnlySpan<byte> head, ReadOnlySpan<byte> body)
     {
         long address = log.Append(head, body);
         _unflushedBytes += head.Length + body.Length;
-        if (_unflushedBytes >= FlushBytes)
+        if (_unflushedBytes >= _pieceBytes)
         {
             log.Flush();
             _unflushedBytes = 0;
