@@ -30,6 +30,26 @@ public sealed class KvStateMachineTests
         Assert.Equal("c", replica.Get("k"));
     }
 
+    // Among a few changes a key is searched for, among many it is hashed.
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public void Of_several_puts_of_a_key_in_a_batch_the_last_counts(int others)
+    {
+        using var replica = new TestReplica();
+        (KeyValueStatus status, _, _) = Run(
+            replica,
+            [
+                Put("k", "a"), Put("gone", "a"), .. Enumerable.Range(0, others).Select(at => Put($"{at}", "")),
+                Put("k", "b"), Get(RequireValue, "k", "b"), Put("k", "c"), Append("k", "d"),
+                Put("gone", "b"), Get(KeyValueOperationKind.Delete, "gone"), Get(RequireAbsent, "gone"),
+            ]);
+
+        Assert.Equal(KeyValueStatus.Done, status);
+        Assert.Equal("cd", replica.Get("k"));
+        Assert.Null(replica.Get("gone"));
+    }
+
     [Theory]
     [InlineData(RequireValue, "k", "old", 0, true)]
     [InlineData(RequireValue, "k", "ol", 0, false)]

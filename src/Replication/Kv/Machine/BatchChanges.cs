@@ -3,8 +3,8 @@ using Replication.Storage.Engine;
 
 namespace Replication.Kv.Machine;
 
-/// <summary>What the operations of one batch have changed so far, at most one change per key, in order of first
-/// change.</summary>
+/// <summary>What the operations of one batch have changed so far; of several changes of a key the last
+/// counts.</summary>
 internal sealed class BatchChanges
 {
     /// <summary>Up to here looking through the list is faster than hashing; above it the work per batch would grow with
@@ -13,6 +13,7 @@ internal sealed class BatchChanges
 
     private readonly List<KeyValueMutation> _changes = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, int> _places = new(KeyBytesComparer.Instance);
+    private int _placed;
 
     public ReadOnlySpan<KeyValueMutation> All => CollectionsMarshal.AsSpan(_changes);
 
@@ -20,6 +21,7 @@ internal sealed class BatchChanges
     {
         _changes.Clear();
         _places.Clear();
+        _placed = 0;
     }
 
     public bool TryGet(ReadOnlyMemory<byte> key, out KeyValueMutation change)
@@ -29,6 +31,10 @@ internal sealed class BatchChanges
         return place >= 0;
     }
 
+    /// <summary>Takes a change whose bytes are the command's own: a batch of puts looks for no key.</summary>
+    public void Add(in KeyValueMutation change) => _changes.Add(change);
+
+    /// <summary>Takes a change in the place of the key's last one, whose value may be large and is let go.</summary>
     public void Set(in KeyValueMutation change)
     {
         int place = Find(change.Key);
@@ -39,23 +45,21 @@ internal sealed class BatchChanges
         }
 
         _changes.Add(change);
-        if (_changes.Count > ListSearchMax)
-        {
-            for (int i = _places.Count; i < _changes.Count; i++)
-            {
-                _places.Add(_changes[i].Key, i);
-            }
-        }
     }
 
     private int Find(ReadOnlyMemory<byte> key)
     {
-        if (_places.Count > 0)
+        if (_changes.Count > ListSearchMax)
         {
+            for (; _placed < _changes.Count; _placed++)
+            {
+                _places[_changes[_placed].Key] = _placed;
+            }
+
             return _places.TryGetValue(key, out int place) ? place : -1;
         }
 
-        for (int i = 0; i < _changes.Count; i++)
+        for (int i = _changes.Count - 1; i >= 0; i--)
         {
             if (_changes[i].Key.Span.SequenceEqual(key.Span))
             {

@@ -131,7 +131,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (operation.Kind == KeyValueOperationKind.Put)
         {
             // The most common operation needs nothing of what was there.
-            _changes.Set(PutOf(operation.Key, operation.Value));
+            _changes.Add(PutOf(operation.Key, operation.Value));
             KeyValueResultCodec.WriteNothing(_answers);
             return KeyValueStatus.Done;
         }
