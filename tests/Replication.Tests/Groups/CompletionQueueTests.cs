@@ -61,6 +61,27 @@ public class CompletionQueueTests
         Assert.True(milliseconds == 0 ? within == calls.Length : within is > 0 and < 20, $"{within} within the step");
     }
 
+    [Theory]
+    [InlineData(256, 3, 40, true)]
+    [InlineData(256, 6, 0, false)]
+    [InlineData(1024, 3, 0, false)]
+    public async Task Many_callers_stay_within_the_step_if_each_is_quick_and_all_are_not_too_many(
+        int count, int microseconds, int firstMicrosecondsMore, bool allStay)
+    {
+        Call[] calls = [.. Enumerable.Range(0, count).Select(_ => Begin())];
+        foreach (Call call in calls)
+        {
+            TimeSpan takes = TimeSpan.FromMicroseconds(microseconds + (call == calls[0] ? firstMicrosecondsMore : 0));
+            call.Going = () => _time.Advance(takes);
+            call.Proposal.Complete(Committed);
+        }
+
+        Thread self = OnThreadOfItsOwn(() => _queue.Send(runsAtOnce: true));
+        await Task.WhenAll(calls.Select(call => call.Continued.Task)).WaitAsync(TimeSpan.FromSeconds(60));
+
+        Assert.Equal(allStay, calls.All(call => call.Thread == self));
+    }
+
     [Fact]
     public async Task A_batch_goes_elsewhere_if_the_one_before_took_long_or_the_thread_is_awaited()
     {

@@ -76,8 +76,15 @@ internal sealed class CompletionQueue
         // After so many others what was asked for has arrived.
         private const int FetchDistance = 4;
 
-        // So long the thread of a step may be kept from other steps.
-        private static readonly TimeSpan Long = TimeSpan.FromMilliseconds(0.5);
+        // So long the thread of a step may be kept from other steps: for each caller about what it would cost another
+        // processor to take it over, within bounds.
+        private const double CallerMicroseconds = 4;
+        private const double MicrosecondsMin = 500;
+        private const double MicrosecondsMax = 2000;
+
+        // The first callers find the caches empty: they tell little of the others.
+        private const double ColdMicroseconds = 50;
+
         private int _taken;
         private int _threads;
 
@@ -154,7 +161,8 @@ internal sealed class CompletionQueue
         }
 
         private bool IsLong(Instant begun, int published) =>
-            (owner._clock.Now - begun) / published * Calls.Count > Long;
+            ((owner._clock.Now - begun).TotalMicroseconds - ColdMicroseconds) / published * Calls.Count
+            > Math.Clamp(CallerMicroseconds * Calls.Count, MicrosecondsMin, MicrosecondsMax);
 
         private void Leave()
         {
