@@ -14,6 +14,8 @@ internal sealed class StepInvariants
     private LogIndex _commit;
     private LogIndex _last;
     private LogIndex _floor;
+    private Instant _promisedUntil;
+    private TimeSpan _leaseDuration;
 
     /// <summary>Starts from a recovered state.</summary>
     /// <param name="state">The state.</param>
@@ -29,6 +31,7 @@ internal sealed class StepInvariants
     {
         CheckHardState();
         CheckLog();
+        CheckPromise();
         if (_state.Role == RaftRole.Leader)
         {
             CheckLeader();
@@ -74,6 +77,12 @@ internal sealed class StepInvariants
         Invariant.Check(_state.Log.Last.Term <= _state.CurrentTerm, "no entry is newer than the current term");
     }
 
+    // A promise that is made anew lasts for the duration in force, which may have become shorter.
+    private void CheckPromise() => Invariant.Check(
+        _promisedUntil <= _state.Now
+        || _state.Clock.PromisedUntil >= Instant.Min(_promisedUntil, _state.Now + _leaseDuration),
+        "a promise to a leader's lease isn't taken back (thesis §6.4.1)");
+
     private void CheckLeader()
     {
         Invariant.Check(
@@ -102,5 +111,7 @@ internal sealed class StepInvariants
         _commit = _state.CommitIndex;
         _last = _state.Log.LastIndex;
         _floor = _state.CompactionFloor;
+        _promisedUntil = _state.Clock.PromisedUntil;
+        _leaseDuration = _state.Membership.LeaseDuration;
     }
 }

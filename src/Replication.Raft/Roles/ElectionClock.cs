@@ -35,6 +35,9 @@ internal sealed class ElectionClock
     /// <summary>Gets when the node stands for election unless it hears a leader.</summary>
     public Instant Deadline => _deadline > _promisedUntil ? _deadline : _promisedUntil;
 
+    /// <summary>Gets until when <see cref="HasPromised"/> holds.</summary>
+    public Instant PromisedUntil => _promisedUntil;
+
     /// <summary>Draws the first timeout.</summary>
     /// <param name="membership">Who belongs to the group.</param>
     /// <param name="now">The current moment.</param>
