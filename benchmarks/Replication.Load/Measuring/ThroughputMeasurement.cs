@@ -38,29 +38,36 @@ internal sealed record ThroughputResult
 internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load, LoadOptions options)
 {
     private const int Keys = 100_000;
+    private static readonly TimeSpan Rehearsal = TimeSpan.FromMilliseconds(300);
     private volatile LatencyHistogram? _histogram;
     private long _failed;
 
-    /// <summary>Loads the system without measuring.</summary>
+    /// <summary>Loads the system by short measurements that don't count.</summary>
+    /// <remarks>What connects and measures is compiled too when it has run often enough, and would take a tenth of
+    /// the machine for that during the first passes.</remarks>
     public async Task WarmUpAsync(TimeSpan duration)
     {
-        using IClients clients = await system.ConnectAsync(load);
-        using CancellationTokenSource stop = new(duration);
-        await Task.WhenAll(Start(clients, stop.Token));
+        long began = Stopwatch.GetTimestamp();
+        while (Stopwatch.GetElapsedTime(began) < duration)
+        {
+            await RunAsync(TimeSpan.Zero, Rehearsal);
+        }
     }
 
-    public async Task<ThroughputResult> RunAsync()
+    public Task<ThroughputResult> RunAsync() => RunAsync(options.WarmUp, options.Duration);
+
+    private async Task<ThroughputResult> RunAsync(TimeSpan warmUp, TimeSpan duration)
     {
         using IClients clients = await system.ConnectAsync(load);
         using CancellationTokenSource stop = new();
         Task[] running = Start(clients, stop.Token);
-        await Task.Delay(options.WarmUp);
+        await Task.Delay(warmUp);
         LatencyHistogram histogram = new();
         ServerTimes serversBefore = system.Times();
         TimeSpan clientBefore = Environment.CpuUsage.TotalTime;
         long began = Stopwatch.GetTimestamp();
         _histogram = histogram;
-        await Task.Delay(options.Duration);
+        await Task.Delay(duration);
         _histogram = null;
         TimeSpan elapsed = Stopwatch.GetElapsedTime(began);
         ServerTimes servers = system.Times();
