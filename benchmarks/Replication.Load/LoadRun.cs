@@ -95,7 +95,7 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
                     continue;
                 }
 
-                ThroughputResult result = await new ThroughputMeasurement(system, load, options).RunAsync();
+                ThroughputResult result = await new ThroughputMeasurement(system, load, options).RunAsync(pass);
                 measured.Throughput.Add(result);
                 Console.WriteLine(string.Create(
                     CultureInfo.InvariantCulture,

@@ -53,11 +53,31 @@ public class ThroughputMeasurementTests
             return false;
         });
 
-        ThroughputResult result = await Measurement(system, "1x1x10").RunAsync();
+        ThroughputResult result = await Measurement(system, "1x1x10").RunAsync(pass: 0);
 
         Assert.True(areDistinct);
         Assert.InRange(result.Failed, 10, long.MaxValue);
         Assert.Equal(0, result.Failed % 10);
+    }
+
+    // Else the store would never hold more keys than one of them writes.
+    [Fact]
+    public async Task The_warm_up_and_each_pass_draw_other_keys()
+    {
+        ConcurrentQueue<string> batches = new();
+        AnsweringSystem system = new(async (_, keys) =>
+        {
+            batches.Enqueue(string.Concat(keys));
+            await Task.Yield();
+            return true;
+        });
+
+        await Measurement(system, "1x1x10").WarmUpAsync(TimeSpan.FromSeconds(1));
+        await Measurement(system, "1x1x10").RunAsync(pass: 0);
+        await Measurement(system, "1x1x10").RunAsync(pass: 1);
+
+        Assert.NotEmpty(batches);
+        Assert.Equal(batches.Count, batches.Distinct().Count());
     }
 
     private static ThroughputMeasurement Measurement(AnsweringSystem system, string shape)

@@ -41,6 +41,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     private static readonly TimeSpan Rehearsal = TimeSpan.FromMilliseconds(300);
     private volatile LatencyHistogram? _histogram;
     private long _failed;
+    private ulong _seed;
 
     /// <summary>Loads the system by short measurements that don't count.</summary>
     /// <remarks>What connects and measures is compiled too when it has run often enough, and would take a tenth of
@@ -48,16 +49,18 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     public async Task WarmUpAsync(TimeSpan duration)
     {
         long began = Stopwatch.GetTimestamp();
-        while (Stopwatch.GetElapsedTime(began) < duration)
+        for (int pass = -1; Stopwatch.GetElapsedTime(began) < duration; pass--)
         {
-            await RunAsync(TimeSpan.Zero, Rehearsal);
+            await RunAsync(pass, TimeSpan.Zero, Rehearsal);
         }
     }
 
-    public Task<ThroughputResult> RunAsync() => RunAsync(options.WarmUp, options.Duration);
+    /// <summary>Measures; each pass draws other keys, the same for all systems.</summary>
+    public Task<ThroughputResult> RunAsync(int pass) => RunAsync(pass, options.WarmUp, options.Duration);
 
-    private async Task<ThroughputResult> RunAsync(TimeSpan warmUp, TimeSpan duration)
+    private async Task<ThroughputResult> RunAsync(int pass, TimeSpan warmUp, TimeSpan duration)
     {
+        _seed = SplitMix64.Mix(options.Seed + (ulong)pass);
         using IClients clients = await system.ConnectAsync(load);
         using CancellationTokenSource stop = new();
         Task[] running = Start(clients, stop.Token);
@@ -106,7 +109,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
 
     private async Task LoopAsync(IClients clients, int client, CancellationToken stop)
     {
-        SplitMix64 random = new(options.Seed + SplitMix64.Mix((ulong)client));
+        SplitMix64 random = new(_seed + SplitMix64.Mix((ulong)client));
         KeyValuePair<byte[], byte[]>[] puts = NewPuts();
         while (!stop.IsCancellationRequested)
         {
@@ -117,7 +120,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
 
     private void Arrive(IClients clients, CancellationToken stop)
     {
-        SplitMix64 random = new(options.Seed);
+        SplitMix64 random = new(_seed);
         RandomArrivals arrivals = new(load.Clients.Rate, random);
         Task[] calls = new Task[load.Clients.Clients];
         Array.Fill(calls, Task.CompletedTask);
