@@ -124,6 +124,21 @@ public class LeasePaperTests
         Assert.True(HasGranted(core.Receive(VoteRequest(3, term: isPreVote ? 6 : 5, Id(1, 2), isPreVote))));
     }
 
+    // The leader has given its lease up with that change.
+    [Fact]
+    public void A_promise_made_after_the_duration_was_shortened_ends_sooner()
+    {
+        SingleCore core = Voter();
+        core.Receive(AppendMembership(Id(1, 2), NewConfig(3).Founders.WithLease(TimeSpan.FromMilliseconds(10))));
+        core.Receive(Beat(2, term: 1));
+        core.Receive(VoteReply(3, term: 5, granted: false));
+
+        core.Wait(9);
+        Assert.False(HasGranted(core.Receive(VoteRequest(3, term: 5, Id(1, 3)))));
+        core.Wait(1);
+        Assert.True(HasGranted(core.Receive(VoteRequest(3, term: 5, Id(1, 3)))));
+    }
+
     // It can't know what it promised before.
     [Fact]
     public void A_voter_that_starts_votes_for_nobody_yet_and_does_not_stand()

@@ -40,14 +40,12 @@ public sealed class EngineCompactionTests
     public void A_value_is_copied_forward_from_memory_and_from_the_log_alike(bool isInMemory)
     {
         using EngineRig rig = new(
-            CopyOnWriteEngineTests.SmallSegments(), KeyValueEngineSuite.Options(0, 64 << 20, 0.3),
+            CopyOnWriteEngineTests.SmallSegments(), KeyValueEngineSuite.Options(0, isInMemory ? 64 << 20 : 8, 0.3),
             new InMemoryFileSystem(), seed: 57);
         rig.Apply(EngineRig.Put("stays", "as it was"), EngineRig.Put("stays empty", ""));
         rig.Checkpoint();
-        if (!isInMemory)
-        {
-            rig.Reopen();
-        }
+        ValueLedger(rig, out long cached, out _, out _);
+        Assert.Equal(isInMemory, cached > 0);
 
         Churn(rig, 40);
 
