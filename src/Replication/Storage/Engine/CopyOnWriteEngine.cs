@@ -22,7 +22,7 @@ namespace Replication.Storage.Engine;
 /// </remarks>
 internal sealed class CopyOnWriteEngine : IKeyValueEngine
 {
-    // Work that is left over from earlier is done in small steps beside each apply: more than one apply can add.
+    // Work that is left over from earlier is done in small steps, every few applies: more than those can add.
     private const int StepsPerMutation = 4;
     private const int StepsTogether = 128;
     private const int StepsPerPublish = 64;

@@ -116,7 +116,8 @@ public sealed class RecordLogOptions
     /// <value>The default value is 22 (4 MiB). From 10 to 24.</value>
     public int PageSizeBits { get; init; } = 22;
 
-    /// <summary>Gets the memory for pages as a power of two; at least two pages.</summary>
+    /// <summary>Gets the memory for pages as a power of two; at least two pages. A log of
+    /// <see cref="SegmentRecordLogFactory"/> takes at most 256 KiB of it, or one larger record.</summary>
     /// <value>The default value is 24 (16 MiB). From one more than <see cref="PageSizeBits"/> to 30.</value>
     public int MemorySizeBits { get; init; } = 24;
 
