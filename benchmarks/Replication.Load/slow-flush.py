@@ -4,6 +4,7 @@
 The kernel asks a process beside it before each such call (seccomp user notification, Linux 5.9), and nothing else of the
 program is held up or traced. The program keeps the process id that it was started with.
 """
+import collections
 import ctypes
 import fcntl
 import os
@@ -12,7 +13,6 @@ import select
 import socket
 import struct
 import sys
-import threading
 import time
 
 SYSCALLS = {"x86_64": (317, 74, 75), "aarch64": (277, 82, 83)}  # seccomp, fsync, fdatasync
@@ -20,7 +20,6 @@ NOTIFICATION_BYTES, ANSWER_BYTES = 80, 24
 RECEIVE = 3 << 30 | NOTIFICATION_BYTES << 16 | ord("!") << 8
 ANSWER = 3 << 30 | ANSWER_BYTES << 16 | ord("!") << 8 | 1
 ASK, ALLOW, GO_ON = 0x7FC00000, 0x7FFF0000, 1
-PARALLEL = 16
 
 
 def listen(seccomp, fsync, fdatasync):
@@ -43,14 +42,26 @@ def listen(seccomp, fsync, fdatasync):
 
 
 def hold_up(listener, seconds):
+    """Lets each call go on when its time is over, until nobody is left who could ask.
+
+    On one thread: the kernel wakes all that wait for a question, which takes processors from what is measured.
+    """
+    held = collections.deque()
+    state = select.poll()
+    state.register(listener, select.POLLIN)
     while True:
-        notification = bytearray(NOTIFICATION_BYTES)
+        wait = held[0][0] - time.monotonic() if held else None
         try:
-            fcntl.ioctl(listener, RECEIVE, notification)
-            time.sleep(seconds)
-            fcntl.ioctl(listener, ANSWER, struct.pack("QqiI", struct.unpack_from("Q", notification)[0], 0, 0, GO_ON))
-        except OSError:
-            pass                    # the caller was killed meanwhile
+            if held and wait <= 0:
+                fcntl.ioctl(listener, ANSWER, struct.pack("8sqiI", held.popleft()[1], 0, 0, GO_ON))
+            elif select.select([listener], [], [], wait)[0]:    # unlike poll it counts microseconds
+                for _, events in state.poll(0):
+                    if events & select.POLLHUP:
+                        return
+                    notification = fcntl.ioctl(listener, RECEIVE, bytes(NOTIFICATION_BYTES))
+                    held.append((time.monotonic() + seconds, notification[:8]))
+        except FileNotFoundError:
+            pass                    # the call was interrupted meanwhile
 
 
 def main():
@@ -60,11 +71,7 @@ def main():
     if os.fork() == 0:
         here.close()
         (listener,) = socket.recv_fds(there, 1, 1)[1]
-        for _ in range(PARALLEL):
-            threading.Thread(target=hold_up, args=(listener, int(sys.argv[1]) / 1e6), daemon=True).start()
-        end = select.poll()
-        end.register(listener, 0)
-        end.poll()                  # nobody is left who could ask
+        hold_up(listener, int(sys.argv[1]) / 1e6)
         os._exit(0)
     there.close()
     listener = listen(*SYSCALLS[platform.machine()])
