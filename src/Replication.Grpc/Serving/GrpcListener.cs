@@ -114,9 +114,9 @@ internal sealed class GrpcListener : IAsyncDisposable
         // Messages have their own limit, and a status that says so.
         limits.MaxRequestBodySize = null;
 
-        // The server keeps at most 100 streams of a connection for reuse: more at once make their own each time
-        // (measured: 22 KB per call). Clients wait or open a further connection.
-        limits.Http2.MaxStreamsPerConnection = 100;
+        // Most clients have one connection, and what they may not send can't share a flush. The server keeps only 100
+        // idle streams for reuse and makes others anew (22 KB each), which costs less than that.
+        limits.Http2.MaxStreamsPerConnection = 1024;
 
         // One stream can never use up the connection's window: a large value leaves room for other calls.
         limits.Http2.InitialStreamWindowSize = 2 << 20;

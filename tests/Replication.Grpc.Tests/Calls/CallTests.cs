@@ -40,6 +40,22 @@ public class CallTests
     }
 
     [Fact]
+    public async Task One_connection_carries_a_call_beside_a_thousand_that_wait()
+    {
+        await using EchoServer server = await new EchoServer().StartAsync();
+        await CallAsync(server, EchoServer.Unary);
+        using CancellationTokenSource end = new();
+        Task[] waiting = [.. Enumerable.Range(0, 1000).Select(_ =>
+            server.Channel.UnaryAsync(EchoServer.Hang, default, new CallOptions(null, null, end.Token)))];
+
+        await server.Channel.UnaryAsync(EchoServer.Unary, default, new CallOptions(TimeSpan.FromSeconds(30)));
+
+        Assert.DoesNotContain(waiting, call => call.IsCompleted);
+        await end.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(waiting));
+    }
+
+    [Fact]
     public async Task An_unknown_method_is_unimplemented()
     {
         await using EchoServer server = await new EchoServer().StartAsync();
