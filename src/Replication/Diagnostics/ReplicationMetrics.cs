@@ -43,8 +43,8 @@ internal sealed class ReplicationMetrics : IDisposable
 
     public void Dropped() => _dropped.Add(1);
 
-    public void Rejected(string group) =>
-        _rejected.Add(1, new KeyValuePair<string, object?>(MetricNames.GroupName, group));
+    public void Rejected(string group, int count) =>
+        _rejected.Add(count, new KeyValuePair<string, object?>(MetricNames.GroupName, group));
 
     /// <summary>Shows a number that is read when somebody asks.</summary>
     /// <param name="name">The instrument.</param>

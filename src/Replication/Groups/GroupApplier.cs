@@ -132,7 +132,7 @@ internal sealed class GroupApplier
             Answer answer = _answers[i];
             if (isMeasured)
             {
-                metrics.Committed(now - answer.Proposal.ArrivedAt, _group);
+                answer.Proposal.MeasureCommit(now, metrics);
             }
 
             acknowledgements.Give(answer.Proposal, answer.Completion);

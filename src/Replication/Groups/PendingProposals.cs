@@ -20,7 +20,8 @@ internal sealed class PendingProposals
     /// <summary>Gets the payload bytes of what is pending.</summary>
     public long Bytes { get; private set; }
 
-    public int Count => _count;
+    /// <summary>Gets how many callers it stands for.</summary>
+    public int Callers { get; private set; }
 
     public bool IsEmpty => _count == 0;
 
@@ -34,7 +35,8 @@ internal sealed class PendingProposals
             Grow();
         }
 
-        _slots[At(_count++)] = new Slot(id, proposal, proposal.Payload.Length);
+        _slots[At(_count++)] = new Slot(id, proposal, proposal.Payload.Length, proposal.Callers);
+        Callers += proposal.Callers;
         Bytes += proposal.Payload.Length;
     }
 
@@ -68,6 +70,7 @@ internal sealed class PendingProposals
             Slot slot = _slots[at];
             _slots[at] = default;
             Bytes -= slot.Bytes;
+            Callers -= slot.Callers;
             _expired = Math.Min(_expired, _count);
             slot.Proposal.Complete(Unknown(slot.Id, leader));
         }
@@ -124,6 +127,7 @@ internal sealed class PendingProposals
     private void RemoveHead()
     {
         Bytes -= _slots[_head].Bytes;
+        Callers -= _slots[_head].Callers;
         _slots[_head] = default;
         _head = At(1);
         _count--;
@@ -142,5 +146,5 @@ internal sealed class PendingProposals
         _head = 0;
     }
 
-    private readonly record struct Slot(LogId Id, Proposal Proposal, int Bytes);
+    private readonly record struct Slot(LogId Id, Proposal Proposal, int Bytes, int Callers);
 }

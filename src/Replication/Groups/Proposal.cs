@@ -1,3 +1,4 @@
+using Replication.Diagnostics;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -10,20 +11,33 @@ internal abstract class Proposal : ExecutorItem
     /// <summary>About the bytes that an object takes.</summary>
     public const int ObjectBytes = 256;
 
+    private ReadOnlyMemory<byte> _payload;
+    private bool _isLent;
+
     /// <summary>Gets or sets the group.</summary>
     public ReplicaGroup Group { get; set; } = null!;
 
     public override ReplicaGroup? Addressee => Group;
 
-    /// <summary>Gets or sets the entry's payload.</summary>
-    public ReadOnlyMemory<byte> Payload { get; set; }
+    /// <summary>Gets or sets the entry's payload, whose bytes never change: one that is lent is copied first.</summary>
+    public ReadOnlyMemory<byte> Payload
+    {
+        get => _isLent ? Payload = _payload.ToArray() : _payload;
+        set => (_payload, _isLent) = (value, false);
+    }
+
+    /// <summary>Gets the payload without a copy; void once the proposal has ended.</summary>
+    public ReadOnlyMemory<byte> LentPayload => _payload;
 
     /// <summary>Gets or sets where its entry must be before it is answered, besides on a majority; null for nowhere
     /// else.</summary>
     public CopyRule? Acknowledgement { get; set; }
 
     /// <summary>Gets when the executor received it.</summary>
-    public Instant ArrivedAt { get; private set; }
+    public Instant ArrivedAt { get; protected set; }
+
+    /// <summary>Gets how many callers wait for it.</summary>
+    public virtual int Callers => 1;
 
     /// <summary>Gets the term that this node must lead in to accept it; zero if any will do and it may be
     /// forwarded.</summary>
@@ -47,4 +61,11 @@ internal abstract class Proposal : ExecutorItem
     /// unheard.</summary>
     /// <param name="id">Where it may stand.</param>
     public abstract void Expire(LogId id);
+
+    /// <summary>Records how long each caller has waited.</summary>
+    public virtual void MeasureCommit(Instant now, ReplicationMetrics metrics) =>
+        metrics.Committed(now - ArrivedAt, Group.Name);
+
+    /// <summary>Sets a payload whose memory is used again once the proposal has ended.</summary>
+    protected void Lend(ReadOnlyMemory<byte> payload) => (_payload, _isLent) = (payload, true);
 }

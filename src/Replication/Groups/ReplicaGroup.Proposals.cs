@@ -24,6 +24,7 @@ internal sealed partial class ReplicaGroup
     private ProposalResult _proposalResult;
     private int _appendedCount;
     private int _expected;
+    private int _lastCallers;
     private Instant _flushedAt;
     private long _writingBytes;
     private bool _isLogFull;
@@ -93,8 +94,7 @@ internal sealed partial class ReplicaGroup
             }
             else if (IsLeader && _status.TransferTarget.IsNone)
             {
-                ProposeWaiting();
-                if (_appendedCount == GroupSettings.ProposeEntriesMax)
+                if (ProposeWaiting() == GroupSettings.ProposeEntriesMax)
                 {
                     // The other groups have their turn first.
                     Executor.MarkReady(this);
@@ -170,27 +170,40 @@ internal sealed partial class ReplicaGroup
         }
 
         long pending = PendingBytes;
-        return pending == 0 || pending + proposal.Payload.Length <= _settings.PendingBytesMax;
+        return pending == 0 || pending + proposal.LentPayload.Length <= _settings.PendingBytesMax;
     }
 
-    // All that wait become one input of the core, and so one message per peer and one write.
-    private void ProposeWaiting()
+    // All that wait become one input of the core, and so one message per peer and one write; tells how many.
+    private int ProposeWaiting()
     {
         _admitted.Clear();
         _appendedCount = 0;
-        if (MembershipRequest.IsOne(_waiting.First!.Payload.Span))
+        if (MembershipRequest.IsOne(_waiting.First!.LentPayload.Span))
         {
             ProposeMembership(_waiting.RemoveFirst());
-            return;
+            return 1;
         }
 
+        TakeWaiting();
+        int callers = _admitted.Count;
+        if (callers > 0)
+        {
+            Expect(callers);
+            ProposeAdmitted();
+        }
+
+        return callers;
+    }
+
+    private void TakeWaiting()
+    {
         long bytes = PendingBytes;
         long writing = _writingBytes;
         while (_waiting.First is { } proposal && _admitted.Count < GroupSettings.ProposeEntriesMax
             && writing < GroupSettings.WritingBytesMax
-            && !MembershipRequest.IsOne(proposal.Payload.Span))
+            && !MembershipRequest.IsOne(proposal.LentPayload.Span))
         {
-            if (bytes > 0 && bytes + proposal.Payload.Length > _settings.PendingBytesMax)
+            if (bytes > 0 && bytes + proposal.LentPayload.Length > _settings.PendingBytesMax)
             {
                 break;
             }
@@ -203,25 +216,33 @@ internal sealed partial class ReplicaGroup
             _waiting.RemoveFirst();
             if (proposal.TryTake())
             {
-                bytes += proposal.Payload.Length;
-                writing += WalRecord.EntryHeadBytes + proposal.Payload.Length;
-                AddHeader(proposal.Payload.Length);
+                bytes += proposal.LentPayload.Length;
+                writing += WalRecord.EntryHeadBytes + proposal.LentPayload.Length;
                 _admitted.Add(proposal);
             }
         }
+    }
 
-        if (_admitted.Count == 0)
+    // On a slow disk two parts of the callers take turns. Few are worth waiting for all together, if they can be back
+    // in time and were not waited for in vain; of many, the part before this one comes next.
+    private void Expect(int callers)
+    {
+        int all = callers + _pending.Callers;
+        _expected = !Executor.IsDiskSlow ? callers
+            : all < GroupSettings.JoinMax && !IsFewOfExpected(callers) ? all
+            : Math.Min(callers, _lastCallers);
+        _lastCallers = callers;
+        Executor.Proposer = this;
+    }
+
+    private void ProposeAdmitted()
+    {
+        if (_admitted.Count > 1 && _machine.Merger is { } commands)
         {
-            return;
+            _turn.Merger.Merge(_admitted, commands, _settings);
         }
 
-        // On a slow disk two halves of the callers would take turns: those under way are worth waiting for too, if they
-        // can be back in time and were not waited for in vain.
-        int all = _admitted.Count + _pending.Count;
-        bool joinsAll = Executor.IsDiskSlow && all < GroupSettings.JoinMax && !IsFewOfExpected(_admitted.Count);
-        _expected = joinsAll ? all : _admitted.Count;
-        Executor.Proposer = this;
-        _propose.Entries = _headers.AsMemory(0, _admitted.Count);
+        _propose.Entries = HeadersOfAdmitted();
         Step(_propose);
         if (_proposalResult != ProposalResult.Accepted)
         {
@@ -273,14 +294,19 @@ internal sealed partial class ReplicaGroup
         _ => RejectReason.TransferInProgress,
     };
 
-    private void AddHeader(int payloadBytes)
+    private ReadOnlyMemory<EntryHeader> HeadersOfAdmitted()
     {
-        if (_admitted.Count == _headers.Length)
+        if (_headers.Length < _admitted.Count)
         {
-            Array.Resize(ref _headers, _headers.Length * 2);
+            _headers = new EntryHeader[_admitted.Capacity];
         }
 
-        _headers[_admitted.Count] = new EntryHeader(_status.CurrentTerm, EntryKind.Command, payloadBytes);
+        for (int i = 0; i < _admitted.Count; i++)
+        {
+            _headers[i] = new EntryHeader(_status.CurrentTerm, EntryKind.Command, _admitted[i].Payload.Length);
+        }
+
+        return _headers.AsMemory(0, _admitted.Count);
     }
 
     private void AppendProposed(LogIndex index, Proposal proposal, Membership? membership)
@@ -417,7 +443,7 @@ internal sealed partial class ReplicaGroup
 
     private void Reject(Proposal proposal, RejectReason reason)
     {
-        _turn.Metrics.Rejected(Name);
+        _turn.Metrics.Rejected(Name, proposal.Callers);
         if (proposal.TryTake())
         {
             proposal.Complete(new ProposalCompletion

@@ -47,4 +47,7 @@ internal sealed class TurnContext
 
     /// <summary>Gets where log lines go.</summary>
     public required ILogger Logger { get; init; }
+
+    /// <summary>Gets what has proposals share entries.</summary>
+    public ProposalMerger Merger { get; } = new();
 }

@@ -8,8 +8,9 @@ namespace Replication.Kv;
 /// <summary>What a store lets through, and how it reads what came back.</summary>
 internal static class KeyValueChecks
 {
+    /// <returns>The bytes of the command.</returns>
     /// <exception cref="ArgumentException">Names the limit and the value that passes it.</exception>
-    public static void Check(ReadOnlySpan<KeyValueOperation> operations, KeyValueLimits limits)
+    public static int Check(ReadOnlySpan<KeyValueOperation> operations, KeyValueLimits limits)
     {
         if (operations.IsEmpty)
         {
@@ -45,6 +46,8 @@ internal static class KeyValueChecks
             throw new ArgumentException(
                 $"The batch has {size} bytes encoded; BatchBytesMax is {limits.BatchBytesMax}.");
         }
+
+        return size;
     }
 
     /// <param name="key">The key.</param>

@@ -39,6 +39,7 @@ public readonly record struct KeyValueWriteResult
 
     /// <summary>Gets the entry: where it was committed, or, if indeterminate, where it may stand (zero if
     /// unknown).</summary>
+    /// <remarks>Concurrent puts of different keys may share an entry, unless they have request ids.</remarks>
     public LogId Id { get; init; }
 
     /// <summary>Gets on how many nodes that may lead the entry was known to be durable when it was answered, if

@@ -1,3 +1,4 @@
+using System.Buffers;
 using Replication.Groups.Shell;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
@@ -21,7 +22,7 @@ namespace Replication.Kv;
 public sealed partial class KeyValueStore
 {
     [ThreadStatic]
-    private static ExactBufferWriter? _buffer;
+    private static ArrayBufferWriter<byte>? _buffer;
 
     private readonly GroupClient _group;
     private readonly IKeyValueEngine _engine;
@@ -164,10 +165,19 @@ public sealed partial class KeyValueStore
     private ValueTask<KeyValueWriteResult> WriteAsync(
         ReadOnlySpan<KeyValueOperation> operations, RequestId request, CancellationToken cancellationToken)
     {
-        KeyValueChecks.Check(operations, _limits);
+        int commandBytes = KeyValueChecks.Check(operations, _limits);
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
-        byte[] payload = KeyValueCommandCodec.ToPayload(
-            envelope, operations, _limits.ValueBytesMax, _buffer ??= new ExactBufferWriter());
-        return _group.ProposeAsync(payload, _acknowledgement, KeyValueChecks.ResultOf, cancellationToken);
+        if (envelope.SizeBytes() + commandBytes > GroupClient.SmallPayloadBytesMax)
+        {
+            byte[] payload = KeyValueCommandCodec.ToPayload(
+                envelope, operations, _limits.ValueBytesMax, new ExactBufferWriter());
+            return _group.ProposeAsync(payload, _acknowledgement, KeyValueChecks.ResultOf, cancellationToken);
+        }
+
+        ArrayBufferWriter<byte> small = _buffer ??= new ArrayBufferWriter<byte>(GroupClient.SmallPayloadBytesMax);
+        small.ResetWrittenCount();
+        KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, small);
+        return _group.ProposeSmallAsync(
+            small.WrittenSpan, _acknowledgement, KeyValueChecks.ResultOf, cancellationToken);
     }
 }

@@ -78,6 +78,9 @@ public interface ICheckpointedStateMachine : IDisposable
     /// many, however little changes until then.</summary>
     internal long CheckpointBytes => CheckpointAttachment.Length;
 
+    /// <summary>Gets what makes one entry of several commands; null if each has its own.</summary>
+    internal ICommandMerger? Merger => null;
+
     /// <summary>Executes a committed command whose bytes never change, so that parts of them may be kept.</summary>
     internal void Apply(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result) =>
         Apply(context, command.Span, result);

@@ -50,6 +50,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public long UnwrittenBytes => _machine.UnwrittenBytes;
 
     /// <inheritdoc/>
+    public ICommandMerger? Merger => _machine.Merger;
+
+    /// <inheritdoc/>
     public long CheckpointBytes => _machine.CheckpointBytes;
 
     /// <summary>Gets the sessions.</summary>

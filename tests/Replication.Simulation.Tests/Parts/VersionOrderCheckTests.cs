@@ -139,13 +139,23 @@ public sealed class VersionOrderCheckTests
     }
 
     [Fact]
-    public void An_entry_that_wrote_to_two_registers_is_found()
+    public void An_entry_may_put_to_two_registers()
     {
         Write(1, 10, version: 5);
         Write(2, 20, version: 0, HistoryEventType.Info);
         Read(OperationKind.ReadPrefix, 2, 20, version: 5, applied: 6);
 
-        Assert.Contains("saw 20 as version 5, but that entry wrote 10 to register 1", Check());
+        Assert.Null(Check());
+    }
+
+    [Fact]
+    public void An_entry_that_a_put_shares_with_another_kind_of_write_is_found()
+    {
+        Delete(1, version: 5);
+        Write(2, 20, version: 0, HistoryEventType.Info);
+        Read(OperationKind.ReadPrefix, 2, 20, version: 5, applied: 6);
+
+        Assert.Contains("saw 20 as version 5, but that entry wrote 0 to register 1", Check());
     }
 
     [Fact]

@@ -49,6 +49,21 @@ public sealed class StorageScenarios
     }
 
     [Fact]
+    public void Puts_that_share_an_entry_keep_their_promises_when_the_power_goes()
+    {
+        SimulationResult result = (Base with
+        {
+            Config = Base.Config with
+            {
+                Clients = 32, OperationsPerSecond = 2_000, RegisterKeys = 8, FlushMicroseconds = 5_000,
+            },
+            Faults = [.. Every(1_200, at => new PlannedFault(at, FaultKind.PowerLossOfAll, 0, 0, 100, 0))],
+        }).Reach(Probe.PutsMerged, Probe.UnsyncedLostWithPower);
+
+        Assert.True(result.Probes[Probe.PutsMerged] >= 5, $"{result.Probes[Probe.PutsMerged]} entries were shared");
+    }
+
+    [Fact]
     public void A_machine_that_is_restored_executes_again_what_came_after_its_checkpoint_and_nothing_twice()
     {
         (SmallCheckpoints with

@@ -43,13 +43,7 @@ public sealed class GatheringTests
     public void On_a_slow_disk_those_under_way_are_waited_for_too()
     {
         SteppedCluster cluster = new();
-        SteppedNode leader = cluster.ElectLeader();
-        leader.FlushTime = TimeSpan.FromMilliseconds(5);
-        for (int i = 0; i < 10; i++)
-        {
-            TestProposal alone = leader.Propose("alone");
-            Assert.True(cluster.RunUntil(() => alone.IsCommitted));
-        }
+        SteppedNode leader = LeaderWithSlowDisk(cluster);
 
         // Two halves take turns.
         TestProposal[] first = ProposeEach(leader, 10);
@@ -64,6 +58,23 @@ public sealed class GatheringTests
         ProposeEach(leader, 8);
         cluster.RunFor(0.0001);
         Assert.Equal(last + 18, LastIndex(leader.Status));
+    }
+
+    [Fact]
+    public void On_a_slow_disk_the_smaller_part_of_many_does_not_wait_to_be_as_large_as_the_other()
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = LeaderWithSlowDisk(cluster);
+        TestProposal[] smaller = ProposeEach(leader, 80);
+        cluster.RunFor(0.001);
+        TestProposal[] larger = ProposeEach(leader, 160);
+        Assert.True(cluster.RunUntil(() => smaller.All(proposal => proposal.IsCommitted)));
+        long last = LastIndex(leader.Status);
+
+        ProposeEach(leader, 80);
+
+        Assert.True(cluster.RunUntil(() => larger.All(proposal => proposal.IsCommitted)));
+        Assert.Equal(last + 80, LastIndex(leader.Status));
     }
 
     [Fact]
@@ -100,6 +111,18 @@ public sealed class GatheringTests
     }
 
     private static long LastIndex(GroupStatus status) => status.Raft.LastLogId.Index.Value;
+
+    private static SteppedNode LeaderWithSlowDisk(SteppedCluster cluster)
+    {
+        SteppedNode leader = cluster.ElectLeader();
+        leader.FlushTime = TimeSpan.FromMilliseconds(5);
+        for (int i = 0; i < 10; i++)
+        {
+            cluster.Commit(leader, "alone");
+        }
+
+        return leader;
+    }
 
     private static SteppedNode LeaderAfterBatch(SteppedCluster cluster, int count)
     {

@@ -42,6 +42,26 @@ public sealed class HostedGroupClientTests
         Assert.Null(request.Group);
     }
 
+    [Fact]
+    public async Task A_small_payload_that_was_taken_stays_when_its_call_is_used_again()
+    {
+        LoopInbox inbox = new(Clock);
+        HostedGroupClient client = ClientOf(NewGroup(), inbox);
+        List<(Proposal Call, ReadOnlyMemory<byte> Payload)> taken = [];
+        for (byte number = 1; number <= 2; number++)
+        {
+            ValueTask<bool> write = client.ProposeSmallAsync([number], null, (in _) => true, CancellationToken.None);
+            Proposal proposal = (Proposal)inbox.TakeAll()!;
+            taken.Add((proposal, proposal.Payload));
+            proposal.Complete(default);
+            _completions.Send(runsAtOnce: true);
+            await write;
+        }
+
+        Assert.Same(taken[0].Call, taken[1].Call);
+        Assert.Equal([1, 2], taken.SelectMany(call => call.Payload.ToArray()));
+    }
+
     private static ReplicaGroup NewGroup() => new SteppedCluster(nodes: 1).Nodes[0].Group;
 
     private HostedGroupClient ClientOf(ReplicaGroup group, LoopInbox inbox) =>

@@ -39,7 +39,7 @@ internal sealed class ApplyOracle(ClusterOracle oracle, SimulatedCluster cluster
         cluster.Note(hash);
         if (_executed.TryAdd(index, hash))
         {
-            oracle.Proposals.Executed(id, payload);
+            CheckProposed(id, command, payload);
             CheckRequest(node, id, command, result);
         }
         else if (_executed[index] != hash)
@@ -50,6 +50,21 @@ internal sealed class ApplyOracle(ClusterOracle oracle, SimulatedCluster cluster
         else
         {
             cluster.Probes.Reached(Probe.EntryExecutedAgain);
+        }
+    }
+
+    private void CheckProposed(LogId id, ReadOnlySpan<byte> command, ulong payload)
+    {
+        if (oracle.Proposals.WasProposed(payload) || MergedPuts.PartsOf(command) is not { } parts)
+        {
+            oracle.Proposals.Executed(id, payload);
+            return;
+        }
+
+        cluster.Probes.Reached(Probe.PutsMerged);
+        foreach (ulong part in parts)
+        {
+            oracle.Proposals.Executed(id, part);
         }
     }
 

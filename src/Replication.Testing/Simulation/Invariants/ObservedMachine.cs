@@ -17,6 +17,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, Cluster
 
     public long UnwrittenBytes => machine.UnwrittenBytes;
 
+    public ICommandMerger? Merger => machine.Merger;
+
     public long CheckpointBytes => machine.CheckpointBytes;
 
     public bool CanApply(ReadOnlySpan<byte> command) => machine.CanApply(command);

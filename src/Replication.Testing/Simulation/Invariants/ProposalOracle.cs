@@ -28,6 +28,9 @@ internal sealed class ProposalOracle(ClusterOracle oracle)
         _counts[payload] = count with { Proposed = count.Proposed + 1 };
     }
 
+    /// <summary>Gets whether a caller has handed just this payload to a node.</summary>
+    public bool WasProposed(ulong payload) => _counts.GetValueOrDefault(payload).Proposed > 0;
+
     /// <summary>A caller is told how its proposal ended.</summary>
     public void Ended(ulong payload, WriteOutcome outcome)
     {

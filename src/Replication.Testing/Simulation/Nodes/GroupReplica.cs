@@ -110,6 +110,7 @@ internal sealed class GroupReplica
         CheckpointLogBytes = config.CheckpointLogBytes,
         LogBytesMax = config.LogBytesMax,
         TrailingEntries = config.TrailingEntries,
+        MergedBytesMax = 1 << (config.PageSizeBits - 1),
         ApplyEntriesMax = config.ApplyEntriesMax,
     };
 }

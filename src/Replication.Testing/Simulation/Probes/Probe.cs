@@ -137,4 +137,7 @@ internal enum Probe
 
     /// <summary>A write was answered by a rule that asks for more than a majority.</summary>
     AcknowledgedByRule,
+
+    /// <summary>An entry was executed that holds the puts of several callers.</summary>
+    PutsMerged,
 }

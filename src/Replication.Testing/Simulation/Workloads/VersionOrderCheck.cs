@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Replication.Testing.Histories;
 
 namespace Replication.Testing.Simulation.Workloads;
@@ -11,7 +12,8 @@ internal sealed class VersionOrderCheck
 {
     private readonly Dictionary<int, KnownWrites> _registers = [];
     private readonly Dictionary<OperationRecord, Dictionary<int, long>> _floorsOfScans = [];
-    private readonly Dictionary<(int Group, long Version), ScannedRegister> _entries = [];
+    private readonly Dictionary<(int Group, long Version), List<ScannedRegister>> _entries = [];
+    private readonly HashSet<(int Key, long Value)> _puts = [];
     private readonly RecordMoments _moments;
     private readonly long[] _floors;
     private readonly int _groups;
@@ -54,7 +56,12 @@ internal sealed class VersionOrderCheck
         if (record.Outcome == HistoryEventType.Ok && record.IsWrite && record.Held)
         {
             writes.Add(record.Version, record.Kind == OperationKind.Delete ? null : record.Value);
-            _entries[(record.Key % _groups, record.Version)] = new(record.Key, record.Value, record.Version);
+            WrittenBy(record.Key, record.Version).Add(new(record.Key, record.Value, record.Version));
+        }
+
+        if (record.Kind == OperationKind.Write)
+        {
+            _puts.Add((record.Key, record.Value));
         }
 
         if (record.IsWrite && record.Outcome != HistoryEventType.Fail && record.Held)
@@ -72,6 +79,9 @@ internal sealed class VersionOrderCheck
 
         return writes;
     }
+
+    private List<ScannedRegister> WrittenBy(int key, long version) =>
+        CollectionsMarshal.GetValueRefOrAddDefault(_entries, (key % _groups, version), out _) ??= [];
 
     private string? Walk()
     {
@@ -181,19 +191,34 @@ internal sealed class VersionOrderCheck
             : WrongEntry(record, seen);
     }
 
-    // Of a write whose outcome no client was told it is known what it wrote, and that each entry wrote one value.
+    // Of a write whose outcome no client was told it is known what it wrote, and that each entry wrote one value,
+    // or put several to different registers.
     private string? WrongEntry(OperationRecord record, ScannedRegister seen)
     {
-        (int, long) entry = (seen.Key % _groups, seen.Version);
         if (!Of(seen.Key).MayHold(seen.Value))
         {
             return $"{Told(record, seen.Key)} saw {seen.Value} as version {seen.Version}, which nobody wrote there";
         }
 
-        return _entries.TryAdd(entry, seen) || _entries[entry] == seen ? null
-            : $"{Told(record, seen.Key)} saw {seen.Value} as version {seen.Version}, but that entry wrote "
-                + $"{_entries[entry].Value} to register {_entries[entry].Key}";
+        List<ScannedRegister> written = WrittenBy(seen.Key, seen.Version);
+        foreach (ScannedRegister other in written)
+        {
+            if (other != seen && !(other.Key != seen.Key && IsPut(other) && IsPut(seen)))
+            {
+                return $"{Told(record, seen.Key)} saw {seen.Value} as version {seen.Version}, but that entry wrote "
+                    + $"{other.Value} to register {other.Key}";
+            }
+        }
+
+        if (!written.Contains(seen))
+        {
+            written.Add(seen);
+        }
+
+        return null;
     }
+
+    private bool IsPut(ScannedRegister register) => _puts.Contains((register.Key, register.Value));
 
     private string? EndScan(OperationRecord scan)
     {

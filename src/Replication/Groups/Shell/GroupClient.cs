@@ -9,6 +9,9 @@ namespace Replication.Groups.Shell;
 /// thread.</summary>
 internal abstract class GroupClient
 {
+    /// <summary>The most bytes that a pooled call keeps for its payload.</summary>
+    public const int SmallPayloadBytesMax = 2048;
+
     /// <summary>Gets the group's name.</summary>
     public abstract string Name { get; }
 
@@ -55,6 +58,14 @@ internal abstract class GroupClient
     public abstract ValueTask<TResult> ProposeAsync<TResult>(
         ReadOnlyMemory<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken);
+
+    /// <summary>Proposes a copy of a payload of at most <see cref="SmallPayloadBytesMax"/>; otherwise as
+    /// <see cref="ProposeAsync{TResult}"/>.</summary>
+    /// <typeparam name="TResult">What the caller gets.</typeparam>
+    public virtual ValueTask<TResult> ProposeSmallAsync<TResult>(
+        ReadOnlySpan<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+        CancellationToken cancellationToken) =>
+        ProposeAsync(payload.ToArray(), acknowledgement, reader, cancellationToken);
 
     /// <summary>Begins a read of what is published on this node, covered by its lease.</summary>
     /// <returns>The last published entry, of the lease's term; zero without a lease.</returns>

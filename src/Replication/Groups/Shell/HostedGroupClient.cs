@@ -49,23 +49,18 @@ internal sealed class HostedGroupClient : GroupClient
         ReadOnlyMemory<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken)
     {
-        if (cancellationToken.IsCancellationRequested)
-        {
-            return ValueTask.FromCanceled<TResult>(cancellationToken);
-        }
-
-        if (Refusal is { } refusal)
-        {
-            return ValueTask.FromException<TResult>(refusal);
-        }
-
         PooledProposal<TResult> proposal = ObjectPool<PooledProposal<TResult>>.Rent();
-        proposal.Group = _group;
         proposal.Payload = payload;
-        proposal.Acknowledgement = acknowledgement;
-        ValueTask<TResult> task = proposal.Begin(_completions, reader, cancellationToken);
-        Post(proposal);
-        return task;
+        return BeginAsync(proposal, acknowledgement, reader, cancellationToken);
+    }
+
+    public override ValueTask<TResult> ProposeSmallAsync<TResult>(
+        ReadOnlySpan<byte> payload, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+        CancellationToken cancellationToken)
+    {
+        PooledProposal<TResult> proposal = ObjectPool<PooledProposal<TResult>>.Rent();
+        proposal.CopyPayload(payload);
+        return BeginAsync(proposal, acknowledgement, reader, cancellationToken);
     }
 
     public override LogId BeginLeaseRead() => _group.Lease.Begin();
@@ -110,6 +105,27 @@ internal sealed class HostedGroupClient : GroupClient
 
     // A step for each of many calls would send each its own messages.
     private bool IsLone => !_group.HasCalls && !_completions.IsPublishing;
+
+    private ValueTask<TResult> BeginAsync<TResult>(
+        PooledProposal<TResult> proposal, CopyRule? acknowledgement, CompletionReader<TResult> reader,
+        CancellationToken cancellationToken)
+    {
+        if (cancellationToken.IsCancellationRequested)
+        {
+            return ValueTask.FromCanceled<TResult>(cancellationToken);
+        }
+
+        if (Refusal is { } refusal)
+        {
+            return ValueTask.FromException<TResult>(refusal);
+        }
+
+        proposal.Group = _group;
+        proposal.Acknowledgement = acknowledgement;
+        ValueTask<TResult> task = proposal.Begin(_completions, reader, cancellationToken);
+        Post(proposal);
+        return task;
+    }
 
     private void Post(InboxItem item)
     {

@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Threading.Tasks.Sources;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -30,6 +31,20 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
     private object? _caller;
     private int _phase;
     private int _users;
+    private byte[] _memory = [];
+
+    /// <summary>Takes a payload into memory that stays with this object: one that is merged with others never needs
+    /// an array of its own.</summary>
+    public void CopyPayload(ReadOnlySpan<byte> payload)
+    {
+        if (_memory.Length < payload.Length)
+        {
+            _memory = new byte[BitOperations.RoundUpToPowerOf2((uint)payload.Length)];
+        }
+
+        payload.CopyTo(_memory);
+        Lend(_memory.AsMemory(0, payload.Length));
+    }
 
     /// <summary>Begins a call: fills the object and arms the token.</summary>
     /// <param name="completions">Where it goes when it has ended.</param>

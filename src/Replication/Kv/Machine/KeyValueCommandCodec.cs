@@ -1,3 +1,4 @@
+using System.Buffers;
 using Replication.Raft.Primitives;
 using Replication.Serialization;
 using Replication.StateMachines;
@@ -67,11 +68,19 @@ internal static class KeyValueCommandCodec
             ExactBufferWriter buffer)
     {
         buffer.Begin(checked(envelope.SizeBytes() + SizeBytes(operations, valueBytesMax)));
+        WritePayload(envelope, operations, valueBytesMax, buffer);
+        return buffer.Take();
+    }
+
+    /// <summary>Writes an entry's payload: envelope and command.</summary>
+    public static void WritePayload(
+        in CommandEnvelope envelope, ReadOnlySpan<KeyValueOperation> operations, int valueBytesMax,
+        IBufferWriter<byte> buffer)
+    {
         var writer = new MessagePackWriter(buffer);
         envelope.Write(ref writer);
         Write(ref writer, operations, valueBytesMax);
         writer.Flush();
-        return buffer.Take();
     }
 
     /// <summary>Reads the next operation of a command.</summary>

@@ -37,6 +37,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public long UnwrittenBytes => _engine.UnwrittenBytes;
 
+    /// <inheritdoc/>
+    public ICommandMerger Merger => PutMerger.Instance;
+
     // What is malformed is answered as such, by every release alike.
     /// <inheritdoc/>
     public bool CanApply(ReadOnlySpan<byte> command) =>

@@ -1,0 +1,46 @@
+using Replication.Kv;
+using Replication.Kv.Machine;
+using Replication.Serialization;
+using Replication.StateMachines;
+
+namespace Replication.Testing.Simulation.Invariants;
+
+/// <summary>Takes apart what a leader has merged; by the store's codec, not by the code that merges.</summary>
+internal static class MergedPuts
+{
+    /// <summary>Gets the digest of each payload that callers must have proposed for an entry.</summary>
+    /// <returns>Null if it is no batch of several puts without a request id.</returns>
+    public static ulong[]? PartsOf(ReadOnlySpan<byte> payload)
+    {
+        if (!CommandEnvelope.TryRead(payload, out CommandEnvelope envelope, out ReadOnlySpan<byte> command)
+            || envelope.Kind != CommandKind.Command || command is not [KeyValueFormat.Version, ..])
+        {
+            return null;
+        }
+
+        KeyValueOperation[] operations = OperationsOf(command[1..].ToArray());
+        return operations.Length > 1 && operations.All(operation => operation.Kind == KeyValueOperationKind.Put)
+            ? Array.ConvertAll(operations, put => StateHash.Of(
+                KeyValueCommandCodec.ToPayload(envelope, [put], KeyValueFormat.ValueBytesMax, new ExactBufferWriter())))
+            : null;
+    }
+
+    private static KeyValueOperation[] OperationsOf(ReadOnlyMemory<byte> bytes)
+    {
+        try
+        {
+            MessagePackReader reader = new(bytes.Span);
+            KeyValueOperation[] operations = new KeyValueOperation[reader.ReadArrayHeader()];
+            for (int i = 0; i < operations.Length; i++)
+            {
+                operations[i] = KeyValueCommandCodec.ReadOperation(ref reader, bytes, out _);
+            }
+
+            return reader.End ? operations : [];
+        }
+        catch (MessagePackSerializationException)
+        {
+            return [];
+        }
+    }
+}

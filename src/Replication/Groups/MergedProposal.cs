@@ -1,0 +1,59 @@
+using Replication.Diagnostics;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+
+namespace Replication.Groups;
+
+/// <summary>Proposals that share an entry, and so their outcome.</summary>
+internal sealed class MergedProposal : Proposal
+{
+    // After so many others a proposal has come from the processor that had it.
+    private const int FetchDistance = 4;
+
+    private readonly Proposal[] _parts;
+    private readonly ICommandMerger _merger;
+
+    /// <summary>Stands for proposals that are taken, of which none arrived before the first.</summary>
+    public MergedProposal(Proposal[] parts, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, ICommandMerger merger)
+    {
+        (_parts, _merger) = (parts, merger);
+        Group = parts[0].Group;
+        ArrivedAt = parts[0].ArrivedAt;
+        Payload = merger.Merge(payloads);
+    }
+
+    public override int Callers => _parts.Length;
+
+    public override bool TryTake() => true;
+
+    public override void Complete(in ProposalCompletion completion)
+    {
+        ProposalCompletion ofEach = completion with { Result = _merger.ResultOfEach(completion.Result) };
+        for (int i = 0; i < _parts.Length; i++)
+        {
+            if (i + FetchDistance < _parts.Length)
+            {
+                Prefetch.Object(_parts[i + FetchDistance], ObjectBytes);
+            }
+
+            _parts[i].Complete(ofEach);
+        }
+    }
+
+    public override void Expire(LogId id)
+    {
+        foreach (Proposal part in _parts)
+        {
+            part.Expire(id);
+        }
+    }
+
+    public override void MeasureCommit(Instant now, ReplicationMetrics metrics)
+    {
+        foreach (Proposal part in _parts)
+        {
+            part.MeasureCommit(now, metrics);
+        }
+    }
+}

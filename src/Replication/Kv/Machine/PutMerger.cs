@@ -1,0 +1,100 @@
+using System.IO.Hashing;
+using Replication.Serialization;
+using Replication.StateMachines;
+
+namespace Replication.Kv.Machine;
+
+/// <summary>Makes a batch of single puts without a request id.</summary>
+/// <remarks>
+/// A put has no condition, so that none can make the batch fail. No key stands in it twice: a version is the index of
+/// an entry, and whoever demands one must be sure of the value.
+/// </remarks>
+internal sealed class PutMerger : ICommandMerger
+{
+    /// <summary>The most puts of one entry.</summary>
+    public const int PutsMax = 128;
+
+    // Of a single put's head: envelope and format, then the count of operations.
+    private const int CountAt = 3;
+    private const int OperationAt = 4;
+
+    private static readonly byte[] OneDone =
+    [
+        (byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done,
+        MessagePackCode.FixArrayMin + 1, MessagePackCode.Nil,
+    ];
+
+    public static PutMerger Instance { get; } = new();
+
+    private static ReadOnlySpan<byte> Head =>
+    [
+        CommandEnvelope.Format, (byte)CommandKind.Command, KeyValueFormat.Version, MessagePackCode.FixArrayMin + 1,
+        MessagePackCode.FixArrayMin + 3, (byte)KeyValueOperationKind.Put,
+    ];
+
+    /// <inheritdoc/>
+    public int CountMergeable(ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int bytesMax)
+    {
+        // Keys that only hash alike are kept apart too, to no harm.
+        Span<uint> keys = stackalloc uint[Math.Min(payloads.Length, PutsMax)];
+        int count = 0;
+        while (count < keys.Length && payloads[count].Length <= bytesMax
+            && TryHashKey(payloads[count].Span, out uint key) && !keys[..count].Contains(key))
+        {
+            bytesMax -= payloads[count].Length;
+            keys[count++] = key;
+        }
+
+        return Math.Max(count, 1);
+    }
+
+    /// <inheritdoc/>
+    public byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads)
+    {
+        int bytes = CountAt + MessagePackSize.OfArrayHeader(payloads.Length);
+        foreach (ReadOnlyMemory<byte> payload in payloads)
+        {
+            bytes += payload.Length - OperationAt;
+        }
+
+        ExactBufferWriter buffer = new();
+        buffer.Begin(bytes);
+        MessagePackWriter writer = new(buffer);
+        writer.WriteRaw(Head[..CountAt]);
+        writer.WriteArrayHeader(payloads.Length);
+        foreach (ReadOnlyMemory<byte> payload in payloads)
+        {
+            writer.WriteRaw(payload.Span[OperationAt..]);
+        }
+
+        writer.Flush();
+        return buffer.Take();
+    }
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result) =>
+        result.Span is [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? OneDone : result;
+
+    // Another node may have sent it: what is malformed fails alone.
+    private static bool TryHashKey(ReadOnlySpan<byte> payload, out uint hash)
+    {
+        hash = 0;
+        if (!payload.StartsWith(Head))
+        {
+            return false;
+        }
+
+        try
+        {
+            MessagePackReader reader = new(payload[Head.Length..]);
+            ReadOnlySpan<byte> key = reader.ReadBytesSpan();
+            hash = (uint)XxHash3.HashToUInt64(key);
+            return key.Length is >= 1 and <= KeyValueFormat.KeyBytesMax
+                && reader.ReadBytesSpan().Length <= KeyValueFormat.ValueBytesMax && reader.End;
+        }
+        catch (MessagePackSerializationException)
+        {
+            return false;
+        }
+    }
+}

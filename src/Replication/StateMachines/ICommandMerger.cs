@@ -1,0 +1,20 @@
+namespace Replication.StateMachines;
+
+/// <summary>Makes one entry of commands that wait together, where it does just what they would do one after the
+/// other.</summary>
+/// <remarks>Has no state. Payloads and results are whole, with their <see cref="CommandEnvelope"/> and their
+/// <see cref="CommandResultCode"/>.</remarks>
+internal interface ICommandMerger
+{
+    /// <summary>Counts how many payloads, from the first on, can be one entry; at least 1.</summary>
+    /// <param name="payloads">At least one; any bytes.</param>
+    /// <param name="bytesMax">The most bytes that those counted have together, if they are several.</param>
+    int CountMergeable(ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int bytesMax);
+
+    /// <summary>Makes the payload of that entry, which is no larger than its parts together.</summary>
+    byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads);
+
+    /// <summary>Gets what each of the commands would have been answered alone.</summary>
+    /// <param name="result">The result of the entry; empty if it was not applied.</param>
+    ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result);
+}
