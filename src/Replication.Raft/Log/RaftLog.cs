@@ -90,6 +90,9 @@ internal sealed class RaftLog
     /// <param name="index">An index from <see cref="FirstKnownSize"/> on.</param>
     public int SizeAt(LogIndex index) => _sizes.SizeAt(index);
 
+    /// <inheritdoc cref="EntrySizes.BytesBetween"/>
+    public long BytesBetween(LogIndex after, LogIndex upTo) => _sizes.BytesBetween(after, upTo);
+
     /// <summary>
     /// Gets the last position up to a bound whose term is at most a given one: where two logs may still agree.
     /// </summary>

@@ -89,14 +89,15 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
     /// <summary>Gets whether a witness waits until this peer has what it is to get: it answers, and takes part in what
     /// is written now.</summary>
     /// <param name="durable">What is durable on the leader.</param>
+    /// <param name="missedBytes">What it lacks of the entries that were committed without it.</param>
     /// <param name="now">The current moment.</param>
     /// <remarks>A new leader doesn't know yet how far it is, and waits for an election timeout at most.</remarks>
-    public bool IsAhead(LogIndex durable, Instant now)
+    public bool IsAhead(LogIndex durable, long missedBytes, Instant now)
     {
         bool moves = MatchIndex >= durable || LacksSince + config.ElectionTimeoutMax > now;
-        long lack = MatchIndex == LogIndex.Zero ? 0 : durable - MatchIndex;
-        return IsActive(now) && moves && Mode != ProgressMode.Snapshot
-            && lack <= Math.Max(config.AppendEntriesMax, config.InflightEntriesMax);
+        bool isNear = durable - MatchIndex <= Math.Max(config.AppendEntriesMax, config.InflightEntriesMax)
+            && missedBytes <= config.InflightBytesMax;
+        return IsActive(now) && moves && Mode != ProgressMode.Snapshot && (isNear || MatchIndex == LogIndex.Zero);
     }
 
     /// <summary>

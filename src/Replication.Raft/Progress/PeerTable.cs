@@ -1,4 +1,5 @@
 using Replication.Raft.Members;
+using Replication.Raft.Log;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
@@ -151,16 +152,18 @@ internal sealed class PeerTable(RaftConfig config)
     /// <summary>Gets how far a witness may be sent: no further than what is durable on this node, and on every peer
     /// that could take the lead over and answers.</summary>
     /// <param name="own">What is durable on this node.</param>
+    /// <param name="log">Its log.</param>
+    /// <param name="commit">Its commit index.</param>
     /// <param name="now">The current moment.</param>
     /// <remarks>A witness refuses its vote to who has less than itself. Had it more than all who hold data, nobody
     /// could lead any more; had it more than the one that is left, that one would have to wait for another's
     /// return.</remarks>
-    public LogIndex WitnessLimit(LogIndex own, Instant now)
+    public LogIndex WitnessLimit(LogIndex own, RaftLog log, LogIndex commit, Instant now)
     {
         LogIndex limit = own;
         foreach (PeerProgress peer in _peers)
         {
-            if (peer.MayLead && peer.IsAhead(own, now))
+            if (peer.MayLead && peer.IsAhead(own, log.BytesBetween(peer.MatchIndex, commit), now))
             {
                 limit = LogIndex.Min(limit, peer.MatchIndex);
             }

@@ -109,11 +109,13 @@ internal sealed class MembershipRules(RaftState state)
     private static NodeId[] VotersOf(Membership membership) =>
         [.. membership.Members.Where(member => member.Votes).Select(member => member.Id)];
 
-    // It lacks no more than one message brings: the new majority goes on at once (thesis §4.2.1).
+    // It lacks no more than one message brings: the new majority goes on at once (thesis §4.2.1). Of bytes only
+    // those count that are committed: under load the voters lack many of the others too.
     private bool HasCaughtUp(NodeId node) =>
         state.Peers.Find(node) is { Mode: ProgressMode.Replicate, IsLeaving: false } peer
         && peer.IsActive(state.Now)
-        && state.Log.LastIndex - peer.MatchIndex <= state.Config.AppendEntriesMax;
+        && state.Log.LastIndex - peer.MatchIndex <= state.Config.AppendEntriesMax
+        && state.Log.BytesBetween(peer.MatchIndex, state.CommitIndex) <= state.Config.AppendBytesMax;
 
     private bool IsActive(NodeId node) =>
         node == state.Self || (state.Peers.Find(node) is { } peer && peer.IsActive(state.Now));

@@ -117,7 +117,7 @@ internal sealed class Replicator(RaftState state)
     }
 
     private LogIndex EndFor(PeerProgress peer) => peer.IsWitness
-        ? state.Peers.WitnessLimit(state.Ledger.DurableIndex, state.Now)
+        ? state.Peers.WitnessLimit(state.Ledger.DurableIndex, state.Log, state.CommitIndex, state.Now)
         : state.Log.LastIndex;
 
     private void SendProbe(PeerProgress peer, LogIndex end)

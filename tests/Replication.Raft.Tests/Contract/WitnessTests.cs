@@ -67,6 +67,25 @@ public class WitnessTests
         Assert.Equal([(2, true)], EntriesTo(3, core.Receive(BeatReply(3, term: 1, round: 1))));
     }
 
+    [Theory]
+    [InlineData(2, false)]
+    [InlineData(5, true)]
+    public void It_waits_for_a_voter_that_is_back_only_when_few_bytes_are_left_to_bring(int match, bool waits)
+    {
+        SingleCore core = SettledLeader(Config(TwoAndOne));
+        core.Propose(count: 20, sizeBytes: 1 << 20);
+        core.Persist();
+        Assert.Empty(EntriesTo(3, Beat(core, 590)));
+        Beat(core, 20);
+        core.Receive(Acknowledge(3, term: 1, match: 21));
+        Assert.Equal(new LogIndex(21), core.Status.CommitIndex);
+
+        core.Receive(Acknowledge(2, term: 1, match));
+        core.Propose();
+
+        Assert.Equal(waits, !EntriesTo(3, core.Persist()).Any());
+    }
+
     // Simulation: profile mixed, seed 1813487.
     [Fact]
     public void It_waits_for_a_voter_that_is_back_and_had_everything()

@@ -128,6 +128,20 @@ public class MembershipPaperTests
         Assert.Equal(ProposalResult.Accepted, core.Change(Group([1, 2, 3, 4])).Proposal);
     }
 
+    // The same sentence: a few entries may be much to bring.
+    [Fact]
+    public void A_learner_that_lacks_many_committed_bytes_is_not_promoted()
+    {
+        SingleCore core = LeaderWithLearner();
+        core.Propose(count: 3, sizeBytes: 1 << 19);
+        core.AcknowledgeAll(2, 3);
+        Assert.Equal(ProposalResult.MemberNotCaughtUp, core.Change(Group([1, 2, 3, 4])).Proposal);
+
+        core.Receive(Acknowledge(4, term: 1, match: 3));
+        core.Propose(count: 3, sizeBytes: 1 << 19);
+        Assert.Equal(ProposalResult.Accepted, core.Change(Group([1, 2, 3, 4])).Proposal);
+    }
+
     // The same sentence: a server that fell silent holds up the new majority as one that lags does.
     [Fact]
     public void A_learner_that_fell_silent_is_not_promoted()
