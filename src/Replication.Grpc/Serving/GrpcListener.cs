@@ -115,8 +115,9 @@ internal sealed class GrpcListener : IAsyncDisposable
         limits.MaxRequestBodySize = null;
 
         // Most clients have one connection, and what they may not send can't share a flush. The server keeps only 100
-        // idle streams for reuse and makes others anew (22 KB each), which costs less than that.
-        limits.Http2.MaxStreamsPerConnection = 1024;
+        // idle streams for reuse and makes others anew (22 KB each), which costs less than that. Each may hold a
+        // message of the largest size.
+        limits.Http2.MaxStreamsPerConnection = 256;
 
         // One stream can never use up the connection's window: a large value leaves room for other calls.
         limits.Http2.InitialStreamWindowSize = 2 << 20;

@@ -40,17 +40,15 @@ public class CallTests
     }
 
     [Fact]
-    public async Task One_connection_carries_a_call_beside_a_thousand_that_wait()
+    public async Task One_connection_carries_256_calls_at_once()
     {
-        await using EchoServer server = await new EchoServer().StartAsync();
-        await CallAsync(server, EchoServer.Unary);
+        await using EchoServer server = await new EchoServer { HangingAwaited = 256 }.StartAsync();
         using CancellationTokenSource end = new();
-        Task[] waiting = [.. Enumerable.Range(0, 1000).Select(_ =>
+        Task[] waiting = [.. Enumerable.Range(0, 256).Select(_ =>
             server.Channel.UnaryAsync(EchoServer.Hang, default, new CallOptions(null, null, end.Token)))];
 
-        await server.Channel.UnaryAsync(EchoServer.Unary, default, new CallOptions(TimeSpan.FromSeconds(30)));
+        await server.Hanging.Task.WaitAsync(TimeSpan.FromSeconds(30));
 
-        Assert.DoesNotContain(waiting, call => call.IsCompleted);
         await end.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(waiting));
     }
@@ -282,12 +280,7 @@ public class CallTests
         }
     }
 
-    internal static int FreePort()
-    {
-        using TcpListener listener = new(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
-    }
+    internal static int FreePort() => KvProcesses.Processes.FreePorts.Take(1)[0];
 
     private static Task<ReadOnlyMemory<byte>> CallAsync(
         EchoServer server, Method<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> method) =>

@@ -23,6 +23,8 @@ internal sealed class EchoServer : IAsyncDisposable
     public static readonly Method<ReadOnlyMemory<byte>,
         ReadOnlyMemory<byte>> Repeat = New("Repeat");
 
+    private int _hanging;
+
     public EchoServer(int port = 0, Status failure = default)
     {
         Failure = failure;
@@ -50,7 +52,9 @@ internal sealed class EchoServer : IAsyncDisposable
 
     public TimeSpan? SeenTimeout { get; private set; }
 
-    /// <summary>Gets a task that ends when a hanging handler has begun.</summary>
+    public int HangingAwaited { get; init; } = 1;
+
+    /// <summary>Gets a task that ends when so many hanging handlers have begun.</summary>
     public TaskCompletionSource Hanging { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Gets a task that ends when a hanging handler saw its token fire.</summary>
@@ -81,7 +85,11 @@ internal sealed class EchoServer : IAsyncDisposable
 
     private async ValueTask<ReadOnlyMemory<byte>> HangAsync(ReadOnlyMemory<byte> request, CancellationToken token)
     {
-        Hanging.TrySetResult();
+        if (Interlocked.Increment(ref _hanging) == HangingAwaited)
+        {
+            Hanging.SetResult();
+        }
+
         try
         {
             await Task.Delay(Timeout.Infinite, token);
