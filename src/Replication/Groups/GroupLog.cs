@@ -55,6 +55,9 @@ internal sealed class GroupLog
     /// <summary>Gets the payload bytes of the retained entries.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets the payload bytes of a retained entry on average; at least 1.</summary>
+    public long MeanEntryBytes => Math.Max(1, Bytes / Math.Max(1, _places.Count));
+
     /// <summary>Gets the bytes that entries take in memory.</summary>
     public long CachedBytes => _recent.Bytes;
 

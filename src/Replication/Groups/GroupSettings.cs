@@ -50,13 +50,11 @@ internal sealed class GroupSettings
     /// <summary>Gets how many entries below a checkpoint are kept for members that are a little behind.</summary>
     public long TrailingEntries { get; init; } = 1024;
 
-    /// <summary>Gets the most payload bytes of proposals that share an entry; never so many that the
-    /// <see cref="TrailingEntries"/> take more than a quarter of the log.</summary>
-    public int MergedBytesMax
-    {
-        get => (int)Math.Min(field, LogBytesMax / 4 / Math.Max(1, TrailingEntries));
-        init;
-    } = 16 << 10;
+    /// <summary>Gets about the most payload bytes of those entries: of large ones fewer are kept.</summary>
+    public long TrailingBytesMax { get; init; } = long.MaxValue;
+
+    /// <summary>Gets the most payload bytes of proposals that share an entry.</summary>
+    public int MergedBytesMax { get; init; } = 16 << 10;
 
     /// <summary>Gets the most entries applied in one turn.</summary>
     public int ApplyEntriesMax { get; init; } = 1024;

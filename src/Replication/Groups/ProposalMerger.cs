@@ -14,8 +14,8 @@ internal sealed class ProposalMerger
     private readonly List<ReadOnlyMemory<byte>> _payloads = [];
     private readonly List<Proposal> _entries = [];
 
-    /// <summary>Replaces proposals that are taken by one for each entry, in their order; changes nothing if it
-    /// throws.</summary>
+    /// <summary>Replaces proposals that are taken by one for each entry, in their order; if it throws, they are
+    /// as before, for the executor that fails to end them.</summary>
     public void Merge(List<Proposal> proposals, ICommandMerger commands, GroupSettings settings)
     {
         ReadOnlySpan<Proposal> rest = CollectionsMarshal.AsSpan(proposals);

@@ -469,9 +469,9 @@ internal sealed partial class ReplicaGroup : IDisposable
             target = LogIndex.Min(target, LogIndex.Min(_status.CompactionFloor, _sender.CompactionLimit));
         }
 
-        target = LogIndex.Min(target + -(_isLogFull ? 0 : _settings.TrailingEntries), _status.DurableIndex + -1);
-        if (target <= _log.Base.Index || !(
-            _isCompactionDue || _isLogFull || target - _log.Base.Index >= _settings.TrailingEntries))
+        long trailing = Math.Min(_settings.TrailingEntries, _settings.TrailingBytesMax / _log.MeanEntryBytes);
+        target = LogIndex.Min(target + -(_isLogFull ? 0 : trailing), _status.DurableIndex + -1);
+        if (target <= _log.Base.Index || !(_isCompactionDue || _isLogFull || target - _log.Base.Index >= trailing))
         {
             return;
         }

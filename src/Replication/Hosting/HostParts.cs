@@ -84,6 +84,7 @@ internal sealed class HostParts
         EntryCacheBytesMax = Options.EntryCacheBytesMax,
         CheckpointLogBytes = Options.CheckpointLogBytes,
         LogBytesMax = Options.LogBytesMax,
+        TrailingBytesMax = Options.CheckpointLogBytes / 8,
         Snapshots = new SnapshotSettings
         {
             BytesPerSecondMax = Options.SnapshotBytesPerSecondMax, DiskReserveBytes = Options.DiskReserveBytes,

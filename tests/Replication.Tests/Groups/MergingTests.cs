@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Shell;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Quorums;
@@ -71,8 +72,60 @@ public sealed class MergingTests
     }
 
     [Fact]
-    public void The_trailing_entries_never_fill_a_short_log() =>
-        Assert.Equal(256, new GroupSettings { LogBytesMax = 1 << 20, TrailingEntries = 1024 }.MergedBytesMax);
+    public void All_of_an_entry_end_as_unknown_once_when_the_host_fails()
+    {
+        TestProposal[] puts = [Put("a"), Put("b")];
+        _cluster.RunFor(0.0001);
+
+        _leader.Executor.Fail(new IOException("The disk is gone."));
+
+        Assert.All(puts, put => Assert.Equal((WriteOutcome.Indeterminate, 1), (put.Result!.Value.Outcome, put.Ends)));
+        Assert.Equal(puts[0].Result!.Value.Id, puts[1].Result!.Value.Id);
+    }
+
+    [Fact]
+    public async Task A_caller_that_gives_up_leaves_the_entry_to_the_others()
+    {
+        MonotonicClock clock = new(TimeProvider.System);
+        (LoopInbox inbox, CompletionQueue completions) = (new(clock), new(clock));
+        HostedGroupClient client = new(_leader.Group, inbox, clock, completions, callersStep: false, () => null);
+        using CancellationTokenSource patience = new();
+        ValueTask<WriteOutcome> impatient = CallAsync("first", patience.Token);
+        TestProposal other = Put("second");
+        _cluster.RunFor(0.0001);
+
+        await patience.CancelAsync();
+        Assert.Equal(WriteOutcome.Indeterminate, await impatient);
+        ValueTask<WriteOutcome> next = CallAsync("third", CancellationToken.None);
+        _cluster.RunFor(0.2);
+        completions.Send();
+
+        Assert.True(other.IsCommitted);
+        Assert.Equal(WriteOutcome.Committed, await next);
+        Assert.Matches("^[^|]*first[^|]*second[^|]*[|][^|]*third[^|]*$", string.Join('|', _leader.Machine.Commands));
+
+        ValueTask<WriteOutcome> CallAsync(string key, CancellationToken token)
+        {
+            ValueTask<WriteOutcome> call = client.ProposeSmallAsync(
+                TestReplica.Command(TestReplica.Put(key, "v")), null, (in end) => end.Outcome, token);
+            _leader.Post((Proposal)inbox.TakeAll()!);
+            return call;
+        }
+    }
+
+    [Fact]
+    public void Of_large_entries_fewer_trail_behind_a_checkpoint()
+    {
+        SteppedCluster cluster = new(
+            settings: boot => new GroupSettings { BootId = boot, CheckpointLogBytes = 4000, TrailingBytesMax = 5000 });
+        SteppedNode leader = cluster.ElectLeader();
+        for (int i = 0; i < 100; i++)
+        {
+            cluster.Commit(leader, new string('x', 1000));
+        }
+
+        Assert.InRange(leader.Status.LogBytes, 5000, 14_000);
+    }
 
     private TestProposal Put(string key)
     {

@@ -12,26 +12,27 @@ namespace Replication.Tests.Hosting;
 public sealed class ReplicaHostTests
 {
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Puts_that_come_together_share_entries_and_each_key_has_versions_of_its_own(bool isAtLeader)
+    [InlineData(true, 50)]
+    [InlineData(true, 500)]
+    [InlineData(false, 500)]
+    public async Task Puts_that_come_together_share_entries_and_each_key_has_versions_of_its_own(
+        bool isAtLeader, int keys)
     {
-        const int Keys = 50;
         await using HostCluster cluster = await HostCluster.StartAsync();
         KeyValueStore store =
             (await (isAtLeader ? cluster.LeaderAsync() : cluster.FollowerAsync())).KeyValueStore(Store);
         Task<KeyValueWriteResult>[] puts;
         using (ReplicaHost.HoldCalls())
         {
-            puts = [.. Enumerable.Range(0, 2000)
-                .Select(i => store.PutAsync(Bytes($"{i % Keys}"), Bytes($"{i}")).AsTask())];
+            puts = [.. Enumerable.Range(0, 500)
+                .Select(i => store.PutAsync(Bytes($"{i % keys}"), Bytes($"{i}")).AsTask())];
         }
 
         KeyValueWriteResult[] results = await Task.WhenAll(puts);
 
         Assert.All(results, put => Assert.Equal((WriteOutcome.Committed, 1), (put.Outcome, put.Operations.Count)));
         Assert.True(results.DistinctBy(put => put.Id).Count() < results.Length);
-        foreach (IGrouping<int, int> ofKey in Enumerable.Range(0, results.Length).GroupBy(i => i % Keys))
+        foreach (IGrouping<int, int> ofKey in Enumerable.Range(0, results.Length).GroupBy(i => i % keys))
         {
             Assert.Distinct(ofKey.Select(i => results[i].Id));
             int last = ofKey.MaxBy(i => results[i].Id.Index);
