@@ -56,6 +56,10 @@ internal sealed record SimulationConfig
     /// <summary>Gets how many clients write in one session together.</summary>
     public int ClientsPerSession { get; init; } = 1;
 
+    /// <summary>Gets whether two of three calls of a store are puts, and none of them has a request id: such puts
+    /// share entries.</summary>
+    public bool IsMostlyPuts { get; init; }
+
     public long HeartbeatMilliseconds { get; init; } = 50;
 
     /// <summary>Gets the time between two heartbeats of an idle group; 0 as of others.</summary>

@@ -115,6 +115,7 @@ internal static class SimulationProfiles
             WriteTimeoutMilliseconds = Math.Max(random.LogBetween(100, 20_000), 4 * broadcast),
             SessionTimeoutMilliseconds = random.Chance(0.5) ? random.LogBetween(1_000, 60_000) : 600_000,
             IsDeep = seed % 20 == 0,
+            IsMostlyPuts = random.Chance(0.1),
         };
     }
 

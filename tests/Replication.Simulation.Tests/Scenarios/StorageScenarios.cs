@@ -55,12 +55,12 @@ public sealed class StorageScenarios
         {
             Config = Base.Config with
             {
-                Clients = 32, OperationsPerSecond = 2_000, RegisterKeys = 8, FlushMicroseconds = 5_000,
+                Clients = 32, IsMostlyPuts = true, RegisterKeys = 32, FlushMicroseconds = 5_000,
             },
             Faults = [.. Every(1_200, at => new PlannedFault(at, FaultKind.PowerLossOfAll, 0, 0, 100, 0))],
         }).Reach(Probe.PutsMerged, Probe.UnsyncedLostWithPower);
 
-        Assert.True(result.Probes[Probe.PutsMerged] >= 5, $"{result.Probes[Probe.PutsMerged]} entries were shared");
+        Assert.True(result.Probes[Probe.PutsMerged] >= 50, $"{result.Probes[Probe.PutsMerged]} entries were shared");
     }
 
     [Fact]

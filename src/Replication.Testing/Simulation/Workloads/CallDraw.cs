@@ -15,7 +15,7 @@ internal sealed class CallDraw(SimulationConfig config)
     public PlannedCall Next(SimulatedClient client)
     {
         RandomStream random = client.Random;
-        int kind = random.Below(100);
+        int kind = random.Below(config.IsMostlyPuts ? 260 : 100);
         int group = DrawGroup(random, client.NextAt);
         int key = (random.Below(config.RegisterKeys) * config.Groups) + group;
         return kind switch
@@ -24,7 +24,7 @@ internal sealed class CallDraw(SimulationConfig config)
             < 48 => New(client, OperationKind.ReadPrefix, key),
             < 51 => New(client, OperationKind.Scan, group, DrawLimit(random)),
             < 55 => New(client, OperationKind.ScanPrefix, group, DrawLimit(random)),
-            < 69 => New(client, OperationKind.Write, key, ++_lastValue),
+            < 69 or >= 100 => New(client, OperationKind.Write, key, ++_lastValue),
             < 79 => New(client, OperationKind.CompareAndSet, key, ++_lastValue, client.Seen.GetValueOrDefault(key)),
             < 81 => New(client, OperationKind.Delete, key),
             < 84 => New(client, OperationKind.Increment, group),

@@ -141,7 +141,8 @@ internal sealed class SimulatedClient : SimulationActor
             Group = record.Plan.GroupOf(_cluster.Config.Groups),
         };
         _callDeadline = _cluster.Now + (_cluster.Config.ClientTimeoutMilliseconds * Millisecond);
-        if (WantsSession && _slot[_call.Group] is { } session && record.IsWrite)
+        if (WantsSession && _slot[_call.Group] is { } session && record.IsWrite
+            && !(_cluster.Config.IsMostlyPuts && record.Kind == OperationKind.Write))
         {
             _call.Request = session.Next();
             _cluster.Groups[_call.Group].Oracle.Proposals.Given(_call.Request);
