@@ -9,6 +9,9 @@ internal sealed class HeldBackCollections : IDisposable
     // What a node with two million keys allocates.
     private const long BytesMax = 512L << 20;
 
+    // Between two pauses the node answers its peers.
+    private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(750);
+
     public HeldBackCollections()
     {
         try
@@ -33,6 +36,19 @@ internal sealed class HeldBackCollections : IDisposable
         catch (InvalidOperationException)
         {
             // It ended by itself just now.
+        }
+
+        _ = AgeAsync();
+    }
+
+    // What was read is young, and costs a long pause for each generation that it moves up. Better now, as a follower
+    // that nobody waits for, than when the node next allocates much: as it takes the lead in a rolling restart.
+    private static async Task AgeAsync()
+    {
+        for (int generation = 0; generation < GC.MaxGeneration; generation++)
+        {
+            await Task.Delay(Rest).ConfigureAwait(false);
+            GC.Collect(generation, GCCollectionMode.Forced, blocking: true, compacting: false);
         }
     }
 }
