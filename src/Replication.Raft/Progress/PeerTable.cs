@@ -1,5 +1,5 @@
-using Replication.Raft.Members;
 using Replication.Raft.Log;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
