@@ -28,7 +28,7 @@ public sealed class VersionTreeTests
             }
             else if (model.ContainsKey(key))
             {
-                tree.Remove(Encoding.ASCII.GetBytes(key));
+                tree.Remove(Encoding.Latin1.GetBytes(key));
                 model = model.Remove(key);
             }
 
@@ -45,6 +45,36 @@ public sealed class VersionTreeTests
         }
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void Keys_that_differ_late_or_only_by_zeros_at_the_end_keep_their_order(int seed)
+    {
+        string[] parts = ["\0", "\0\0\0\0", "\u00ff", "\u0080", "a", "a long way together"];
+        Random random = new(seed);
+        VersionTree tree = new();
+        var model = ImmutableSortedDictionary.Create<string, KeyVersion>(StringComparer.Ordinal);
+        for (int wave = 0; wave < 4; wave++)
+        {
+            for (int step = 0; step < 6000; step++)
+            {
+                string key = string.Concat(random.GetItems(parts, random.Next(1, 8)));
+                Assert.Same(model.GetValueOrDefault(key), VersionTree.Find(tree.Root, Encoding.Latin1.GetBytes(key)));
+                model = model.SetItem(key, Put(tree, key, step));
+            }
+
+            TreeNode full = tree.Freeze();
+            string[] gone = [.. model.Keys.Where((_, rank) => rank < 1000 || random.Next(10) > 0)];
+            random.Shuffle(gone);
+            Array.ForEach(gone, key => tree.Remove(Encoding.Latin1.GetBytes(key)));
+
+            Assert.True(Depth(full) > 2, "branches were split");
+            AssertHolds(full, model, 0);
+            model = model.RemoveRange(gone);
+            AssertHolds(tree.Root, model, 0);
+        }
+    }
+
     [Fact]
     public void Removing_every_key_leaves_an_empty_leaf()
     {
@@ -57,7 +87,7 @@ public sealed class VersionTreeTests
         TreeNode full = tree.Seal();
         for (int i = 0; i < 3000; i++)
         {
-            tree.Remove(Encoding.ASCII.GetBytes($"{i * 7 % 3000:D5}"));
+            tree.Remove(Encoding.Latin1.GetBytes($"{i * 7 % 3000:D5}"));
         }
 
         Assert.Equal(0, Assert.IsType<TreeLeaf>(tree.Root).Count);
@@ -113,12 +143,12 @@ public sealed class VersionTreeTests
         Put(tree, "00500x", 1001);
         tree.Remove("00501"u8);
         Assert.Equal(Enumerable.Range(0, 1000).Select(i => $"{i:D5}"),
-            KeysFrom(root, string.Empty).Select(version => Encoding.ASCII.GetString(version.Key)));
+            KeysFrom(root, string.Empty).Select(version => Encoding.Latin1.GetString(version.Key)));
     }
 
     private static KeyVersion Put(VersionTree tree, string key, int step)
     {
-        byte[] bytes = Encoding.ASCII.GetBytes(key);
+        byte[] bytes = Encoding.Latin1.GetBytes(key);
         ref KeyVersion? slot = ref tree.Slot(bytes, KeyCache.HashOf(bytes), out byte[] stored);
         slot = new KeyVersion(stored, Array.Empty<byte>(), new LogIndex(step), default);
         return slot;
@@ -132,13 +162,13 @@ public sealed class VersionTreeTests
             expected.Where(pair => string.CompareOrdinal(pair.Key, bound) >= 0).Select(pair => pair.Value),
                 KeysFrom(root, bound));
         Assert.All(expected, pair =>
-            Assert.Same(pair.Value, VersionTree.Find(root, Encoding.ASCII.GetBytes(pair.Key))));
-        Assert.Null(VersionTree.Find(root, Encoding.ASCII.GetBytes(bound)));
+            Assert.Same(pair.Value, VersionTree.Find(root, Encoding.Latin1.GetBytes(pair.Key))));
+        Assert.Null(VersionTree.Find(root, Encoding.Latin1.GetBytes(bound)));
     }
 
     private static IEnumerable<KeyVersion> KeysFrom(TreeNode root, string from)
     {
-        TreeCursor cursor = new(root, Encoding.ASCII.GetBytes(from));
+        TreeCursor cursor = new(root, Encoding.Latin1.GetBytes(from));
         while (cursor.MoveNext())
         {
             yield return cursor.Current;

@@ -1,4 +1,5 @@
 using System.IO.Hashing;
+using System.Numerics;
 using Replication.Primitives;
 
 namespace Replication.Storage.Engine.Tree;
@@ -12,6 +13,7 @@ namespace Replication.Storage.Engine.Tree;
 internal sealed class KeyCache
 {
     private const int Ways = 4;
+    private const int PlacesMax = 1 << 30;
     private Place[] _places = new Place[4 * Ways];
 
     public static uint HashOf(ReadOnlySpan<byte> key) => (uint)XxHash3.HashToUInt64(key);
@@ -61,9 +63,9 @@ internal sealed class KeyCache
     public void Set(TreeKey key, long keys)
     {
         // Were it fuller, sets would often have more keys than places, and each of those would cost a way down.
-        if (keys > _places.Length / 2 && _places.Length < Array.MaxLength / 2)
+        if (keys > _places.Length / 2 && _places.Length < PlacesMax)
         {
-            _places = new Place[_places.Length * 2];
+            _places = new Place[Math.Min(BitOperations.RoundUpToPowerOf2((ulong)keys * 2), PlacesMax)];
         }
 
         Span<Place> set = SetOf(key.Hash);

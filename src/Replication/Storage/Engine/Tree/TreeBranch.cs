@@ -3,20 +3,29 @@ namespace Replication.Storage.Engine.Tree;
 /// <summary>Children in order; a child holds the keys from its lower bound up to that of the next.</summary>
 internal sealed class TreeBranch : TreeNode
 {
-    private readonly TreeNode[] _children;
+    // Of all children but the first. Copies share the array, so it is replaced and never written.
+    private byte[][] _bounds;
+    private Slots<TreeNode> _children;
 
-    /// <summary>Creates a branch above one child.</summary>
-    public TreeBranch(long batch, TreeNode child)
-        : base(batch, new byte[Capacity][], batch, 1)
+    /// <summary>Creates a branch above children.</summary>
+    /// <param name="batch">The batch that may write it.</param>
+    /// <param name="children">At least one.</param>
+    /// <param name="bounds">The lower bounds of all but the first.</param>
+    public TreeBranch(long batch, ReadOnlySpan<TreeNode> children, byte[][] bounds)
+        : base(batch)
     {
-        _children = new TreeNode[Capacity];
-        _children[0] = child;
+        children.CopyTo(_children);
+        Count = children.Length;
+        _bounds = bounds;
+        KeysChanged(bounds.Length);
     }
 
-    private TreeBranch(long batch, byte[][] keys, long keysBatch, int count, TreeNode[] children)
-        : base(batch, keys, keysBatch, count)
+    private TreeBranch(long batch, TreeBranch original)
+        : base(batch, original)
     {
-        _children = children;
+        Count = original.Count;
+        _bounds = original._bounds;
+        _children = original._children;
     }
 
     /// <summary>Gets or sets a child; set by the owning batch only.</summary>
@@ -26,58 +35,47 @@ internal sealed class TreeBranch : TreeNode
         set => _children[index] = value;
     }
 
+    /// <inheritdoc/>
+    public override byte[] KeyAt(int index) => _bounds[index];
+
     /// <summary>Finds the child that would hold a key.</summary>
     public int IndexOf(ReadOnlySpan<byte> key)
     {
-        byte[][] keys = Keys;
-        int low = 1;
-        int high = Count - 1;
-        while (low <= high)
-        {
-            int middle = (low + high) >>> 1;
-            if (key.SequenceCompareTo(keys[middle]) >= 0)
-            {
-                low = middle + 1;
-            }
-            else
-            {
-                high = middle - 1;
-            }
-        }
-
-        return high;
+        int bound = Search(key);
+        return bound < 0 ? ~bound : bound + 1;
     }
 
-    /// <summary>Inserts a child.</summary>
-    public void Insert(int index, byte[] bound, TreeNode child)
+    /// <summary>Inserts a child, with its lower bound, behind that of an index.</summary>
+    public void InsertBehind(int index, byte[] bound, TreeNode child)
     {
-        InsertKey(index, bound);
-        Array.Copy(_children, index, _children, index + 1, Count - index);
-        _children[index] = child;
-        Count++;
+        _children[(index + 1)..Count++].CopyTo(_children[(index + 2)..]);
+        _children[index + 1] = child;
+        _bounds = [.. _bounds.AsSpan(0, index), bound, .. _bounds.AsSpan(index)];
+        KeyInserted(index, bound);
     }
 
-    /// <summary>Removes a child.</summary>
+    /// <summary>Removes a child; its range goes to the one before it, that of the first to the next.</summary>
     public void RemoveAt(int index)
     {
-        RemoveKey(index);
-        Array.Copy(_children, index + 1, _children, index, Count - index - 1);
-        _children[Count - 1] = null!;
-        Count--;
+        _children[(index + 1)..Count--].CopyTo(_children[index..]);
+        _children[Count] = null!;
+        if (Count > 0)
+        {
+            int bound = Math.Max(0, index - 1);
+            _bounds = [.. _bounds.AsSpan(0, bound), .. _bounds.AsSpan(bound + 1)];
+            KeyRemoved(bound);
+        }
     }
 
     /// <inheritdoc/>
-    public override TreeNode Split(int at)
+    public override TreeNode Split(int at, out byte[] bound)
     {
-        int moved = Count - at;
-        TreeNode[] children = new TreeNode[Capacity];
-        byte[][] keys = new byte[Capacity][];
-        Array.Copy(Keys, at, keys, 0, moved);
-        Array.Copy(_children, at, children, 0, moved);
-        TreeBranch right = new(Batch, keys, Batch, moved, children);
-        CutKeys(at);
-        Array.Clear(_children, at, moved);
+        bound = _bounds[at - 1];
+        TreeBranch right = new(Batch, _children[at..Count], _bounds[at..]);
+        _children[at..Count].Clear();
         Count = at;
+        _bounds = _bounds[..(at - 1)];
+        KeysChanged(_bounds.Length);
         return right;
     }
 
@@ -85,15 +83,11 @@ internal sealed class TreeBranch : TreeNode
     public override void Append(TreeNode right, byte[] bound)
     {
         TreeBranch branch = (TreeBranch)right;
-        AppendKeys(branch, bound);
-        Array.Copy(branch._children, 0, _children, Count, branch.Count);
+        branch._children[..branch.Count].CopyTo(_children[Count..]);
         Count += branch.Count;
+        _bounds = [.. _bounds, bound, .. branch._bounds];
+        KeysChanged(_bounds.Length);
     }
 
-    private protected override TreeNode Copy(long batch)
-    {
-        TreeNode[] children = new TreeNode[Capacity];
-        Array.Copy(_children, children, Count);
-        return new TreeBranch(batch, Keys, SharedKeysBatch, Count, children);
-    }
+    private protected override TreeNode Copy(long batch) => new TreeBranch(batch, this);
 }

@@ -33,7 +33,7 @@ internal struct TreeCursor
     public readonly KeyVersion Current => _leaf![_index].Newest!;
 
     /// <summary>Gets the key it stands on.</summary>
-    public readonly ReadOnlySpan<byte> Key => _leaf!.Keys[_index];
+    public readonly ReadOnlySpan<byte> Key => _leaf!.KeyAt(_index);
 
     /// <summary>Goes to the next key.</summary>
     /// <returns>Whether there is one.</returns>

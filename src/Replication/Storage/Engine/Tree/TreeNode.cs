@@ -1,96 +1,131 @@
+using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
+
 namespace Replication.Storage.Engine.Tree;
 
 /// <summary>A node of the tree. Written in place only by the batch that made it; frozen from then on.</summary>
+/// <remarks>Each key is an object of its own, which a search would wait for. So the node holds the head of each: four
+/// bytes behind the prefix that all share (Graefe and Larson, "B-tree indexes and CPU caches", 2001).</remarks>
 internal abstract class TreeNode
 {
     /// <summary>The most keys of a leaf and the most children of a branch.</summary>
     public const int Capacity = 32;
 
-    private protected TreeNode(long batch, byte[][] keys, long keysBatch, int count)
+    private ReadOnlyMemory<byte> _prefix;
+    private Slots<uint> _heads;
+
+    private protected TreeNode(long batch) => Batch = batch;
+
+    private protected TreeNode(long batch, TreeNode original)
     {
         Batch = batch;
-        Keys = keys;
-        KeysBatch = keysBatch;
-        Count = count;
+        KeyCount = original.KeyCount;
+        _prefix = original._prefix;
+        _heads = original._heads;
     }
 
     /// <summary>Gets the batch that may write this node in place.</summary>
     public long Batch { get; }
 
-    /// <summary>Gets how many keys or children there are.</summary>
+    /// <summary>Gets how many keys a leaf has, or how many children a branch.</summary>
     public int Count { get; private protected set; }
 
     public bool IsFull => Count == Capacity;
 
-    /// <summary>Gets the keys of a leaf, or the lower bounds of a branch's children (that of the first is not
-    /// used).</summary>
-    /// <remarks>An update of a value changes no key, so copies share this array until a key comes or goes.</remarks>
-    public byte[][] Keys { get; private set; }
+    public byte[] LastKey => KeyAt(KeyCount - 1);
 
-    private long KeysBatch { get; set; }
+    private int KeyCount { get; set; }
+
+    /// <summary>Gets a key of a leaf, or the bound between a branch's child of this index and the next.</summary>
+    public abstract byte[] KeyAt(int index);
 
     /// <summary>Gets a node that a batch may write in place: this one, or a copy.</summary>
     public TreeNode Own(long batch) => Batch == batch ? this : Copy(batch);
 
-    /// <summary>Moves the upper half to a new node on the right.</summary>
+    /// <summary>Moves the upper part to a new node on the right.</summary>
     /// <param name="at">How many stay.</param>
-    public abstract TreeNode Split(int at);
+    /// <param name="bound">The lower bound of the new node.</param>
+    public abstract TreeNode Split(int at, out byte[] bound);
 
     /// <summary>Takes in everything of the node to the right.</summary>
     /// <param name="right">It.</param>
-    /// <param name="bound">The lower bound of its first child, where it is a branch.</param>
+    /// <param name="bound">Its lower bound.</param>
     public abstract void Append(TreeNode right, byte[] bound);
 
     private protected abstract TreeNode Copy(long batch);
 
-    private protected long SharedKeysBatch => KeysBatch;
-
-    private protected void InsertKey(int index, byte[] key)
+    /// <summary>Gives the index of a key, or the complement of where it would be.</summary>
+    private protected int Search(ReadOnlySpan<byte> key)
     {
-        byte[][] target = OwnKeys(out byte[][] source);
-        Array.Copy(source, index, target, index + 1, Count - index);
-        target[index] = key;
-        Keys = target;
-    }
-
-    private protected void RemoveKey(int index)
-    {
-        byte[][] target = OwnKeys(out byte[][] source);
-        Array.Copy(source, index + 1, target, index, Count - index - 1);
-        target[Count - 1] = null!;
-        Keys = target;
-    }
-
-    private protected void CutKeys(int at)
-    {
-        byte[][] target = OwnKeys(out _);
-        Array.Clear(target, at, Count - at);
-        Keys = target;
-    }
-
-    private protected void AppendKeys(TreeNode right, byte[]? bound)
-    {
-        byte[][] target = OwnKeys(out _);
-        Array.Copy(right.Keys, 0, target, Count, right.Count);
-        if (bound is not null)
+        if (!HasPrefix(key))
         {
-            target[Count] = bound;
+            return key.SequenceCompareTo(_prefix.Span) < 0 ? ~0 : ~KeyCount;
         }
 
-        Keys = target;
-    }
-
-    private byte[][] OwnKeys(out byte[][] source)
-    {
-        source = Keys;
-        if (KeysBatch == Batch)
+        uint head = HeadOf(key);
+        int low = 0;
+        int high = KeyCount - 1;
+        while (low <= high)
         {
-            return source;
+            int middle = (low + high) >>> 1;
+            uint other = _heads[middle];
+            int order = head > other ? 1 : head < other ? -1 : key.SequenceCompareTo(KeyAt(middle));
+            if (order == 0)
+            {
+                return middle;
+            }
+
+            (low, high) = order > 0 ? (middle + 1, high) : (low, middle - 1);
         }
 
-        byte[][] copy = new byte[Capacity][];
-        Array.Copy(source, copy, Count);
-        KeysBatch = Batch;
-        return copy;
+        return ~low;
+    }
+
+    private protected void KeyInserted(int index, byte[] key)
+    {
+        if (KeyCount == 0 || !HasPrefix(key))
+        {
+            KeysChanged(KeyCount + 1);
+            return;
+        }
+
+        _heads[index..KeyCount++].CopyTo(_heads[(index + 1)..]);
+        _heads[index] = HeadOf(key);
+    }
+
+    private protected void KeyRemoved(int index) => _heads[(index + 1)..KeyCount--].CopyTo(_heads[index..]);
+
+    private protected void KeysChanged(int count)
+    {
+        KeyCount = count;
+        _prefix = count == 0 ? default : KeyAt(0).AsMemory(0, KeyAt(0).AsSpan().CommonPrefixLength(LastKey));
+        for (int index = 0; index < count; index++)
+        {
+            _heads[index] = HeadOf(KeyAt(index));
+        }
+    }
+
+    private bool HasPrefix(ReadOnlySpan<byte> key) => _prefix.IsEmpty || key.StartsWith(_prefix.Span);
+
+    // Heads that differ are in the order of their keys; equal ones tell nothing.
+    private uint HeadOf(ReadOnlySpan<byte> key)
+    {
+        ReadOnlySpan<byte> rest = key[_prefix.Length..];
+        if (!BinaryPrimitives.TryReadUInt32BigEndian(rest, out uint head))
+        {
+            for (int at = 0; at < rest.Length; at++)
+            {
+                head |= (uint)rest[at] << (24 - (8 * at));
+            }
+        }
+
+        return head;
+    }
+
+    /// <summary>An array within the node's own memory.</summary>
+    [InlineArray(Capacity)]
+    private protected struct Slots<T>
+    {
+        private T _first;
     }
 }

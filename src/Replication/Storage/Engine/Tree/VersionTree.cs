@@ -199,28 +199,27 @@ internal sealed class VersionTree
             return _root;
         }
 
-        TreeBranch above = new(_batch, _root);
-        TreeNode right = _root.Split(TreeNode.Capacity / 2);
-        above.Insert(1, right.Keys[0], right);
-        _root = above;
-        return above;
+        TreeNode right = _root.Split(TreeNode.Capacity / 2, out byte[] bound);
+        _root = new TreeBranch(_batch, [_root, right], [bound]);
+        return _root;
     }
 
     private TreeNode OwnChild(TreeBranch branch, int index)
     {
-        TreeNode child = Own(branch[index]);
-        branch[index] = child;
-        return child;
+        if (branch[index].Batch != _batch)
+        {
+            branch[index] = Own(branch[index]);
+        }
+
+        return branch[index];
     }
 
     private static TreeNode SplitChild(TreeBranch branch, int index, TreeNode child, ReadOnlySpan<byte> key)
     {
         // Keys that come in rising order fill their leaves: only the last key moves.
-        bool rising = index == branch.Count - 1
-            && key.SequenceCompareTo(child.Keys[child.Count - 1]) > 0;
-        TreeNode right = child.Split(rising ? TreeNode.Capacity - 1 : TreeNode.Capacity / 2);
-        byte[] bound = right.Keys[0];
-        branch.Insert(index + 1, bound, right);
+        bool rising = index == branch.Count - 1 && key.SequenceCompareTo(child.LastKey) > 0;
+        TreeNode right = child.Split(rising ? TreeNode.Capacity - 1 : TreeNode.Capacity / 2, out byte[] bound);
+        branch.InsertBehind(index, bound, right);
         return key.SequenceCompareTo(bound) >= 0 ? right : child;
     }
 
@@ -264,7 +263,7 @@ internal sealed class VersionTree
         }
 
         TreeNode target = OwnChild(parent, left);
-        target.Append(OwnChild(parent, left + 1), parent.Keys[left + 1]);
+        target.Append(OwnChild(parent, left + 1), parent.KeyAt(left));
         parent.RemoveAt(left + 1);
     }
 }
