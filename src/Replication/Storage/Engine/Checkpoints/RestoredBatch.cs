@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Primitives;
 using Replication.Storage.Engine.Values;
 
 namespace Replication.Storage.Engine.Checkpoints;
@@ -9,20 +10,24 @@ internal sealed class RestoredBatch
 {
     private const int RecordsMax = 1 << 17;
     private const int KeyBytesMax = 1 << 24;
-    private readonly List<Record> _records = [];
+
+    // After so many others what was asked for has arrived.
+    private const int FetchDistance = 4;
+
+    private Record[] _records = [];
     private ulong[] _beginnings = [];
     private int[] _order = [];
     private byte[] _keys = [];
     private int _keyBytes;
 
-    public int Count => _records.Count;
+    public int Count { get; private set; }
 
     /// <summary>Gets or sets the bytes of records between them that count for nothing.</summary>
     public long VoidBytes { get; set; }
 
-    public bool IsFull => _records.Count == RecordsMax || _keyBytes > KeyBytesMax;
+    public bool IsFull => Count == RecordsMax || _keyBytes > KeyBytesMax;
 
-    public Record this[int at] => _records[at];
+    public ref readonly Record this[int at] => ref _records[at];
 
     /// <summary>Gets the places of the sorted records in the order of their keys, those of one key in order of
     /// address.</summary>
@@ -40,16 +45,34 @@ internal sealed class RestoredBatch
             Array.Resize(ref _keys, Math.Max(2 * _keys.Length, _keyBytes + Math.Max(key.Length, 1 << 10)));
         }
 
+        if (Count == _records.Length)
+        {
+            Array.Resize(ref _records, Math.Clamp(8 * Count, 32, RecordsMax));
+        }
+
         key.CopyTo(_keys.AsSpan(_keyBytes));
-        _records.Add(new Record(head, _keyBytes, valueBytes, address));
+        _records[Count++] = new Record(head, _keyBytes, valueBytes, address);
         _keyBytes += key.Length;
     }
 
     public ReadOnlySpan<byte> KeyOf(int at) => _keys.AsSpan(_records[at].KeyAt, _records[at].Head.KeyBytes);
 
+    /// <summary>Has the processor fetch what soon follows a place in <see cref="InOrderOfKeys"/>.</summary>
+    public void FetchAhead(int rank)
+    {
+        if (rank + (2 * FetchDistance) < Count)
+        {
+            // A record may end in the line where the next one begins.
+            int at = _order[rank + (2 * FetchDistance)];
+            Prefetch.At(in _records[at]);
+            Prefetch.At(in _records[Math.Min(at + 1, Count - 1)]);
+            Prefetch.At(in _keys[_records[_order[rank + FetchDistance]].KeyAt]);
+        }
+    }
+
     public void Clear()
     {
-        _records.Clear();
+        Count = 0;
         _keyBytes = 0;
         VoidBytes = 0;
     }

@@ -96,12 +96,15 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
     /// <summary>Takes in what was visited last.</summary>
     public void TakeRest()
     {
+        _batch.SortByKeys();
         WaitForTaken();
         Take(_batch);
     }
 
     private void TakeBatchBeside()
     {
+        // Here, since to read a batch takes less time than to take one in.
+        _batch.SortByKeys();
         WaitForTaken();
         RestoredBatch full = _batch;
         _batch = _taken ?? new RestoredBatch();
@@ -122,7 +125,6 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
 
     private void Take(RestoredBatch batch)
     {
-        batch.SortByKeys();
         LandedChunk[] chunks = new LandedChunk[Math.Max(1, LandedChunk.CountFor(batch.Count))];
         for (int at = 0; at < chunks.Length; at++)
         {
@@ -132,8 +134,10 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
         }
 
         chunks[0].UnlistedBytes = batch.VoidBytes;
-        foreach (int at in batch.InOrderOfKeys)
+        for (int rank = 0; rank < batch.Count; rank++)
         {
+            batch.FetchAhead(rank);
+            int at = batch.InOrderOfKeys[rank];
             LandedChunk chunk = chunks[at / LandedChunk.Places];
             if (batch[at].Head.IsTombstone)
             {
