@@ -17,6 +17,10 @@ internal sealed class EndpointSet : IDisposable
     private Endpoint _preferred;
     private volatile bool _isDisposed;
 
+    // The leader that the preferred node passes calls on to, until one call has tried it.
+    private volatile Endpoint? _behind;
+    private bool _isProbing;
+
     public EndpointSet(ReplicationClientOptions options, TimeProvider time, ILogger logger)
     {
         (_options, _time, _logger) = (options, time, logger);
@@ -54,27 +58,57 @@ internal sealed class EndpointSet : IDisposable
         }
     }
 
-    /// <summary>A node named the leader: it is asked from now on, unless it was found unreachable just now.</summary>
+    /// <summary>A node refused a call and named the leader: that is asked from now on, unless it was found unreachable
+    /// just now.</summary>
     public void LeaderIs(string address)
     {
-        if (!Uri.TryCreate(address, UriKind.Absolute, out Uri? leader)
-            || !ReplicationClientOptionsValidation.IsUsable(leader, _options))
+        lock (_lock)
         {
-            return;
+            if (Learn(address) is { } leader)
+            {
+                Prefer(leader);
+            }
+        }
+    }
+
+    /// <summary>A node passed a call on to the leader. That way works, so only one call tries the direct one, which may
+    /// be closed or slow to open.</summary>
+    public void ForwardedTo(string address)
+    {
+        lock (_lock)
+        {
+            if (Learn(address) is { } leader && leader != _preferred)
+            {
+                _behind = leader;
+            }
+        }
+    }
+
+    /// <summary>Gives the leader if this call is the one to try it; then <see cref="EndProbe"/> must follow.</summary>
+    public Endpoint? TryBeginProbe()
+    {
+        if (_behind is null)
+        {
+            return null;
         }
 
         lock (_lock)
         {
-            Endpoint? endpoint = Find(leader);
-            if (endpoint is null && _endpoints.Count < EndpointsMax && !_isDisposed)
-            {
-                endpoint = new Endpoint(leader, _options, _time, _logger);
-                _endpoints.Add(endpoint);
-            }
+            Endpoint? probed = _isProbing ? null : _behind;
+            _isProbing |= probed is not null;
+            return probed;
+        }
+    }
 
-            if (endpoint is not null && !IsAvoided(endpoint))
+    /// <summary>All calls follow one that was served, unless another leader was named meanwhile.</summary>
+    public void EndProbe(Endpoint probed, bool wasServed)
+    {
+        lock (_lock)
+        {
+            _isProbing = false;
+            if (_behind == probed)
             {
-                Volatile.Write(ref _preferred, endpoint);
+                Prefer(wasServed ? probed : _preferred);
             }
         }
     }
@@ -92,6 +126,7 @@ internal sealed class EndpointSet : IDisposable
                 failed.AvoidedUntil = _time.GetTimestamp() + (long)(AvoidedFor.TotalSeconds * _time.TimestampFrequency);
             }
 
+            _behind = _behind == failed ? null : _behind;
             if (_preferred != failed)
             {
                 return;
@@ -104,7 +139,7 @@ internal sealed class EndpointSet : IDisposable
                 next = _endpoints[(start + 1 + i) % _endpoints.Count];
             }
 
-            Volatile.Write(ref _preferred, next);
+            Prefer(_behind ?? next);
         }
     }
 
@@ -118,6 +153,31 @@ internal sealed class EndpointSet : IDisposable
                 endpoint.Dispose();
             }
         }
+    }
+
+    private void Prefer(Endpoint endpoint)
+    {
+        Volatile.Write(ref _preferred, endpoint);
+        _behind = null;
+    }
+
+    // Null for a node that can't be asked now.
+    private Endpoint? Learn(string address)
+    {
+        if (!Uri.TryCreate(address, UriKind.Absolute, out Uri? uri)
+            || !ReplicationClientOptionsValidation.IsUsable(uri, _options))
+        {
+            return null;
+        }
+
+        Endpoint? endpoint = Find(uri);
+        if (endpoint is null && _endpoints.Count < EndpointsMax && !_isDisposed)
+        {
+            endpoint = new Endpoint(uri, _options, _time, _logger);
+            _endpoints.Add(endpoint);
+        }
+
+        return endpoint is null || IsAvoided(endpoint) ? null : endpoint;
     }
 
     private Endpoint? Find(Uri address) =>

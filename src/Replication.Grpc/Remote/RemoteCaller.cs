@@ -37,17 +37,18 @@ internal sealed class RemoteCaller(EndpointSet endpoints, TimeSpan callTimeout, 
                 return result with { IsCancelled = cancellationToken.IsCancellationRequested };
             }
 
+            Endpoint? probed = kind != CallKind.LocalRead && attempt == 0 ? endpoints.TryBeginProbe() : null;
             Endpoint endpoint =
-                kind == CallKind.LocalRead && attempt == 0 ? endpoints.Nearest : endpoints.Preferred;
+                probed ?? (kind == CallKind.LocalRead && attempt == 0 ? endpoints.Nearest : endpoints.Preferred);
             TimeSpan limit = kind == CallKind.Write || left < attemptTimeout ? left : attemptTimeout;
             try
             {
                 CallOptions options = new(limit, null, cancellationToken);
-                TResponse response = await method.CallAsync(endpoint.Connection, request, wrapped, options)
-                    .ConfigureAwait(false);
+                TResponse response = await Watch(
+                    probed, method.CallAsync(endpoint.Connection, request, wrapped, options)).ConfigureAwait(false);
                 if (method.LeaderOf(response) is { Address.Length: > 0 } leader)
                 {
-                    endpoints.LeaderIs(leader.Address);
+                    endpoints.ForwardedTo(leader.Address);
                 }
 
                 return new RemoteResult<TResponse> { Response = response };
@@ -95,6 +96,24 @@ internal sealed class RemoteCaller(EndpointSet endpoints, TimeSpan callTimeout, 
         }
 
         return false;
+    }
+
+    private ValueTask<TResponse> Watch<TResponse>(Endpoint? probed, ValueTask<TResponse> call) =>
+        probed is null ? call : ProbeAsync(probed, call);
+
+    private async ValueTask<TResponse> ProbeAsync<TResponse>(Endpoint probed, ValueTask<TResponse> call)
+    {
+        bool wasServed = false;
+        try
+        {
+            TResponse response = await call.ConfigureAwait(false);
+            wasServed = true;
+            return response;
+        }
+        finally
+        {
+            endpoints.EndProbe(probed, wasServed);
+        }
     }
 
     private async Task PauseAsync(int attempt, bool isElsewhere, CancellationToken cancellationToken)
