@@ -110,7 +110,7 @@ internal sealed class PeerConnection : IDisposable
         }
     }
 
-    /// <summary>Asks for a sign of life at each interval.</summary>
+    /// <summary>Asks for a sign of life at each interval, until it is stopped.</summary>
     /// <exception cref="TimeoutException">Nothing came in time.</exception>
     public async Task WatchAsync(CancellationToken stopping)
     {
@@ -118,7 +118,11 @@ internal sealed class PeerConnection : IDisposable
         Volatile.Write(ref _heardAt, _settings.Time.GetTimestamp());
         TimeSpan longest = _settings.KeepAliveInterval + _settings.KeepAliveTimeout;
         using PeriodicTimer timer = new(_settings.KeepAliveInterval, _settings.Time);
-        while (await timer.WaitForNextTickAsync(stopping).ConfigureAwait(false))
+
+        // A wait that is cancelled takes a stack trace: the first of a process holds the pool up for tens of
+        // milliseconds, just when a peer was lost.
+        using CancellationTokenRegistration stop = stopping.Register(timer.Dispose);
+        while (await timer.WaitForNextTickAsync(CancellationToken.None).ConfigureAwait(false))
         {
             TimeSpan silence = _settings.Time.GetElapsedTime(Volatile.Read(ref _heardAt));
             if (silence > longest)
