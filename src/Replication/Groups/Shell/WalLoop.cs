@@ -23,7 +23,7 @@ internal sealed class WalLoop
         _clock = clock;
         Inbox = new LoopInbox(clock);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);
-        Batches = new BatchInbox(_loop, Inbox);
+        Batches = new BatchInbox(_loop, Inbox, new ProcessorOffer(clock, static () => Thread.Yield()));
     }
 
     public LoopInbox Inbox { get; }
@@ -87,7 +87,7 @@ internal sealed class WalLoop
 
     // What an executor does after it has handed a batch over can wait; the disk, and the clients behind it, should not.
     // The writer just woken may be waiting for the executor's processor, even while another one is idle.
-    private sealed class BatchInbox(StepLoop loop, LoopInbox inbox) : IInbox
+    private sealed class BatchInbox(StepLoop loop, LoopInbox inbox, ProcessorOffer offer) : IInbox
     {
         // Behind fewer there is little left to do.
         private const int LargeBytes = 2048;
@@ -98,7 +98,7 @@ internal sealed class WalLoop
             inbox.Post(item);
             if (isLarge && !loop.IsOwnThread)
             {
-                Thread.Yield();
+                offer.Make();
             }
         }
     }
