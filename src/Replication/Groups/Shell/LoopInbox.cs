@@ -95,7 +95,7 @@ internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Handles what was added: here, in at most two steps, if the owner sleeps; else it does.</summary>
+    /// <summary>Handles what was added: here, if the owner sleeps; it does it otherwise.</summary>
     public void Run()
     {
         if (Volatile.Read(ref _state) != Asleep || IsEmpty || !TryMove(Asleep, Owned))
@@ -103,9 +103,7 @@ internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
             return;
         }
 
-        // What came during the step, often by it, needs no thread to wake up; but this one has work of its own.
-        Instant due = StepInPlace!();
-        Release(IsEmpty ? due : StepInPlace());
+        Release(StepInPlace!());
         Notify();
         if (Volatile.Read(ref _isWoken) != 0 || Volatile.Read(ref _due) < Volatile.Read(ref _sleepsUntil))
         {
