@@ -155,7 +155,7 @@ internal sealed class PeerLink : IAsyncDisposable
             Task first = await Task.WhenAny(ends).ConfigureAwait(false);
             if (first.IsCompletedSuccessfully)
             {
-                // Retired: the other one has its own rest to send.
+                // Retired or stopped: the other one may have its own rest to send.
                 first = Task.WhenAll(ends);
                 await first.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
@@ -174,7 +174,7 @@ internal sealed class PeerLink : IAsyncDisposable
         }
     }
 
-    /// <returns>Ends well only after the link was retired; throws when the connection breaks.</returns>
+    /// <returns>Ends well only after the link was retired or stopped; throws when the connection breaks.</returns>
     private async Task RunAsync(PeerConnection connection, CancellationToken stopping)
     {
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(stopping);

@@ -19,7 +19,7 @@ internal sealed class EndpointSet : IDisposable
 
     // The leader that the preferred node passes calls on to, until one call has tried it.
     private volatile Endpoint? _behind;
-    private bool _isProbing;
+    private Endpoint? _probed;
 
     public EndpointSet(ReplicationClientOptions options, TimeProvider time, ILogger logger)
     {
@@ -58,8 +58,7 @@ internal sealed class EndpointSet : IDisposable
         }
     }
 
-    /// <summary>A node refused a call and named the leader: that is asked from now on, unless it was found unreachable
-    /// just now.</summary>
+    /// <summary>A node named the leader: it is asked from now on, unless it was found unreachable just now.</summary>
     public void LeaderIs(string address)
     {
         lock (_lock)
@@ -77,9 +76,9 @@ internal sealed class EndpointSet : IDisposable
     {
         lock (_lock)
         {
-            if (Learn(address) is { } leader && leader != _preferred)
+            if (Learn(address) is { } leader)
             {
-                _behind = leader;
+                _behind = leader == _preferred ? null : leader;
             }
         }
     }
@@ -94,8 +93,8 @@ internal sealed class EndpointSet : IDisposable
 
         lock (_lock)
         {
-            Endpoint? probed = _isProbing ? null : _behind;
-            _isProbing |= probed is not null;
+            Endpoint? probed = _behind == _probed ? null : _behind;
+            _probed = probed ?? _probed;
             return probed;
         }
     }
@@ -105,7 +104,7 @@ internal sealed class EndpointSet : IDisposable
     {
         lock (_lock)
         {
-            _isProbing = false;
+            _probed = _probed == probed ? null : _probed;
             if (_behind == probed)
             {
                 Prefer(wasServed ? probed : _preferred);

@@ -14,6 +14,9 @@ internal sealed class RemoteCaller(EndpointSet endpoints, TimeSpan callTimeout, 
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(200);
 
+    /// <summary>Has all calls go to a leader from now on, without one that tries it first.</summary>
+    public void MoveTo(string leader) => endpoints.LeaderIs(leader);
+
     /// <summary>Makes a call.</summary>
     /// <param name="method">The method.</param>
     /// <param name="request">The request; equal in all attempts.</param>

@@ -26,9 +26,10 @@ internal sealed class RemoteMembership(RemoteCaller caller)
         GetMembersRequest request = new() { Group = group };
         GetMembersResponse response =
             await CallAsync(GetMembers, request, group, cancellationToken).ConfigureAwait(false);
-        if (LeaderElsewhere(response.NodeId, response.Groups[0]) is not null)
+        if (LeaderElsewhere(response.NodeId, response.Groups[0]) is { } leader)
         {
             // It is the one to be asked now, and knows best.
+            caller.MoveTo(leader.Address);
             response = await CallAsync(GetMembers, request, group, cancellationToken).ConfigureAwait(false);
         }
 

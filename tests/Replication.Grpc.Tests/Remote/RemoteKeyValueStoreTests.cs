@@ -81,6 +81,33 @@ public class RemoteKeyValueStoreTests
         Assert.Equal((1, 1), (follower.Host.Executed, leader.Host.Executed));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task While_one_call_tries_the_leader_the_others_are_forwarded(bool isReplaced)
+    {
+        await using ServedNode next = await new ServedNode(1, _members).StartAsync();
+        await using ServedNode follower = await new ServedNode(2, _members, leader: 3).StartAsync();
+        await using ServedNode slow = await new ServedNode(3, _members, leader: 3).StartAsync();
+        TaskCompletionSource answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        slow.Host.AfterWrite = token => answer.Task.WaitAsync(token);
+        using ReplicationClient client = Client(2);
+        await PutAsync();
+
+        Task probe = PutAsync();
+        follower.Host.Leader = new NodeId(isReplaced ? 1 : 3);
+        await PutAsync();
+        await PutAsync();
+        answer.SetResult();
+        await probe;
+        await Task.WhenAll(PutAsync(), PutAsync());
+
+        Assert.Equal(isReplaced ? (3, 2, 1) : (0, 3, 3),
+            (next.Host.Executed, follower.Host.Executed, slow.Host.Executed));
+
+        Task PutAsync() => client.KeyValueStore("orders").PutAsync(Bytes("k"), Bytes("v")).AsTask();
+    }
+
     [Fact]
     public async Task Reads_that_each_node_answers_stay_with_the_first_one_as_long_as_it_is_there()
     {
