@@ -156,9 +156,6 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
         {
             log.Flush();
             _unflushedBytes = 0;
-
-            // The disk has often answered the log's writer too, who would wait for the whole next piece.
-            Thread.Yield();
         }
 
         return address;
