@@ -7,7 +7,7 @@ namespace Replication.Grpc.Remote;
 
 /// <summary>How the client makes a call: on the stream with others where it can, alone otherwise.</summary>
 /// <param name="method">The method as gRPC.</param>
-/// <param name="leaderOf">Finds in a response the leader that the client should try; null for the node that answered, or
+/// <param name="leaderOf">Finds in a response the leader to be tried next; null for the node that answered, or
 /// none.</param>
 /// <param name="wrap">Makes a request part of the stream; null for what always goes alone.</param>
 /// <param name="unwrap">Finds the response in an answer of the stream.</param>
@@ -21,7 +21,7 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
     // Others on the stream would wait behind a larger one.
     private const int PipelinedBytesMax = 64 << 10;
 
-    /// <summary>Finds the leader that the client should try; null for the node that answered, or none.</summary>
+    /// <summary>Finds the leader to be tried next; null for the node that answered, or none.</summary>
     public NodeHint? LeaderOf(TResponse response) => leaderOf(response);
 
     /// <summary>Prepares a request for its attempts.</summary>
