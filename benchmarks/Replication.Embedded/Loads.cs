@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Runtime.CompilerServices;
 using KvProcesses.Workloads;
 using Replication.Hosting;
 using Replication.Kv;
@@ -16,49 +15,36 @@ internal static class Loads
     private static readonly ReadOnlyMemory<byte>[] Names =
         [.. Enumerable.Range(0, Keys).Select(key => (ReadOnlyMemory<byte>)BitConverter.GetBytes(key))];
 
-    public static Func<KeyValueStore, long, ValueTask<bool>> Put(int bytes)
+    public static Call<KeyValueStore, KeyValueWriteResult> Put(int bytes)
     {
         byte[] value = new byte[bytes];
         Random.Shared.NextBytes(value);
-        return PutAsync;
-
-        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-        async ValueTask<bool> PutAsync(KeyValueStore store, long number)
-        {
-            KeyValueWriteResult result = await store.PutAsync(Names[(int)number], value);
-            return result.Outcome == WriteOutcome.Committed;
-        }
+        return new(
+            (store, key) => store.PutAsync(Names[key], value), result => result.Outcome == WriteOutcome.Committed);
     }
 
-    public static Func<KeyValueStore, long, ValueTask<bool>> Get(ReadConsistency consistency) => async (store, number)
-        =>
-    {
-        KeyValueReadResult result = await store.GetAsync(Names[(int)number], consistency);
-        return result.Level == consistency.Level;
-    };
+    public static Call<KeyValueStore, KeyValueReadResult> Get(ReadConsistency consistency) =>
+        new((store, key) => store.GetAsync(Names[key], consistency), result => result.Level == consistency.Level);
 
-    public static Func<ReplicatedStateMachine<MemoryCluster.Counter>, long, ValueTask<bool>> Propose(int bytes)
+    public static Call<ReplicatedStateMachine<MemoryCluster.Counter>, StateMachineResult> Propose(int bytes)
     {
         byte[] command = new byte[bytes];
-        return ProposeAsync;
-
-        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-        async ValueTask<bool> ProposeAsync(ReplicatedStateMachine<MemoryCluster.Counter> machine, long number) =>
-            (await machine.ProposeAsync(command)).Outcome == WriteOutcome.Committed;
+        return new((machine, _) => machine.ProposeAsync(command), result => result.Outcome == WriteOutcome.Committed);
     }
 
-    public static async Task<LoadResult> RunAsync<TTarget>(
-        IReadOnlyList<TTarget> targets, int inFlight, TimeSpan duration, Func<TTarget, long, ValueTask<bool>> call)
+    public static async Task<LoadResult> RunAsync<TTarget, TResult>(
+        IReadOnlyList<TTarget> targets, int inFlight, TimeSpan duration, Call<TTarget, TResult> call)
     {
         LatencyHistogram latencies = new();
-        int keysOfEach = Keys / targets.Count;
+        int groups = targets.Count;
+        int keysOfEach = Keys / groups;
         long calls = 0;
         long asAsked = 0;
         long start = Stopwatch.GetTimestamp();
         TimeSpan processor = Environment.CpuUsage.TotalTime;
         long allocated = GC.GetTotalAllocatedBytes();
         await Task.WhenAll(Enumerable.Range(0, inFlight).Select(caller =>
-            Task.Run(() => CallAsync(targets[caller % targets.Count], caller))));
+            Task.Run(() => CallAsync(targets[caller % groups], caller))));
         double elapsed = Stopwatch.GetElapsedTime(start).TotalSeconds;
         return new LoadResult(
             calls / elapsed, latencies.Quantile(0.5), latencies.Quantile(0.99),
@@ -71,12 +57,12 @@ internal static class Loads
         {
             int made = 0;
             int wellMade = 0;
-            while (Stopwatch.GetElapsedTime(start) < duration)
+            while (Stopwatch.GetTimestamp() is long begun && Stopwatch.GetElapsedTime(start, begun) < duration)
             {
-                long begun = Stopwatch.GetTimestamp();
                 for (int i = 0; i < CallsForEachTimed; i++, made++, number += inFlight)
                 {
-                    wellMade += await call(target, number / targets.Count % keysOfEach) ? 1 : 0;
+                    TResult result = await call.Make(target, (int)(number / groups % keysOfEach));
+                    wellMade += call.IsAsAsked(result) ? 1 : 0;
                     if (i == 0)
                     {
                         latencies.Add(Stopwatch.GetElapsedTime(begun));
@@ -89,6 +75,12 @@ internal static class Loads
         }
     }
 }
+
+/// <summary>What each caller does again and again.</summary>
+/// <param name="Make">Makes the call, for the key with a number.</param>
+/// <param name="IsAsAsked">Tells whether it was committed, or served at the level asked for.</param>
+internal sealed record Call<TTarget, TResult>(
+    Func<TTarget, int, ValueTask<TResult>> Make, Func<TResult, bool> IsAsAsked);
 
 /// <summary>What a load did.</summary>
 /// <param name="PerSecond">Calls that ended.</param>

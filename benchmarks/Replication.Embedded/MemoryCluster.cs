@@ -18,8 +18,6 @@ internal sealed class MemoryCluster : IAsyncDisposable
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private readonly List<ReplicaHost> _hosts = [];
 
-    public ReplicatedStateMachine<Counter> Leader { get; private set; } = null!;
-
     public static async Task<MemoryCluster> StartAsync()
     {
         MemoryCluster cluster = new();
@@ -45,15 +43,19 @@ internal sealed class MemoryCluster : IAsyncDisposable
             cluster._hosts.Add(await ReplicaHost.StartAsync(definition));
         }
 
+        return cluster;
+    }
+
+    public async Task<ReplicatedStateMachine<Counter>> LeaderAsync()
+    {
         using CancellationTokenSource deadline = new(Patience);
         ReplicaHost? leader;
-        while ((leader = cluster._hosts.Find(host => host.Status(Group).Raft.Role == RaftRole.Leader)) is null)
+        while ((leader = _hosts.Find(host => host.Status(Group).Raft.Role == RaftRole.Leader)) is null)
         {
             await Task.Delay(10, deadline.Token);
         }
 
-        cluster.Leader = leader.StateMachine<Counter>(Group);
-        return cluster;
+        return leader.StateMachine<Counter>(Group);
     }
 
     public async ValueTask DisposeAsync()

@@ -22,9 +22,10 @@ Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---:
 if (isInMemory)
 {
     await using MemoryCluster cluster = await MemoryCluster.StartAsync();
-    foreach (int inFlight in (int[])[1024, 1, 64, 256, 1024, 4096])
+    await ShowAsync("warm-up", [await cluster.LeaderAsync()], 1024, Loads.Propose(16));
+    foreach (int inFlight in (int[])[1, 64, 256, 1024, 1024, 1024, 4096])
     {
-        await ShowAsync("propose 16 B", [cluster.Leader], inFlight, Loads.Propose(16));
+        await ShowAsync("propose 16 B", [await cluster.LeaderAsync()], inFlight, Loads.Propose(16));
     }
 
     return;
@@ -64,8 +65,8 @@ await using (EmbeddedCluster many = await EmbeddedCluster.StartAsync(groups: 48)
     await ShowAsync("put 16 B", many.Stores, 4096, Loads.Put(16));
 }
 
-async Task ShowAsync<TTarget>(
-    string name, IReadOnlyList<TTarget> targets, int inFlight, Func<TTarget, long, ValueTask<bool>> call)
+async Task ShowAsync<TTarget, TResult>(
+    string name, IReadOnlyList<TTarget> targets, int inFlight, Call<TTarget, TResult> call)
 {
     LoadResult result = await Loads.RunAsync(targets, inFlight, duration, call);
     Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
