@@ -3,11 +3,12 @@ namespace Replication.Storage.Files;
 /// <summary>The bytes of one file in memory: as they read now, and as they are on the disk.</summary>
 internal sealed class InMemoryContent
 {
-    private const int SectorBytes = 512;
-
-    private readonly SortedSet<long> _unsynced = [];
     private byte[] _current = [];
     private byte[] _durable = [];
+
+    // The two differ only within these bounds.
+    private long _changedFrom = long.MaxValue;
+    private long _changedTo;
 
     public long Length { get; private set; }
 
@@ -49,12 +50,12 @@ internal sealed class InMemoryContent
     public void Sync()
     {
         Reserve(ref _durable, _current.Length);
-        foreach (long sector in _unsynced)
+        if (_changedFrom < _changedTo)
         {
-            CopySector(sector, _durable);
+            _current.AsSpan((int)_changedFrom..(int)_changedTo).CopyTo(_durable.AsSpan((int)_changedFrom));
         }
 
-        _unsynced.Clear();
+        (_changedFrom, _changedTo) = (long.MaxValue, 0);
         DurableLength = Length;
     }
 
@@ -72,26 +73,10 @@ internal sealed class InMemoryContent
         if (bytes.Length < length)
         {
             long wanted = Math.Max(length, Math.Min(bytes.Length * 2L, length + (64L << 20)));
-            long rounded = (wanted + SectorBytes - 1) / SectorBytes * SectorBytes;
-            Array.Resize(ref bytes, checked((int)rounded));
+            Array.Resize(ref bytes, checked((int)wanted));
         }
     }
 
-    private void Touch(long from, long to)
-    {
-        for (long sector = from / SectorBytes; sector * SectorBytes < to; sector++)
-        {
-            _unsynced.Add(sector);
-        }
-    }
-
-    private void CopySector(long sector, byte[] target)
-    {
-        long start = sector * SectorBytes;
-        int count = (int)Math.Min(SectorBytes, _current.Length - start);
-        if (count > 0)
-        {
-            _current.AsSpan((int)start, count).CopyTo(target.AsSpan((int)start));
-        }
-    }
+    private void Touch(long from, long to) =>
+        (_changedFrom, _changedTo) = (Math.Min(_changedFrom, from), Math.Max(_changedTo, to));
 }
