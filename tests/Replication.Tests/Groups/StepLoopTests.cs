@@ -81,6 +81,45 @@ public sealed class StepLoopTests
         await loop.StopAsync().WaitAsync(Patience);
     }
 
+    [Theory]
+    [InlineData(true, 2)]
+    [InlineData(false, 1)]
+    public async Task A_writer_with_time_runs_a_second_step_and_the_loop_the_rest(bool hasTime, int expected)
+    {
+        Thread writer = Thread.CurrentThread;
+        int inPlace = 0;
+        TaskCompletionSource rest = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        LoopInbox inbox = new(_clock) { MayStepAgain = () => hasTime };
+        Instant Step(InboxItem? items)
+        {
+            if (Thread.CurrentThread == writer && ++inPlace < 10)
+            {
+                inbox.Add(new Numbered(0));
+            }
+            else if (inPlace > 0 && items is not null)
+            {
+                rest.TrySetResult();
+            }
+
+            return Instant.Never;
+        }
+
+        StepLoop loop = new("test", inbox, Step, error => rest.TrySetException(error), stepsInPlace: true);
+        loop.Start();
+        Assert.True(SpinWait.SpinUntil(
+            () =>
+            {
+                inbox.Add(new Numbered(0));
+                inbox.Run();
+                return inPlace > 0;
+            },
+            Patience));
+
+        await rest.Task.WaitAsync(Patience);
+        Assert.Equal(expected, inPlace);
+        await loop.StopAsync().WaitAsync(Patience);
+    }
+
     [Fact]
     public async Task A_step_in_place_that_is_due_again_soon_wakes_the_sleeping_loop_in_time()
     {

@@ -23,6 +23,7 @@ internal sealed class ExecutorLoop
         _log = log;
         _failed = failed;
         Inbox = inbox;
+        inbox.MayStepAgain = () => !log.IsAwaited;
         Completions = new CompletionQueue(clock);
         _loop = new StepLoop($"replication executor {number}", inbox, Step, Failed,
             stepsInPlace: true);

@@ -7,7 +7,7 @@ namespace Replication.Groups.Shell;
 /// runs a step in its place.</summary>
 /// <remarks>
 /// A lock-free list. Waking a sleeping thread costs more than most steps, and the writer is awake: with
-/// <see cref="Run"/> it runs one step itself; what came meanwhile goes to the thread.
+/// <see cref="Run"/> it runs a step itself, and a second for what came meanwhile; the rest goes to the thread.
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "Posted to for as long as somebody holds it.")]
 internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
@@ -47,6 +47,10 @@ internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
     /// <summary>Gets or sets the step that <see cref="Run"/> runs in place of a sleeping owner; null if only the thread
     /// may run steps. Returns when the next one is due.</summary>
     public Func<Instant>? StepInPlace { get; set; }
+
+    /// <summary>Gets or sets what tells whether the calling thread has time for a second step in place; null if it
+    /// never has.</summary>
+    public Func<bool>? MayStepAgain { get; set; }
 
     /// <summary>Gets whether nothing waits.</summary>
     public bool IsEmpty => Volatile.Read(ref _newest) is null;
@@ -103,7 +107,9 @@ internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
             return;
         }
 
-        Release(StepInPlace!());
+        // What came meanwhile are mostly the next calls of those whom the step answered: they are in this cache.
+        Instant due = StepInPlace!();
+        Release(!IsEmpty && MayStepAgain?.Invoke() == true ? StepInPlace() : due);
         Notify();
         if (Volatile.Read(ref _isWoken) != 0 || Volatile.Read(ref _due) < Volatile.Read(ref _sleepsUntil))
         {

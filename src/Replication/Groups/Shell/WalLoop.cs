@@ -89,14 +89,10 @@ internal sealed class WalLoop
     // The writer just woken may be waiting for the executor's processor, even while another one is idle.
     private sealed class BatchInbox(StepLoop loop, LoopInbox inbox, ProcessorOffer offer) : IInbox
     {
-        // Behind fewer there is little left to do.
-        private const int LargeBytes = 2048;
-
         public void Post(InboxItem item)
         {
-            bool isLarge = ((PersistBatch)item).Wal.PayloadBytes >= LargeBytes;
             inbox.Post(item);
-            if (isLarge && !loop.IsOwnThread)
+            if (!loop.IsOwnThread)
             {
                 offer.Make();
             }
