@@ -54,7 +54,8 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     /// <summary>Creates an engine in the state that was restored.</summary>
     public CopyOnWriteEngine(
         KeyValueEngineOptions options, RecordLogOptions logOptions, CheckpointFiles checkpoints, Checkpoint checkpoint,
-            IRecordLog log, ValueLogRestore restored)
+            IRecordLog log, ValueLogRestore restored,
+        Action? yield)
     {
         _options = options;
         _logOptions = logOptions;
@@ -62,7 +63,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         _log = log;
         _readBack = new ReadBackValues(options.ValueCacheBytesMax);
         _values = new ValueReader(log, logOptions.Directory, _readBack);
-        _writer = new ValueLogWriter(log, _values);
+        _writer = new ValueLogWriter(log, _values, yield);
         TakeUp(checkpoint, restored);
         _published = NewState();
     }

@@ -6,7 +6,7 @@ using Replication.Storage.Records;
 namespace Replication.Storage.Engine.Values;
 
 /// <summary>Writes the value log; for the background worker, which alone owns the log.</summary>
-internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
+internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action? yield)
 {
     // Flushed in pieces: a flush of the write-ahead log waits for the one that the disk is at. They are larger where
     // much waits, so that a slow disk keeps up.
@@ -156,6 +156,9 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
         {
             log.Flush();
             _unflushedBytes = 0;
+
+            // Woken by the disk, this thread may have taken the processor from one that clients wait for.
+            yield?.Invoke();
         }
 
         return address;
