@@ -165,6 +165,11 @@ internal sealed class Replicator(RaftState state)
             return (LogIndex.Min(bound, state.Log.FirstKnownSize + -1), bytesMax, MayShorten: true);
         }
 
+        if (first < bound && state.Log.BytesBetween(first + -1, bound) is long all && all <= bytesMax)
+        {
+            return (bound, all, MayShorten: false);
+        }
+
         long bytes = state.Log.SizeAt(first);
         LogIndex last = first;
         while (last < bound)

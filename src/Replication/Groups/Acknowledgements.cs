@@ -17,6 +17,9 @@ internal sealed class Acknowledgements(RaftCore core)
     /// <summary>Gets when the proposal arrived that has waited longest; null if none waits.</summary>
     public Instant? OldestArrivedAt => IsEmpty ? null : _held[0].Proposal.ArrivedAt;
 
+    /// <summary>Counts the voters with data that are known to have an entry on their disks.</summary>
+    public int DataCopies(LogId id) => core.DataCopies(id.Index);
+
     /// <summary>Answers, now or later.</summary>
     /// <param name="proposal">The proposal.</param>
     /// <param name="completion">How its entry fared.</param>
@@ -29,7 +32,7 @@ internal sealed class Acknowledgements(RaftCore core)
             return;
         }
 
-        proposal.Complete(Counted(completion));
+        proposal.Complete(completion);
     }
 
     /// <summary>Gives the answers whose entries have arrived, and ends those that have waited too long.</summary>
@@ -43,7 +46,7 @@ internal sealed class Acknowledgements(RaftCore core)
             Held held = _held[at];
             if (isLeader && core.CopiedTo(held.Rule) >= held.Completion.Id.Index)
             {
-                held.Proposal.Complete(Counted(held.Completion));
+                held.Proposal.Complete(held.Completion with { DataCopies = DataCopies(held.Completion.Id) });
             }
             else if (!isLeader || held.Proposal.ArrivedAt <= arrivedBefore)
             {
@@ -68,9 +71,6 @@ internal sealed class Acknowledgements(RaftCore core)
 
         _held.Clear();
     }
-
-    private ProposalCompletion Counted(in ProposalCompletion completion) =>
-        completion with { DataCopies = core.DataCopies(completion.Id.Index) };
 
     private readonly record struct Held(Proposal Proposal, CopyRule Rule, ProposalCompletion Completion)
     {

@@ -47,7 +47,7 @@ internal sealed class EntryPlaces
         }
 
         Count++;
-        this[Last] = place;
+        _blocks[^1][offset & (BlockLength - 1)] = new Place(place.Address, place.RecordBytes, place.PayloadBytes);
     }
 
     public void RemoveLast()

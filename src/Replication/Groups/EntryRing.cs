@@ -39,18 +39,21 @@ internal sealed class EntryRing
             Grow();
         }
 
-        _slots[Slot(Count)] = entry;
+        // Field by field: as a whole it is copied by an instruction that is slow to start.
+        _slots[Slot(Count)] = new LogEntry(entry.Id, entry.Kind, entry.Timestamp, entry.Payload);
         Count++;
         Bytes += SizeOf(entry);
     }
 
-    public void RemoveFirst()
+    /// <summary>Removes the entries up to an index, as far as they are held.</summary>
+    public void RemoveTo(LogIndex last)
     {
-        Bytes -= SizeOf(_slots[_head]);
-        _slots[_head] = default;
-        _head = Slot(1);
-        First = First.Next();
-        Count--;
+        int count = (int)Math.Clamp(last - First + 1, 0, Count);
+        int beforeEnd = Math.Min(count, _slots.Length - _head);
+        Bytes -= Vacate(_slots.AsSpan(_head, beforeEnd)) + Vacate(_slots.AsSpan(0, count - beforeEnd));
+        _head = Slot(count);
+        First += count;
+        Count -= count;
     }
 
     public void RemoveLast()
@@ -70,6 +73,18 @@ internal sealed class EntryRing
     }
 
     private static int SizeOf(in LogEntry entry) => OverheadBytes + entry.Payload.Length;
+
+    private static long Vacate(Span<LogEntry> slots)
+    {
+        long bytes = 0;
+        foreach (ref LogEntry slot in slots)
+        {
+            bytes += SizeOf(slot);
+            slot = default;
+        }
+
+        return bytes;
+    }
 
     private int Slot(long offset) => (int)((_head + offset) & (_slots.Length - 1));
 

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.InteropServices;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Primitives;
@@ -81,10 +82,11 @@ internal sealed class GroupApplier
     {
         long bytes = 0;
         int count = 0;
+        LogEntry readBack = default;
         while (AppliedId.Index < upTo && count < settings.ApplyEntriesMax && bytes < settings.ApplyBytesMax)
         {
             log.Fetch(AppliedId.Index.Next() + FetchDistance);
-            LogEntry entry = log.Get(AppliedId.Index.Next());
+            ref readonly LogEntry entry = ref log.Get(AppliedId.Index.Next(), ref readBack);
             _current = pending.Take(entry.Id, out bool isSame);
             Apply(entry, _current, isSame);
             _current = null;
@@ -129,13 +131,20 @@ internal sealed class GroupApplier
                 Prefetch.Object(_answers[i + FetchDistance].Proposal, Proposal.ObjectBytes);
             }
 
-            Answer answer = _answers[i];
+            ref readonly Answer answer = ref CollectionsMarshal.AsSpan(_answers)[i];
             if (isMeasured)
             {
                 answer.Proposal.MeasureCommit(now, metrics);
             }
 
-            acknowledgements.Give(answer.Proposal, answer.Completion);
+            acknowledgements.Give(answer.Proposal, new ProposalCompletion
+            {
+                Outcome = answer.Outcome,
+                Id = answer.Id,
+                Timestamp = answer.Timestamp,
+                DataCopies = acknowledgements.DataCopies(answer.Id),
+                Result = answer.Result,
+            });
         }
 
         _answers.Clear();
@@ -149,8 +158,7 @@ internal sealed class GroupApplier
         _current = null;
         foreach (Answer answer in _answers)
         {
-            answer.Proposal.Complete(new ProposalCompletion { Outcome = WriteOutcome.Indeterminate,
-                Id = answer.Completion.Id });
+            answer.Proposal.Complete(new ProposalCompletion { Outcome = WriteOutcome.Indeterminate, Id = answer.Id });
         }
 
         _answers.Clear();
@@ -248,11 +256,13 @@ internal sealed class GroupApplier
 
         // Another entry at the proposal's index: it was overwritten here, but it did enter a log, so it is not
         // Rejected.
-        ProposalCompletion completion = isSame
-            ? new() { Outcome = WriteOutcome.Committed, Id = entry.Id, Timestamp = entry.Timestamp,
-                Result = _results.Take() }
-            : new() { Outcome = WriteOutcome.Indeterminate };
-        _answers.Add(new Answer(proposal, completion));
+        if (!isSame)
+        {
+            _answers.Add(new Answer { Proposal = proposal, Outcome = WriteOutcome.Indeterminate });
+            return;
+        }
+
+        _answers.AddSlot() = new Answer(proposal, WriteOutcome.Committed, entry.Id, entry.Timestamp, _results.Take());
     }
 
     private void Execute(in LogEntry entry)
@@ -308,5 +318,6 @@ internal sealed class GroupApplier
         }
     }
 
-    private readonly record struct Answer(Proposal Proposal, ProposalCompletion Completion);
+    private readonly record struct Answer(
+        Proposal Proposal, WriteOutcome Outcome, LogId Id, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Result);
 }

@@ -200,6 +200,20 @@ internal sealed class GroupLog
         return entry;
     }
 
+    /// <summary>Gets an entry without a copy of one in memory; void after the next change.</summary>
+    /// <param name="index">Its index.</param>
+    /// <param name="readBack">Takes one that is read from disk.</param>
+    public ref readonly LogEntry Get(LogIndex index, ref LogEntry readBack)
+    {
+        if (_recent.Contains(index))
+        {
+            return ref _recent[index];
+        }
+
+        readBack = Get(index);
+        return ref readBack;
+    }
+
     /// <summary>Has the processor fetch the payload of an entry, if that is in memory.</summary>
     public void Fetch(LogIndex index)
     {
@@ -252,10 +266,18 @@ internal sealed class GroupLog
     /// <remarks>Most entries go young, which costs a garbage collector least.</remarks>
     public void Evict(LogIndex upTo, LogIndex heldByAll)
     {
-        while (_recent.Count > 0 && _recent.First <= upTo && _places[_recent.First].IsKnown
-            && (_recent.First <= heldByAll || _recent.Bytes > _cacheBytesMax))
+        LogIndex unneeded = LogIndex.Min(LogIndex.Min(upTo, heldByAll), LastIndex);
+        LogIndex kept = _recent.First;
+        while (kept <= unneeded && _places[kept].IsKnown)
         {
-            _recent.RemoveFirst();
+            kept = kept.Next();
+        }
+
+        _recent.RemoveTo(kept + -1);
+        while (_recent.Count > 0 && _recent.First <= upTo && _places[_recent.First].IsKnown
+            && _recent.Bytes > _cacheBytesMax)
+        {
+            _recent.RemoveTo(_recent.First);
         }
     }
 
@@ -266,12 +288,9 @@ internal sealed class GroupLog
         for (LogIndex index = Base.Index.Next(); index <= newBase.Index; index = index.Next())
         {
             Bytes -= _places[index].PayloadBytes;
-            if (_recent.Contains(index))
-            {
-                _recent.RemoveFirst();
-            }
         }
 
+        _recent.RemoveTo(newBase.Index);
         _places.RemoveBefore(newBase.Index.Next());
         Base = newBase;
     }

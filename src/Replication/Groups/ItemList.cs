@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Replication.Groups;
 
 /// <summary>A first-in first-out list over the items' own links.</summary>
@@ -33,7 +35,7 @@ internal struct ItemList<T>
     public T RemoveFirst()
     {
         T item = _first!;
-        _first = (T?)item.Next;
+        _first = Unsafe.As<T>(item.Next);
         item.Next = null;
         if (_first is null)
         {

@@ -29,7 +29,7 @@ internal sealed class LogClock
             Anchor(last.UnixMilliseconds, now);
         }
 
-        long paced = _anchorMilliseconds + ((long)(now - _anchoredAt).TotalMilliseconds / 2);
+        long paced = _anchorMilliseconds + ((now - _anchoredAt).Ticks / (2 * TimeSpan.TicksPerMillisecond));
         if (utcUnixMilliseconds >= paced)
         {
             paced = utcUnixMilliseconds;

@@ -120,26 +120,35 @@ public sealed class ReplicatedStateMachine<TMachine>
 
     private static StateMachineResult ResultOf(in ProposalCompletion completion)
     {
-        var undone = new StateMachineResult
-        {
-            Outcome = completion.Outcome,
-            Reason = completion.Reason,
-            Leader = completion.Leader,
-            Id = completion.Id,
-        };
         if (completion.Outcome != WriteOutcome.Committed)
         {
-            return undone;
+            return Undone(completion);
         }
 
         CommandResult result = CommandResult.Read(completion);
-        return result.IsApplied
-            ? undone with
-            {
-                Id = result.Id, Timestamp = result.Timestamp, DataCopies = completion.DataCopies, Result = result.Body,
-            }
-            : undone with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
+        if (!result.IsApplied)
+        {
+            return Undone(completion) with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
+        }
+
+        return new StateMachineResult
+        {
+            Outcome = WriteOutcome.Committed,
+            Leader = completion.Leader,
+            Id = result.Id,
+            Timestamp = result.Timestamp,
+            DataCopies = completion.DataCopies,
+            Result = result.Body,
+        };
     }
+
+    private static StateMachineResult Undone(in ProposalCompletion completion) => new()
+    {
+        Outcome = completion.Outcome,
+        Reason = completion.Reason,
+        Leader = completion.Leader,
+        Id = completion.Id,
+    };
 }
 
 /// <summary>How a command of a user's state machine ended.</summary>

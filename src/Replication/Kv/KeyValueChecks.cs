@@ -72,35 +72,42 @@ internal static class KeyValueChecks
     /// <summary>Turns what a group answered into what a store answers.</summary>
     public static KeyValueWriteResult ResultOf(in ProposalCompletion completion)
     {
-        var undone = new KeyValueWriteResult
-        {
-            Outcome = completion.Outcome,
-            Reason = completion.Reason,
-            Leader = completion.Leader,
-            Id = completion.Id,
-            Operations = [],
-            FailedAt = -1,
-        };
         if (completion.Outcome != WriteOutcome.Committed)
         {
-            return undone;
+            return Undone(completion);
         }
 
         CommandResult result = CommandResult.Read(completion);
         if (!result.IsApplied)
         {
-            return undone with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
+            return Undone(completion) with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
         }
 
         KeyValueStatus status = KeyValueResultCodec.Read(
             result.Body, out int position, out IReadOnlyList<KeyValueOperationResult> operations);
-        KeyValueWriteResult done =
-            undone with { Id = result.Id, DataCopies = completion.DataCopies, Operations = operations };
-        return status == KeyValueStatus.Done
-            ? done
-            : done with { Outcome = WriteOutcome.ConditionFailed, FailedAt = position,
-                Failure = FailureOf(status, completion) };
+        bool isDone = status == KeyValueStatus.Done;
+        KeyValueFailure failure = isDone ? KeyValueFailure.None : FailureOf(status, completion);
+        return new KeyValueWriteResult
+        {
+            Outcome = isDone ? WriteOutcome.Committed : WriteOutcome.ConditionFailed,
+            Leader = completion.Leader,
+            Id = result.Id,
+            DataCopies = completion.DataCopies,
+            Operations = operations,
+            FailedAt = position,
+            Failure = failure,
+        };
     }
+
+    private static KeyValueWriteResult Undone(in ProposalCompletion completion) => new()
+    {
+        Outcome = completion.Outcome,
+        Reason = completion.Reason,
+        Leader = completion.Leader,
+        Id = completion.Id,
+        Operations = [],
+        FailedAt = -1,
+    };
 
     private static KeyValueFailure FailureOf(KeyValueStatus status, in ProposalCompletion completion) => status switch
     {

@@ -27,6 +27,9 @@ internal readonly record struct CommandEnvelope
     /// <summary>The first byte of every payload.</summary>
     public const byte Format = 1;
 
+    /// <summary>Gets the bytes of the most common one: that of a command without a request id.</summary>
+    public static ReadOnlySpan<byte> Plain => [Format, (byte)CommandKind.Command];
+
     /// <summary>Gets what is asked for.</summary>
     public CommandKind Kind { get; private init; }
 
@@ -75,14 +78,6 @@ internal readonly record struct CommandEnvelope
         {
             throw new NewerFormatException(
                 $"An entry has payload format {payload[0]}; this release knows {Format}. Upgrade this node.");
-        }
-
-        if (payload.Length > 1 && payload[1] == (byte)CommandKind.Command)
-        {
-            // The most common head is its number alone.
-            envelope = new CommandEnvelope { Kind = CommandKind.Command };
-            command = payload[2..];
-            return true;
         }
 
         try
@@ -134,6 +129,11 @@ internal readonly record struct CommandEnvelope
     /// <summary>Makes the payload of a command that is already encoded.</summary>
     public byte[] ToPayload(ReadOnlySpan<byte> command)
     {
+        if (Kind == CommandKind.Command)
+        {
+            return [.. Plain, .. command];
+        }
+
         var buffer = new ExactBufferWriter();
         buffer.Begin(checked(SizeBytes() + command.Length));
         var writer = new MessagePackWriter(buffer);

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -72,31 +73,27 @@ internal readonly record struct CommandResult
 
     /// <summary>Reads the result of a committed proposal.</summary>
     /// <exception cref="ReplicationException">It is not one, or the group found the payload malformed.</exception>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static CommandResult Read(in ProposalCompletion completion)
     {
-        ReadOnlyMemory<byte> result = completion.Result;
-        if (result.IsEmpty || result.Span[0] > (byte)CommandResultCode.Malformed)
+        if (completion.Result.Span is not [< (byte)CommandResultCode.Malformed and byte code, ..])
         {
-            throw new ReplicationException(
-                $"Entry {completion.Id} has a result of {result.Length} bytes that is none.");
+            throw Unreadable(completion);
         }
 
-        var code = (CommandResultCode)result.Span[0];
-        switch (code)
+        (LogId id, HybridTimestamp timestamp, int headBytes) = (completion.Id, completion.Timestamp, 1);
+        if (code == (byte)CommandResultCode.Replayed)
         {
-            case CommandResultCode.Malformed:
-                throw new ReplicationException(
-                    $"The group could not read the command of entry {completion.Id} and did not execute it.");
-            case CommandResultCode.Replayed:
-                var reader = new MessagePackReader(result.Span[1..]);
-                var id = new LogId(new Term(reader.ReadInt64()), new LogIndex(reader.ReadInt64()));
-                var timestamp = new HybridTimestamp(reader.ReadInt64());
-                return new CommandResult { Code = code, Id = id, Timestamp = timestamp,
-                    Body = result[(1 + (int)reader.Consumed)..] };
-            default:
-                return new CommandResult { Code = code, Id = completion.Id, Timestamp = completion.Timestamp,
-                    Body = result[1..] };
+            (id, timestamp, headBytes) = ReadReplayed(completion.Result.Span);
         }
+
+        return new CommandResult
+        {
+            Code = (CommandResultCode)code,
+            Id = id,
+            Timestamp = timestamp,
+            Body = completion.Result[headBytes..],
+        };
     }
 
     /// <summary>Writes a result that has no more to it than its code.</summary>
@@ -116,4 +113,16 @@ internal readonly record struct CommandResult
         writer.Write(timestamp.Value);
         writer.Flush();
     }
+
+    private static (LogId Id, HybridTimestamp Timestamp, int HeadBytes) ReadReplayed(ReadOnlySpan<byte> result)
+    {
+        var reader = new MessagePackReader(result[1..]);
+        var id = new LogId(new Term(reader.ReadInt64()), new LogIndex(reader.ReadInt64()));
+        return (id, new HybridTimestamp(reader.ReadInt64()), 1 + (int)reader.Consumed);
+    }
+
+    private static ReplicationException Unreadable(in ProposalCompletion completion) => new(
+        completion.Result.Span is [(byte)CommandResultCode.Malformed, ..]
+            ? $"The group could not read the command of entry {completion.Id} and did not execute it."
+            : $"Entry {completion.Id} has a result of {completion.Result.Length} bytes that is none.");
 }

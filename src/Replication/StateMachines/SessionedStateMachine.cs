@@ -71,34 +71,13 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public void Apply(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
         _sessions.BeginEntry(context.Timestamp);
-        if (!CommandEnvelope.TryRead(command.Span, out CommandEnvelope envelope, out ReadOnlySpan<byte> rest))
+        if (command.Span.StartsWith(CommandEnvelope.Plain))
         {
-            CommandResult.Write(CommandResultCode.Malformed, result);
-            return;
+            ApplyPlain(context, command[CommandEnvelope.Plain.Length..], result);
         }
-
-        ReadOnlyMemory<byte> body = command[^rest.Length..];
-
-        switch (envelope.Kind)
+        else
         {
-            case CommandKind.Command:
-                CommandResult.Write(CommandResultCode.Applied, result);
-                _machine.Apply(context, body, result);
-                break;
-            case CommandKind.SessionCommand:
-                ApplyOnce(context, envelope.Request, body, result);
-                break;
-            case CommandKind.OpenSession:
-                bool isOpened = _sessions.TryOpen(
-                    context.Id.Index.Value, envelope.TimeoutMilliseconds, context.Timestamp);
-                CommandResult.Write(isOpened ? CommandResultCode.SessionOpened : CommandResultCode.SessionsFull,
-                    result);
-                break;
-            default:
-                bool isClosed = _sessions.TryClose(envelope.Request.SessionId, context.Timestamp);
-                CommandResult.Write(isClosed ? CommandResultCode.SessionClosed : CommandResultCode.SessionExpired,
-                    result);
-                break;
+            ApplyAny(context, command, result);
         }
     }
 
@@ -133,6 +112,44 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public void Dispose() => _machine.Dispose();
+
+    private void ApplyPlain(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
+    {
+        CommandResult.Write(CommandResultCode.Applied, result);
+        _machine.Apply(context, command, result);
+    }
+
+    private void ApplyAny(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
+    {
+        if (!CommandEnvelope.TryRead(command.Span, out CommandEnvelope envelope, out ReadOnlySpan<byte> rest))
+        {
+            CommandResult.Write(CommandResultCode.Malformed, result);
+            return;
+        }
+
+        ReadOnlyMemory<byte> body = command[^rest.Length..];
+
+        switch (envelope.Kind)
+        {
+            case CommandKind.Command:
+                ApplyPlain(context, body, result);
+                break;
+            case CommandKind.SessionCommand:
+                ApplyOnce(context, envelope.Request, body, result);
+                break;
+            case CommandKind.OpenSession:
+                bool isOpened = _sessions.TryOpen(
+                    context.Id.Index.Value, envelope.TimeoutMilliseconds, context.Timestamp);
+                CommandResult.Write(isOpened ? CommandResultCode.SessionOpened : CommandResultCode.SessionsFull,
+                    result);
+                break;
+            default:
+                bool isClosed = _sessions.TryClose(envelope.Request.SessionId, context.Timestamp);
+                CommandResult.Write(isClosed ? CommandResultCode.SessionClosed : CommandResultCode.SessionExpired,
+                    result);
+                break;
+        }
+    }
 
     private void ApplyOnce(
         in ApplyContext context, RequestId request, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)

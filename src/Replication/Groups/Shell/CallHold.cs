@@ -37,10 +37,10 @@ internal static class CallHold
             return;
         }
 
-        _held ??= [];
-        if (!_held.Contains((inbox, by)))
+        List<(LoopInbox, StepBy)> held = _held ??= [];
+        if (held.Count == 0 || (held[^1] != (inbox, by) && !held.Contains((inbox, by))))
         {
-            _held.Add((inbox, by));
+            held.Add((inbox, by));
         }
     }
 

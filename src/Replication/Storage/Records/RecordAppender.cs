@@ -31,8 +31,7 @@ internal sealed class RecordAppender
     {
         if (dataBytes < 1 || dataBytes > _dataBytesMax)
         {
-            throw new ArgumentException(
-                $"A record holds 1 to {_dataBytesMax} bytes, this one {dataBytes}.", nameof(dataBytes));
+            throw WrongSize(dataBytes);
         }
 
         return _geometry.FrameBytesAt(TailAddress, dataBytes) == 0 ? Filler(_geometry.RoomInPage(TailAddress)) : null;
@@ -56,6 +55,9 @@ internal sealed class RecordAppender
         TailAddress += frame.FrameBytes;
         _nextSequence++;
     }
+
+    private ArgumentException WrongSize(int dataBytes) =>
+        new($"A record holds 1 to {_dataBytesMax} bytes, this one {dataBytes}.", nameof(dataBytes));
 
     private RecordFrame Filler(int bytes) =>
         new(bytes, _bootCount, _nextSequence, DurableAddress, RecordKind.Filler, 0);

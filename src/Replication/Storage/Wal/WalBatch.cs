@@ -49,7 +49,7 @@ internal sealed class WalBatch
     public void Append(GroupId group, in LogEntry entry)
     {
         PayloadBytes += entry.Payload.Length;
-        _operations.Add(new WalOperation { Group = group, Kind = WalOperationKind.Entry, Entry = entry });
+        _operations.AddSlot().SetEntry(group, entry);
     }
 
     /// <summary>Writes an entry that the group's log holds again, so that its earlier record may go.</summary>
@@ -146,17 +146,17 @@ internal enum WalOperationKind : byte
 /// <summary>What one record says.</summary>
 /// <remarks>Each kind uses some of the properties, and some of them share their place: there is one of these for every
 /// entry.</remarks>
-internal readonly struct WalOperation
+internal struct WalOperation
 {
-    private readonly LogId _id;
-    private readonly ReadOnlyMemory<byte> _body;
-    private readonly HybridTimestamp _timestamp;
-    private readonly NodeId _vote;
-    private readonly EntryKind _entryKind;
+    private LogId _id;
+    private ReadOnlyMemory<byte> _body;
+    private HybridTimestamp _timestamp;
+    private NodeId _vote;
+    private EntryKind _entryKind;
 
-    public WalOperationKind Kind { get; init; }
+    public WalOperationKind Kind { get; set; }
 
-    public GroupId Group { get; init; }
+    public GroupId Group { get; set; }
 
     /// <summary>Gets the address of the first record that the group needs after this operation; of a copy, that of the
     /// record that it replaces.</summary>
@@ -164,36 +164,44 @@ internal readonly struct WalOperation
 
     public HardState HardState
     {
-        get => new(_id.Term, _vote);
+        readonly get => new(_id.Term, _vote);
         init => (_id, _vote) = (new LogId(value.CurrentTerm, LogIndex.Zero), value.VotedFor);
     }
 
     /// <summary>Gets the first index that is voided.</summary>
     public LogIndex Index
     {
-        get => _id.Index;
+        readonly get => _id.Index;
         init => _id = new LogId(Term.Zero, value);
     }
 
     public LogEntry Entry
     {
-        get => new(_id, _entryKind, _timestamp, _body);
+        readonly get => new(_id, _entryKind, _timestamp, _body);
         init => (_id, _entryKind, _timestamp, _body) = (value.Id, value.Kind, value.Timestamp, value.Payload);
     }
 
     public LogId Base
     {
-        get => _id;
+        readonly get => _id;
         init => _id = value;
     }
 
     /// <summary>Gets the membership as of <see cref="Base"/>, in a form that the log doesn't read.</summary>
     public ReadOnlyMemory<byte> Membership
     {
-        get => _body;
+        readonly get => _body;
         init => _body = value;
     }
 
     /// <summary>Gets what follows the head of the record.</summary>
-    public ReadOnlyMemory<byte> Body => _body;
+    public readonly ReadOnlyMemory<byte> Body => _body;
+
+    /// <summary>Makes this the operation that appends an entry, where it lies.</summary>
+    public void SetEntry(GroupId group, in LogEntry entry)
+    {
+        this = default;
+        (Kind, Group) = (WalOperationKind.Entry, group);
+        (_id, _entryKind, _timestamp, _body) = (entry.Id, entry.Kind, entry.Timestamp, entry.Payload);
+    }
 }
