@@ -47,6 +47,8 @@ internal sealed class EntryPlaces
         }
 
         Count++;
+
+        // Field by field: a copy of the whole would wait for the writes of its parts.
         _blocks[^1][offset & (BlockLength - 1)] = new Place(place.Address, place.RecordBytes, place.PayloadBytes);
     }
 

@@ -262,7 +262,8 @@ internal sealed class GroupApplier
             return;
         }
 
-        _answers.AddSlot() = new Answer(proposal, WriteOutcome.Committed, entry.Id, entry.Timestamp, _results.Take());
+        ReadOnlyMemory<byte> result = _results.Take();
+        _answers.AddSlot() = new Answer(proposal, WriteOutcome.Committed, entry.Id, entry.Timestamp, result);
     }
 
     private void Execute(in LogEntry entry)

@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace Replication.Groups;
 
 /// <summary>A first-in first-out list over the items' own links.</summary>
@@ -35,7 +33,7 @@ internal struct ItemList<T>
     public T RemoveFirst()
     {
         T item = _first!;
-        _first = Unsafe.As<T>(item.Next);
+        _first = (T?)item.Next;
         item.Next = null;
         if (_first is null)
         {

@@ -121,6 +121,42 @@ public sealed class StepLoopTests
     }
 
     [Fact]
+    public async Task The_second_step_in_place_says_when_the_next_is_due()
+    {
+        Thread writer = Thread.CurrentThread;
+        int inPlace = 0;
+        TaskCompletionSource due = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        LoopInbox inbox = new(_clock) { MayStepAgain = () => true };
+        Instant Step(InboxItem? items)
+        {
+            if (inPlace == 2)
+            {
+                due.TrySetResult();
+            }
+            else if (Thread.CurrentThread == writer && ++inPlace == 1)
+            {
+                inbox.Add(new Numbered(0));
+            }
+
+            return inPlace == 2 ? _clock.Now + TimeSpan.FromMilliseconds(10) : Instant.Never;
+        }
+
+        StepLoop loop = new("test", inbox, Step, error => due.TrySetException(error), stepsInPlace: true);
+        loop.Start();
+        Assert.True(SpinWait.SpinUntil(
+            () =>
+            {
+                inbox.Add(new Numbered(0));
+                inbox.Run();
+                return inPlace > 0;
+            },
+            Patience));
+
+        await due.Task.WaitAsync(Patience);
+        await loop.StopAsync().WaitAsync(Patience);
+    }
+
+    [Fact]
     public async Task A_step_in_place_that_is_due_again_soon_wakes_the_sleeping_loop_in_time()
     {
         TaskCompletionSource due = new(TaskCreationOptions.RunContinuationsAsynchronously);

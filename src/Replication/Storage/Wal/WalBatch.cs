@@ -28,9 +28,6 @@ internal sealed class WalBatch
     /// </summary>
     public List<RecordLocation> Locations { get; } = [];
 
-    /// <summary>Gets or sets the sum of payload bytes.</summary>
-    public long PayloadBytes { get; private set; }
-
     /// <summary>
     /// Gets or sets what to call when the batch is durable or the log has failed. Called on the log's writer; must only
     /// post.
@@ -46,19 +43,13 @@ internal sealed class WalBatch
     public void Truncate(GroupId group, LogIndex from) =>
         _operations.Add(new WalOperation { Group = group, Kind = WalOperationKind.Truncate, Index = from });
 
-    public void Append(GroupId group, in LogEntry entry)
-    {
-        PayloadBytes += entry.Payload.Length;
-        _operations.AddSlot().SetEntry(group, entry);
-    }
+    public void Append(GroupId group, in LogEntry entry) => _operations.AddSlot().SetEntry(group, entry);
 
     /// <summary>Writes an entry that the group's log holds again, so that its earlier record may go.</summary>
     /// <param name="group">The group.</param>
     /// <param name="entry">The entry, which is durable.</param>
     /// <param name="earlier">Address of its earlier record.</param>
-    public void Copy(GroupId group, in LogEntry entry, long earlier)
-    {
-        PayloadBytes += entry.Payload.Length;
+    public void Copy(GroupId group, in LogEntry entry, long earlier) =>
         _operations.Add(new WalOperation
         {
             Group = group,
@@ -66,7 +57,6 @@ internal sealed class WalBatch
             Entry = entry,
             Address = earlier,
         });
-    }
 
     /// <summary>Says that a group needs none of its entries' records below an address any more: the copies are
     /// durable.</summary>
@@ -118,7 +108,6 @@ internal sealed class WalBatch
     {
         _operations.Clear();
         Locations.Clear();
-        PayloadBytes = 0;
     }
 }
 
