@@ -69,14 +69,7 @@ public sealed class StepLoopTests
 
         // The loop's first step comes by itself; until it sleeps after that, an item goes to its thread.
         int here = Environment.CurrentManagedThreadId;
-        Assert.True(SpinWait.SpinUntil(
-            () =>
-            {
-                inbox.Add(new Numbered(0));
-                inbox.Run();
-                return Volatile.Read(ref stepThread) == here;
-            },
-            Patience));
+        RunUntil(inbox, () => Volatile.Read(ref stepThread) == here);
         Assert.True(steps > 1);
         await loop.StopAsync().WaitAsync(Patience);
     }
@@ -106,14 +99,7 @@ public sealed class StepLoopTests
 
         StepLoop loop = new("test", inbox, Step, error => rest.TrySetException(error), stepsInPlace: true);
         loop.Start();
-        Assert.True(SpinWait.SpinUntil(
-            () =>
-            {
-                inbox.Add(new Numbered(0));
-                inbox.Run();
-                return inPlace > 0;
-            },
-            Patience));
+        RunUntil(inbox, () => inPlace > 0);
 
         await rest.Task.WaitAsync(Patience);
         Assert.Equal(expected, inPlace);
@@ -143,14 +129,7 @@ public sealed class StepLoopTests
 
         StepLoop loop = new("test", inbox, Step, error => due.TrySetException(error), stepsInPlace: true);
         loop.Start();
-        Assert.True(SpinWait.SpinUntil(
-            () =>
-            {
-                inbox.Add(new Numbered(0));
-                inbox.Run();
-                return inPlace > 0;
-            },
-            Patience));
+        RunUntil(inbox, () => inPlace > 0);
 
         await due.Task.WaitAsync(Patience);
         await loop.StopAsync().WaitAsync(Patience);
@@ -331,6 +310,16 @@ public sealed class StepLoopTests
             inbox.Notify();
         }
     }
+
+    private static void RunUntil(LoopInbox inbox, Func<bool> isDone) =>
+        Assert.True(SpinWait.SpinUntil(
+            () =>
+            {
+                inbox.Add(new Numbered(0));
+                inbox.Run();
+                return isDone();
+            },
+            Patience));
 
     private static int Count(InboxItem? items)
     {
