@@ -54,8 +54,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     /// <summary>Creates an engine in the state that was restored.</summary>
     public CopyOnWriteEngine(
         KeyValueEngineOptions options, RecordLogOptions logOptions, CheckpointFiles checkpoints, Checkpoint checkpoint,
-            IRecordLog log, ValueLogRestore restored,
-        Action? yield)
+        IRecordLog log, ValueLogRestore restored, Action? yield)
     {
         _options = options;
         _logOptions = logOptions;
