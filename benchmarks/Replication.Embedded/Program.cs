@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using KvProcesses.Workloads;
 using Replication.Embedded;
 using Replication.Kv;
 
@@ -17,8 +18,8 @@ bool isInMemory = args is ["memory", ..];
 TimeSpan duration = TimeSpan.FromSeconds(
     args.Length > 0 && !isInMemory ? int.Parse(args[0], CultureInfo.InvariantCulture) : 5);
 Console.WriteLine(
-    "| Load | Groups | In flight | Calls/s | p50 | p99 | CPU per call, this process | Allocated | As asked |");
-Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |");
+    "| Load | Groups | In flight | Calls/s | p50 | p99 | CPU per call, this process | Allocated | As asked | Steal |");
+Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |");
 if (isInMemory)
 {
     await using MemoryCluster cluster = await MemoryCluster.StartAsync();
@@ -68,12 +69,13 @@ await using (EmbeddedCluster many = await EmbeddedCluster.StartAsync(groups: 48)
 async Task ShowAsync<TTarget, TResult>(
     string name, IReadOnlyList<TTarget> targets, int inFlight, Call<TTarget, TResult> call)
 {
+    StealTime before = StealTime.Read();
     LoadResult result = await Loads.RunAsync(targets, inFlight, duration, call);
     Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
         $"| {name} | {targets.Count} | {inFlight} | {result.PerSecond:N0} "
             + $"| {result.P50.TotalMicroseconds:N0} µs | {result.P99.TotalMicroseconds:N0} µs "
             + $"| {result.ProcessorMicroseconds:N2} µs | {result.AllocatedBytes:N0} B "
-            + $"| {result.AsAsked:P1} |"));
+            + $"| {result.AsAsked:P1} | {StealTime.Read().ShareSince(before):P0} |"));
 }
 
 static async Task IdleAsync(int groups)

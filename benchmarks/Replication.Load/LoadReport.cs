@@ -25,6 +25,8 @@ internal sealed record LoadReport
 
     public required double LoadAverageBefore { get; init; }
 
+    public double? StealShare { get; init; }
+
     public required SortedDictionary<string, SystemReport> Systems { get; init; }
 
     public string ToJson() => JsonSerializer.Serialize(this, Json);
@@ -38,6 +40,11 @@ internal sealed record LoadReport
             $"Commit {Commit}; {Machine}; a write of 4 KiB with its flush takes {FlushMilliseconds:f2} ms (median).");
         text.AppendLine(CultureInfo.InvariantCulture,
             $"Load average before the run: {LoadAverageBefore:f1}{(LoadAverageBefore > 0.5 ? Noisy : "")}.");
+        if (StealShare is { } share)
+        {
+            text.AppendLine(CultureInfo.InvariantCulture, $"Steal time during the run: {share:P0} of the processors.");
+        }
+
         text.AppendLine(CultureInfo.InvariantCulture, $"Command: `{Command}`").AppendLine();
         foreach ((string name, SystemReport system) in Systems)
         {

@@ -1,5 +1,6 @@
 using System.Globalization;
 using KvProcesses.Processes;
+using KvProcesses.Workloads;
 using Replication.Load;
 
 LoadOptions options;
@@ -32,7 +33,9 @@ try
         FlushMilliseconds = Machine.FlushMilliseconds(),
         Systems = new(StringComparer.Ordinal),
     };
+    StealTime before = StealTime.Read();
     await new LoadRun(options, report).RunAsync();
+    report = report with { StealShare = StealTime.Read().ShareSince(before) };
     Console.WriteLine();
     Console.WriteLine(report.ToMarkdown());
     if (options.Output is { } output)
