@@ -76,7 +76,7 @@ internal static class SettingTable
             Size(t)),
         new("EntryCacheBytesMax", "SIZE", "recent entries in memory per group (4MiB)", (s, t) =>
             s.Host.EntryCacheBytesMax = Size(t)),
-        new("CheckpointLogBytes", "SIZE", "applied log between checkpoints (16MiB)", (s, t) =>
+        new("CheckpointLogBytes", "SIZE", "applied log between checkpoints, which groups share (64MiB)", (s, t) =>
             s.Host.CheckpointLogBytes = Size(t)),
         new("LogBytesMax", "SIZE", "retained log from which writes are refused (8GiB)", (s, t) => s.Host.LogBytesMax =
             Size(t)),

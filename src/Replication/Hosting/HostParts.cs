@@ -19,6 +19,9 @@ namespace Replication.Hosting;
 /// <summary>What the running parts of a host are made from.</summary>
 internal sealed class HostParts
 {
+    // Of many groups most are idle: smaller shares would only slow the busy ones.
+    private const int CheckpointSharesMax = 4;
+
     public required ReplicaHostOptions Options { get; init; }
 
     public required DataDirectory Directory { get; init; }
@@ -72,8 +75,9 @@ internal sealed class HostParts
 
     /// <summary>Gets the settings of a group.</summary>
     /// <param name="bootId">The number of this start.</param>
+    /// <param name="groups">How many groups the host has had since its start, with this one.</param>
     /// <returns>The settings.</returns>
-    public GroupSettings Settings(int bootId) => new()
+    public GroupSettings Settings(int bootId, long groups) => new()
     {
         BootId = bootId,
         ForwardWrites = Options.ForwardWrites,
@@ -82,9 +86,9 @@ internal sealed class HostParts
         LeaderWait = 2 * Options.ElectionTimeoutMax,
         PendingBytesMax = Options.PendingBytesMax,
         EntryCacheBytesMax = Options.EntryCacheBytesMax,
-        CheckpointLogBytes = Options.CheckpointLogBytes,
+        CheckpointLogBytes = CheckpointShare(groups),
         LogBytesMax = Options.LogBytesMax,
-        TrailingBytesMax = Options.CheckpointLogBytes / 8,
+        TrailingBytesMax = CheckpointShare(groups) / 8,
         Snapshots = new SnapshotSettings
         {
             BytesPerSecondMax = Options.SnapshotBytesPerSecondMax, DiskReserveBytes = Options.DiskReserveBytes,
@@ -109,6 +113,8 @@ internal sealed class HostParts
             }
         }
     }
+
+    private long CheckpointShare(long groups) => Options.CheckpointLogBytes / Math.Min(groups, CheckpointSharesMax);
 
     // A node that is not among them waits until a leader takes it in.
     private Membership FoundersOf(GroupRecord group) =>

@@ -49,7 +49,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     // Groups of others that were reported once.
     private readonly ConcurrentDictionary<GroupId, NodeId> _unknown = [];
     private Exception? _fault;
-    private int _lastExecutor = -1;
+    private long _groupsPlaced;
     private volatile bool _isClosed;
 
     /// <summary>Recovers everything from disk; nothing runs yet.</summary>
@@ -418,8 +418,10 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
     private GroupPlace Place(GroupOrigin origin, HostedGroup hosted)
     {
-        ExecutorLoop loop = _executors[(uint)Interlocked.Increment(ref _lastExecutor) % _executors.Length];
-        ReplicaGroup group = new(origin, _parts.Settings(_bootId), loop.Executor.Turn, _log.Read);
+        long placed = Interlocked.Increment(ref _groupsPlaced);
+        ExecutorLoop loop = _executors[(placed - 1) % _executors.Length];
+        GroupSettings settings = _parts.Settings(_bootId, Math.Max(placed, _parts.Groups.Count));
+        ReplicaGroup group = new(origin, settings, loop.Executor.Turn, _log.Read);
 
         // A user's machine must not run inside a call of the user's, who may hold a lock that it takes.
         HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, !_parts.RunsUserCode, Refusal);

@@ -80,10 +80,13 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 4 MiB. At least 64 KiB.</value>
     public long EntryCacheBytesMax { get; set; } = 4L << 20;
 
-    /// <summary>Gets or sets after how many bytes of applied log a checkpoint is made. While four times as much is
-    /// applied and not yet written, a leader's callers wait for the disk.</summary>
-    /// <value>The default value is 16 MiB. At least 64 KiB.</value>
-    public long CheckpointLogBytes { get; set; } = 16L << 20;
+    /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Several groups
+    /// share them equally, but each gets at least a quarter, and keeps the share that it got when it was opened.
+    /// While four times its share is applied and not yet written, a leader's callers wait for the disk.</summary>
+    /// <remarks>A store writes a key once for each checkpoint, however often it was put since the one before. A start
+    /// applies again what came after the last.</remarks>
+    /// <value>The default value is 64 MiB. At least 64 KiB.</value>
+    public long CheckpointLogBytes { get; set; } = 64L << 20;
 
     /// <summary>Gets or sets the bytes of retained log from which writes are Rejected(LogFull), because the disk is too
     /// slow to write a checkpoint. From half of it on, entries go although a member needs them: it gets a
