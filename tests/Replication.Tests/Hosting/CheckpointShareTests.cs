@@ -1,0 +1,38 @@
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Tests.Hosting;
+
+/// <summary>The groups of a host share <see cref="ReplicaHostOptions.CheckpointLogBytes"/>.</summary>
+public sealed class CheckpointShareTests
+{
+    private const int ValueBytes = 64 << 10;
+    private const int Puts = 32;
+
+    // The host has two groups besides those that are added.
+    [Theory]
+    [InlineData(0, 2)]
+    [InlineData(2, 4)]
+    [InlineData(10, 4)]
+    public async Task Each_group_gets_an_equal_share_and_at_least_a_quarter(int added, int shares)
+    {
+        await using HostCluster cluster = await HostCluster.StartAsync(
+            options => options.CheckpointLogBytes = Puts * ValueBytes,
+            definition => Enumerable.Range(0, added).ToList().ForEach(i => definition.KeyValueStores.Add($"more{i}")));
+        ReplicaHost leader = await cluster.LeaderAsync();
+        KeyValueStore store = leader.KeyValueStore(HostCluster.Store);
+
+        // The first comes early, by its phase.
+        SortedSet<LogIndex> checkpoints = [];
+        for (int put = 0; checkpoints.Count < 6; put++)
+        {
+            Assert.True(put < 100 * Puts, "There are too few checkpoints.");
+            Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(new byte[1], new byte[ValueBytes])).Outcome);
+            checkpoints.Add(leader.Status(HostCluster.Store).CheckpointId.Index);
+        }
+
+        Assert.InRange((checkpoints.Max - checkpoints.ElementAt(1)) / 4.0, Puts / shares * 0.8, Puts / shares * 1.5);
+    }
+}
