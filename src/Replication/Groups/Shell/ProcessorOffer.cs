@@ -8,8 +8,11 @@ namespace Replication.Groups.Shell;
 /// <param name="yield">Gives the processor to whoever waits for it.</param>
 internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
 {
-    // Long waits take at most one part in so many of all time.
+    // Where long waits are the rule, they take about one part in so many of all time.
     private const int PauseFactor = 50;
+
+    // The three offers before the last: one long wait among many short ones is a checkpoint or a collection.
+    private const int Recent = 0b1110;
 
     private static readonly TimeSpan LongWait = TimeSpan.FromMilliseconds(1);
 
@@ -18,7 +21,10 @@ internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
 
     private long _pausedUntil;
 
-    /// <summary>Yields, unless that took long a moment ago.</summary>
+    // A bit for each offer, the last one lowest: whether it took long. Threads that meet here may lose one.
+    private int _longWaits;
+
+    /// <summary>Yields, unless that took long repeatedly a moment ago.</summary>
     public void Make()
     {
         Instant begun = clock.Now;
@@ -29,7 +35,8 @@ internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
 
         yield();
         TimeSpan waited = clock.Now - begun;
-        if (waited > LongWait)
+        int longWaits = _longWaits = (_longWaits << 1) | (waited > LongWait ? 1 : 0);
+        if (waited > LongWait && (longWaits & Recent) != 0)
         {
             TimeSpan pause = waited < PauseMax / PauseFactor ? waited * PauseFactor : PauseMax;
             Volatile.Write(ref _pausedUntil, (begun + waited + pause).Nanoseconds);
