@@ -69,6 +69,10 @@ internal sealed class GroupApplier
     /// read.</summary>
     public bool IsInstalling { get; private set; }
 
+    /// <summary>Gets whether the last <see cref="Apply(GroupLog, LogIndex, PendingProposals, GroupSettings, bool)"/>
+    /// left a few entries, so that the caller of a large one is answered first.</summary>
+    public bool HasPaused { get; private set; }
+
     /// <summary>Gets the bytes of applied state that no durable checkpoint holds and that only memory has.</summary>
     public long UnwrittenBytes => _machine.UnwrittenBytes;
 
@@ -77,18 +81,24 @@ internal sealed class GroupApplier
     /// <param name="upTo">The last entry that is committed, and durable here.</param>
     /// <param name="pending">The proposals that wait.</param>
     /// <param name="settings">The budget of a turn.</param>
+    /// <param name="mayPause">Whether it may stop early, see <see cref="HasPaused"/>.</param>
     /// <returns>Whether something was applied.</returns>
-    public bool Apply(GroupLog log, LogIndex upTo, PendingProposals pending, GroupSettings settings)
+    public bool Apply(GroupLog log, LogIndex upTo, PendingProposals pending, GroupSettings settings, bool mayPause)
     {
+        mayPause &= upTo - AppliedId.Index <= GroupSettings.AnswerFirstEntriesMax;
+        HasPaused = false;
         long bytes = 0;
         int count = 0;
         LogEntry readBack = default;
-        while (AppliedId.Index < upTo && count < settings.ApplyEntriesMax && bytes < settings.ApplyBytesMax)
+        while (AppliedId.Index < upTo && count < settings.ApplyEntriesMax && bytes < settings.ApplyBytesMax
+            && !HasPaused)
         {
             log.Fetch(AppliedId.Index.Next() + FetchDistance);
             ref readonly LogEntry entry = ref log.Get(AppliedId.Index.Next(), ref readBack);
             _current = pending.Take(entry.Id, out bool isSame);
             Apply(entry, _current, isSame);
+            HasPaused = mayPause && entry.Id.Index < upTo && _current is { Callers: 1 }
+                && entry.Payload.Length >= GroupSettings.AnswerFirstBytesMin;
             _current = null;
             bytes += entry.Payload.Length;
             count++;

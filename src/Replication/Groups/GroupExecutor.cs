@@ -67,6 +67,10 @@ internal sealed class GroupExecutor
     public Instant NextDeadline =>
         _ready.Count > 0 ? default : Instant.Min(Instant.Min(_earliest, _freeSpaceAt), _flushDueAt);
 
+    /// <summary>Gets whether the last turn ended early, for an answer to leave: a short one should follow at once.
+    /// Without new items that happens a few times in a row at most.</summary>
+    public bool HasPaused => _ready is [{ HasPaused: true }];
+
     /// <summary>Gets whether nothing of any client is pending and no leadership is being handed over: it is, or nobody
     /// could take it.</summary>
     public bool IsDrained
@@ -195,7 +199,7 @@ internal sealed class GroupExecutor
         HandOverBatch();
         foreach (ReplicaGroup group in _stepping)
         {
-            group.ApplyCommitted();
+            group.ApplyCommitted(isAlone: _stepping.Count == 1);
             _deadlines[group.Position] = group.Deadline;
             _earliest = Instant.Min(_earliest, group.Deadline);
             if (group.HasMoreToApply)

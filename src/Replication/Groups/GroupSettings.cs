@@ -22,6 +22,13 @@ internal sealed class GroupSettings
     /// these.</summary>
     public const int JoinMax = 150;
 
+    /// <summary>A caller's entry of so many bytes is answered before the next is applied: its client can go on
+    /// meanwhile.</summary>
+    public const int AnswerFirstBytesMin = 8 << 10;
+
+    /// <summary>Only while at most so many entries wait: each costs a turn.</summary>
+    public const int AnswerFirstEntriesMax = 8;
+
     /// <summary>The longest that a leader gathers: from the arrival of the first proposal or, on a slow disk, from the
     /// end of the last flush.</summary>
     public static readonly TimeSpan GatherMax = TimeSpan.FromMilliseconds(2);

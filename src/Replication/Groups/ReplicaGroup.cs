@@ -1,6 +1,5 @@
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Groups.Shell;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft.Inputs;
@@ -119,9 +118,6 @@ internal sealed partial class ReplicaGroup : IDisposable
     /// <summary>Gets the bytes of log entries in memory; for tests.</summary>
     public long CachedLogBytes => _log.CachedBytes;
 
-    /// <summary>Gets whether entries wait that the budget of the turn did not allow to apply.</summary>
-    public bool HasMoreToApply => !_applier.IsInstalling && _applier.AppliedId.Index < ApplicableIndex;
-
     /// <summary>Gets whether nothing of a client is pending here and no leadership is being handed over: it is, or
     /// nobody could take it.</summary>
     public bool IsDrained => !IsCalled && _status.TransferTarget.IsNone;
@@ -135,9 +131,6 @@ internal sealed partial class ReplicaGroup : IDisposable
     private NodeId Self => _core.Config.NodeId;
 
     private bool IsLeader => _status.Role == RaftRole.Leader;
-
-    // Committed and durable here: what is committed by others' disks alone is not yet shown by this node.
-    private LogIndex ApplicableIndex => LogIndex.Min(_status.CommitIndex, _status.DurableIndex);
 
     /// <summary>A message of a peer arrived.</summary>
     /// <param name="from">The peer, its identity checked.</param>
@@ -249,54 +242,6 @@ internal sealed partial class ReplicaGroup : IDisposable
 
         Compact();
         _outlet.Forget();
-    }
-
-    /// <summary>Applies what may be applied within the budget, answers, and settles what this turn leaves.</summary>
-    public void ApplyCommitted()
-    {
-        if (!_applier.IsInstalling && _applier.Apply(_log, ApplicableIndex, _pending, _settings))
-        {
-            _applier.Publish(_turn.Now, _turn.Metrics, _acknowledgements);
-            Lease.Published(_applier.AppliedId.Index);
-        }
-
-        _log.Evict(_applier.AppliedId.Index, _status.CompactionFloor);
-
-        if (!_reads.IsEmpty)
-        {
-            _reads.Applied(new ReadPosition(_applier.AppliedId, _status.CurrentTerm, _status.Leader));
-            _reads.Expire(_turn.Now, _settings.ReadTimeout, Name, _status.Leader);
-        }
-
-        ExpireProposals();
-        long logBytes = _settings.CheckpointLogBytes;
-        if (_applier.CheckpointLateness(logBytes, _settings.LogBytesMax / 4) is >= 0 and long lateness)
-        {
-            IBackgroundWork work = _applier.CaptureCheckpoint(
-                _core.MembershipAt(_applier.AppliedId.Index), lateness % logBytes);
-            _turn.Background.Post(new CheckpointItem(_turn.Home, this, work));
-        }
-
-        MoveSnapshots();
-
-        Publish();
-        if (_hasCalls != IsCalled)
-        {
-            Volatile.Write(ref _hasCalls, !_hasCalls);
-        }
-
-        Deadline = Instant.Min(
-            Instant.Min(Instant.Min(_coreDeadline, _reads.Deadline), ProposalDeadline()),
-            Instant.Min(_sender.Deadline, _receiver.Deadline));
-    }
-
-    /// <summary>The checkpoint under way is durable.</summary>
-    public void CheckpointCompleted()
-    {
-        _applier.CheckpointCompleted();
-        _isCompactionDue = true;
-        Executor.MarkReady(this);
-        _turn.Logger.CheckpointDurable(Name, _applier.CheckpointId.Index.Value);
     }
 
     /// <summary>The executor failed: ends everything that waits here.</summary>

@@ -58,8 +58,12 @@ internal sealed class ExecutorLoop
 
     private Instant Step(InboxItem? items)
     {
-        _executor.RunTurn(_clock.Now, _clock.UtcUnixMilliseconds, items);
-        Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
+        RunTurn(items);
+        while (_executor.HasPaused && !_log.IsAwaited)
+        {
+            RunTurn(items: null);
+        }
+
         if (_executor.HasHandedOver)
         {
             _handedOver.TrySetResult();
@@ -71,6 +75,12 @@ internal sealed class ExecutorLoop
         }
 
         return _executor.NextDeadline;
+    }
+
+    private void RunTurn(InboxItem? items)
+    {
+        _executor.RunTurn(_clock.Now, _clock.UtcUnixMilliseconds, items);
+        Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
     }
 
     // The executor has failed, so that a turn only refuses.
