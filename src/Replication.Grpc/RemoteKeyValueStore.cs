@@ -215,12 +215,8 @@ public sealed class RemoteKeyValueStore
         BatchRequest message = new()
         {
             Group = Name, Request = request.ToApi(), Acknowledgement = _acknowledgement.ToApi(),
+            ToSend = [.. batch.Operations],
         };
-        foreach (KeyValueOperation operation in batch.Operations)
-        {
-            message.Operations.Add(operation.ToApi());
-        }
-
         return WriteAsync(StoreMethods.Batch, message, request, cancellationToken);
     }
 

@@ -13,6 +13,9 @@ namespace Replication.Grpc.Api;
 /// </summary>
 internal static class ApiConversions
 {
+    // What each put of a batch has seen; never changed.
+    private static readonly OperationResult Nothing = new();
+
     public static ByteString Wrap(ReadOnlyMemory<byte> bytes) =>
         bytes.IsEmpty ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(bytes);
 
@@ -50,39 +53,10 @@ internal static class ApiConversions
         _ => null,
     };
 
-    /// <summary>Adds an operation to a batch; false for a kind that this version doesn't know.</summary>
-    public static bool TryAddTo(this Operation operation, KeyValueBatch batch)
-    {
-        ReadOnlyMemory<byte> key = operation.Key.Memory;
-        KeyValueBatch? added = operation.Kind switch
-        {
-            Operation.Types.Kind.Get => batch.Get(key),
-            Operation.Types.Kind.Put => batch.Put(key, operation.Value.Memory),
-            Operation.Types.Kind.Delete => batch.Delete(key),
-            Operation.Types.Kind.Append => batch.Append(key, operation.Value.Memory),
-            Operation.Types.Kind.RequireValue => batch.RequireValue(key, operation.Value.Memory),
-            Operation.Types.Kind.RequireAbsent => batch.RequireValue(key, null),
-            Operation.Types.Kind.RequireVersion => batch.RequireVersion(key, new LogIndex(operation.Version)),
-            _ => null,
-        };
-        return added is not null;
-    }
-
-    public static Operation ToApi(this in KeyValueOperation operation) => new()
-    {
-        // The numbers of the kinds are equal on both sides (a test compares them).
-        Kind = (Operation.Types.Kind)operation.Kind,
-        Key = Wrap(operation.Key),
-        Value = Wrap(operation.Value),
-        Version = operation.Version.Value,
-    };
-
-    public static OperationResult ToApi(this in KeyValueOperationResult result) => new()
-    {
-        Found = result.Found,
-        Value = Wrap(result.Value),
-        Version = result.Version.Value,
-    };
+    public static OperationResult ToApi(this in KeyValueOperationResult result) =>
+        result is { Found: false, Value.IsEmpty: true, Version.Value: 0 }
+            ? Nothing
+            : new() { Found = result.Found, Value = Wrap(result.Value), Version = result.Version.Value };
 
     public static GroupStatus ToApi(this Replication.Groups.GroupStatus status, NodeHint? leader) => new()
     {

@@ -156,21 +156,17 @@ internal sealed class KeyValueApi(
 
     private ValueTask<WriteResponse> BatchAsync(BatchRequest request, CancellationToken cancellationToken)
     {
-        KeyValueBatch batch = new();
-        foreach (Operation operation in request.Operations)
+        if (request.Unknown is (int position, int kind))
         {
-            if (!operation.TryAddTo(batch))
-            {
-                throw errors.Of(
-                    request.Group,
-                    RejectReason.InvalidArgument,
-                    WriteOutcome.Rejected,
-                    $"Operation {batch.Operations.Count} has kind {(int)operation.Kind}, unknown to this node.");
-            }
+            throw errors.Of(
+                request.Group,
+                RejectReason.InvalidArgument,
+                WriteOutcome.Rejected,
+                $"Operation {position} has kind {kind}, unknown to this node.");
         }
 
         return WriteAsync(
-            request.Group, batch, request.Request, request.Acknowledgement, true, cancellationToken);
+            request.Group, request.Received, request.Request, request.Acknowledgement, true, cancellationToken);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -196,6 +192,7 @@ internal sealed class KeyValueApi(
             };
             if (withResults && result.Operations is { } operations)
             {
+                response.Results.Capacity = operations.Count;
                 foreach (KeyValueOperationResult operation in operations)
                 {
                     response.Results.Add(operation.ToApi());

@@ -24,7 +24,7 @@ internal static class KeyValueMethods
         New("Append", AppendRequest.Parser, WriteResponse.Parser);
 
     public static readonly Method<BatchRequest, WriteResponse> Batch =
-        New("Batch", BatchRequest.Parser, WriteResponse.Parser);
+        New("Batch", new BatchMarshaller(), WriteResponse.Parser);
 
     public static readonly Method<OpenSessionRequest, OpenSessionResponse> OpenSession =
         New("OpenSession", OpenSessionRequest.Parser, OpenSessionResponse.Parser);
@@ -36,15 +36,16 @@ internal static class KeyValueMethods
         New("Status", StatusRequest.Parser, StatusResponse.Parser);
 
     public static readonly Method<PipelinedCall, PipelinedAnswer> Pipeline =
-        New("Pipeline", PipelinedCall.Parser, PipelinedAnswer.Parser);
+        New("Pipeline", new PipelinedCallMarshaller(), PipelinedAnswer.Parser);
 
     private static Method<TRequest, TResponse> New<TRequest, TResponse>(
         string name, MessageParser<TRequest> request, MessageParser<TResponse> response)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class, IMessage<TResponse> =>
-        new(
-            "replication.v1.KeyValue",
-            name,
-            new ProtobufMarshaller<TRequest>(request),
-            new ProtobufMarshaller<TResponse>(response));
+        New(name, new ProtobufMarshaller<TRequest>(request), response);
+
+    private static Method<TRequest, TResponse> New<TRequest, TResponse>(
+        string name, Marshaller<TRequest> request, MessageParser<TResponse> response)
+        where TResponse : class, IMessage<TResponse> =>
+        new("replication.v1.KeyValue", name, request, new ProtobufMarshaller<TResponse>(response));
 }

@@ -4,18 +4,18 @@ using Google.Protobuf;
 namespace Replication.Grpc.Wire;
 
 /// <summary>Protobuf messages; bytes that aren't one are <see cref="StatusCode.Internal"/>.</summary>
-internal sealed class ProtobufMarshaller<T>(MessageParser<T> parser) : Marshaller<T>
+internal class ProtobufMarshaller<T>(MessageParser<T> parser) : Marshaller<T>
     where T : class, IMessage<T>
 {
     public override int SizeOf(T message) => message.CalculateSize();
 
     public override void Serialize(T message, IBufferWriter<byte> output) => message.WriteTo(output);
 
-    public override T Deserialize(ReadOnlySequence<byte> bytes)
+    public sealed override T Deserialize(ReadOnlySequence<byte> bytes)
     {
         try
         {
-            return parser.ParseFrom(bytes);
+            return Parse(bytes);
         }
         catch (InvalidProtocolBufferException e)
         {
@@ -23,4 +23,7 @@ internal sealed class ProtobufMarshaller<T>(MessageParser<T> parser) : Marshalle
                 null, e);
         }
     }
+
+    /// <summary>Reads a message; the bytes are lent.</summary>
+    protected virtual T Parse(ReadOnlySequence<byte> bytes) => parser.ParseFrom(bytes);
 }

@@ -1,0 +1,67 @@
+using System.Buffers;
+using Google.Protobuf;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Wire;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>A call in a stream: the operations of a batch by <see cref="BatchOperations"/>, the rest by generated
+/// code.</summary>
+internal sealed class PipelinedCallMarshaller() : ProtobufMarshaller<PipelinedCall>(PipelinedCall.Parser)
+{
+    private const byte BatchTag = (PipelinedCall.BatchFieldNumber << 3) | (byte)WireFormat.WireType.LengthDelimited;
+
+    public override int SizeOf(PipelinedCall message) => base.SizeOf(message)
+        + (message.Batch is { } batch ? BatchOperations.SizeOfField(BatchOperations.SizeOf(batch.ToSend)) : 0);
+
+    public override void Serialize(PipelinedCall message, IBufferWriter<byte> output)
+    {
+        base.Serialize(message, output);
+        if (message.Batch is { } batch)
+        {
+            // The field again: protobuf merges the two.
+            int size = BatchOperations.SizeOf(batch.ToSend);
+            int head = BatchOperations.SizeOfField(size) - size;
+            Span<byte> rest = output.GetSpan(head);
+            BatchOperations.WriteVarint(ref rest, BatchTag, size);
+            output.Advance(head);
+            BatchOperations.Write(batch.ToSend, output);
+        }
+    }
+
+    protected override PipelinedCall Parse(ReadOnlySequence<byte> bytes)
+    {
+        if (bytes.IsSingleSegment && !HasBatch(bytes.First))
+        {
+            return base.Parse(bytes);
+        }
+
+        PipelinedCall call = new();
+        for (ProtobufFields fields = new(bytes.ToArray()); fields.MoveNext();)
+        {
+            if (fields.Tag == BatchTag)
+            {
+                (call.Batch ??= new BatchRequest()).Receive(fields.Content);
+            }
+            else
+            {
+                call.MergeFrom(fields.Whole);
+            }
+        }
+
+        return call;
+    }
+
+    private static bool HasBatch(ReadOnlyMemory<byte> bytes)
+    {
+        for (ProtobufFields fields = new(bytes); fields.MoveNext();)
+        {
+            if (fields.Tag == BatchTag)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+}
