@@ -22,6 +22,8 @@ internal sealed record NodeOptions
 
     public required long CheckpointLogBytes { get; init; }
 
+    public bool DirectLogWrites { get; init; }
+
     public bool AllowPlaintextBeyondLoopback { get; init; }
 
     public bool ExitWithInput { get; init; }
@@ -47,6 +49,7 @@ internal sealed record NodeOptions
             Peers = options["--peer"].Select(text => text.Split('=', 2)).ToDictionary(
                 parts => new NodeId(int.Parse(parts[0], CultureInfo.InvariantCulture)), parts => new Uri(parts[1])),
             CheckpointLogBytes = long.Parse(One("--checkpoint-log-bytes"), CultureInfo.InvariantCulture),
+            DirectLogWrites = !options["--direct-log-writes"].Contains("false"),
             AllowPlaintextBeyondLoopback = options["--allow-plaintext-beyond-loopback"].Contains("true"),
             ExitWithInput = options["--exit-with-input"].Contains("true"),
         };

@@ -61,6 +61,7 @@ static async Task<ExitCode> RunAsync(NodeOptions options)
                 ClusterId = options.ClusterId,
                 NodeId = new(options.NodeId),
                 CheckpointLogBytes = options.CheckpointLogBytes,
+                DirectLogWrites = options.DirectLogWrites,
             },
             Directory = directory,
             Records = new FasterRecordLogFactory(),

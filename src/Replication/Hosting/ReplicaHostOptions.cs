@@ -80,6 +80,12 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 4 MiB. At least 64 KiB.</value>
     public long EntryCacheBytesMax { get; set; } = 4L << 20;
 
+    /// <summary>Gets or sets whether the write-ahead log is written past the page cache, where the system can do that:
+    /// a flush takes less time and no memory, but what a member lacks beyond <see cref="EntryCacheBytesMax"/> is read
+    /// from the disk. Durability and the bytes on the disk are the same either way.</summary>
+    /// <value>The default value is true.</value>
+    public bool DirectLogWrites { get; set; } = true;
+
     /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Several groups
     /// share them equally, but each gets at least a quarter, and keeps the share that it got when it was opened.
     /// While four times its share is applied and not yet written, a leader's callers wait for the disk.</summary>

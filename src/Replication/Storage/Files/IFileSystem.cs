@@ -82,6 +82,14 @@ public interface IFile : IDisposable
     /// <param name="source">What.</param>
     void Write(long offset, ReadOnlySpan<byte> source);
 
+    /// <summary>Does as <see cref="Write"/> for bytes that are synced soon and seldom read: memory need not keep them.
+    /// Not durable before <see cref="Sync"/> either.</summary>
+    /// <param name="offset">Where, in bytes.</param>
+    /// <param name="source">What.</param>
+    /// <remarks><see cref="PhysicalFileSystem"/> writes whole pages of 4 KiB past the page cache (O_DIRECT) where Linux
+    /// x64 says that it works; the call then waits for the disk.</remarks>
+    void WriteDirect(long offset, ReadOnlySpan<byte> source) => Write(offset, source);
+
     /// <summary>Makes everything written so far, and the length, durable.</summary>
     void Sync();
 

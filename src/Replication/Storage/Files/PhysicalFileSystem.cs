@@ -117,7 +117,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         }
 
         // Opened by the system's own call: the framework would take a shared lock of its own on the file.
-        int openError = SystemCalls.OpenForReading(full, out SafeFileHandle handle);
+        int openError = SystemCalls.Open(full, SystemCalls.ReadOnly, out SafeFileHandle handle);
         if (openError != 0)
         {
             throw Failure("open", full, openError);
@@ -209,6 +209,9 @@ public sealed class PhysicalFileSystem : IFileSystem
 /// <summary>An open file of the machine's disk.</summary>
 internal sealed class PhysicalFile(string path, SafeFileHandle handle) : IFile
 {
+    private DirectWriter? _direct;
+    private bool _hasTriedDirect;
+
     public long Length => PhysicalFileSystem.Guard("get the length of", path, () => RandomAccess.GetLength(handle));
 
     public int Read(long offset, Span<byte> destination)
@@ -235,16 +238,17 @@ internal sealed class PhysicalFile(string path, SafeFileHandle handle) : IFile
         }
     }
 
-    public void Write(long offset, ReadOnlySpan<byte> source)
+    public void Write(long offset, ReadOnlySpan<byte> source) => Write(offset, source, direct: null);
+
+    public void WriteDirect(long offset, ReadOnlySpan<byte> source)
     {
-        try
+        if (!_hasTriedDirect)
         {
-            RandomAccess.Write(handle, source, offset);
+            (_direct, _hasTriedDirect) = (DirectWriter.TryOpen(handle), true);
         }
-        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
-        {
-            throw PhysicalFileSystem.Failure("write", path, exception);
-        }
+
+        bool isWholePages = offset % DirectWriter.PageBytes == 0 && source.Length % DirectWriter.PageBytes == 0;
+        Write(offset, source, isWholePages ? _direct : null);
     }
 
     public void Sync()
@@ -277,5 +281,28 @@ internal sealed class PhysicalFile(string path, SafeFileHandle handle) : IFile
         }
     }
 
-    public void Dispose() => handle.Dispose();
+    public void Dispose()
+    {
+        _direct?.Dispose();
+        handle.Dispose();
+    }
+
+    private void Write(long offset, ReadOnlySpan<byte> source, DirectWriter? direct)
+    {
+        try
+        {
+            if (direct is null)
+            {
+                RandomAccess.Write(handle, source, offset);
+            }
+            else
+            {
+                direct.Write(offset, source);
+            }
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            throw PhysicalFileSystem.Failure("write", path, exception);
+        }
+    }
 }

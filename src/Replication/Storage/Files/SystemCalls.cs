@@ -9,6 +9,8 @@ namespace Replication.Storage.Files;
 /// </summary>
 internal static partial class SystemCalls
 {
+    public const int ReadOnly = 0;
+
     private const int Interrupted = 4;
     private const int DontNeed = 4;
     private const int FullSync = 51;
@@ -46,7 +48,7 @@ internal static partial class SystemCalls
             return 0;
         }
 
-        int error = OpenForReading(path, out SafeFileHandle handle);
+        int error = Open(path, ReadOnly, out SafeFileHandle handle);
         if (error != 0)
         {
             return error;
@@ -58,12 +60,12 @@ internal static partial class SystemCalls
 
     /// <summary>Opens a file or directory, not on Windows; closed in child processes.</summary>
     /// <returns>0, or the system's error number.</returns>
-    public static int OpenForReading(string path, out SafeFileHandle handle)
+    public static int Open(string path, int flags, out SafeFileHandle handle)
     {
         int descriptor;
         do
         {
-            descriptor = OpenReadOnly(path, OperatingSystem.IsMacOS() ? CloseOnExecMac : CloseOnExecLinux);
+            descriptor = OpenPath(path, flags | (OperatingSystem.IsMacOS() ? CloseOnExecMac : CloseOnExecLinux));
         }
         while (descriptor < 0 && Marshal.GetLastPInvokeError() == Interrupted);
 
@@ -110,7 +112,7 @@ internal static partial class SystemCalls
     private static partial int Fcntl(SafeFileHandle file, int command);
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int OpenReadOnly(string path, int flags);
+    private static partial int OpenPath(string path, int flags);
 
     [LibraryImport("kernel32.dll", SetLastError = true)]
     [return: MarshalAs(UnmanagedType.Bool)]

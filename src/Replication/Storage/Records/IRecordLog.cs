@@ -142,6 +142,11 @@ public sealed class RecordLogOptions
     /// <value>The default value is 0. From 0 to 16 MiB.</value>
     public int GrowthBytes { get; init; }
 
+    /// <summary>Gets whether segments are written by <see cref="IFile.WriteDirect"/>: for a log that is flushed often
+    /// and seldom read.</summary>
+    /// <value>The default value is false.</value>
+    public bool DirectWrites { get; init; }
+
     /// <summary>
     /// Gets how long after the last flush the owner writes the durable-until hint, see <see
     /// cref="IRecordLog.WriteHint"/>.

@@ -19,6 +19,7 @@ internal sealed class SegmentFiles : IDisposable
     private readonly string _directory;
     private readonly SortedSet<long> _unsynced = [];
     private readonly byte[] _zeros;
+    private readonly bool _writesDirect;
     private bool _directoryUnsynced;
     private (long Segment, long Length) _tail = (-1, 0);
 
@@ -27,13 +28,14 @@ internal sealed class SegmentFiles : IDisposable
 
     /// <summary>Opens the files there are.</summary>
     /// <param name="files">Where they are.</param>
-    /// <param name="options">Their directory, and by how much they grow ahead.</param>
+    /// <param name="options">Their directory, how they are written, and by how much they grow ahead.</param>
     public SegmentFiles(IFileSystem files, RecordLogOptions options)
     {
         string directory = options.Directory;
         _files = files;
         _directory = directory;
         _zeros = new byte[options.GrowthBytes];
+        _writesDirect = options.DirectWrites;
         Geometry = new RecordGeometry(options);
         foreach (string name in files.List(directory))
         {
@@ -71,7 +73,7 @@ internal sealed class SegmentFiles : IDisposable
             long offset = Geometry.OffsetInSegment(address);
             int count = (int)Math.Min(source.Length, Geometry.SegmentBytes - offset);
             IFile file = FileOf(segment);
-            file.Write(offset, source[..count]);
+            Write(file, offset, source[..count]);
             _unsynced.Add(segment);
             GrowAhead(segment, file, offset + count, count);
             address += count;
@@ -198,6 +200,18 @@ internal sealed class SegmentFiles : IDisposable
         return file;
     }
 
+    private void Write(IFile file, long offset, ReadOnlySpan<byte> source)
+    {
+        if (_writesDirect)
+        {
+            file.WriteDirect(offset, source);
+        }
+        else
+        {
+            file.Write(offset, source);
+        }
+    }
+
     // Zeros past the end of the log are no record; like old bytes of a recycled file they are written over.
     private void GrowAhead(long segment, IFile file, long end, int written)
     {
@@ -214,7 +228,7 @@ internal sealed class SegmentFiles : IDisposable
         if (end >= _tail.Length && end < Geometry.SegmentBytes)
         {
             int bytes = (int)Math.Min(_zeros.Length, Geometry.SegmentBytes - end);
-            file.Write(end, _zeros.AsSpan(0, bytes));
+            Write(file, end, _zeros.AsSpan(0, bytes));
             _tail = (segment, end + bytes);
         }
     }

@@ -24,6 +24,29 @@ public abstract class FileSystemConformance
         Assert.Equal(0, file.Read(600, read));
     }
 
+    [Theory]
+    [InlineData(4096, 8192)]
+    [InlineData(4096, (5 << 20) + 4096)]
+    [InlineData(512, 4096)]
+    [InlineData(4096, 100)]
+    public void A_direct_write_replaces_what_was_written_and_read_before(int offset, int length)
+    {
+        byte[] expected = new byte[Math.Max(16_384, offset + length)];
+        expected.AsSpan(0, 16_384).Fill(1);
+        using IFile file = Files.Open("a", FileOpenMode.New);
+        file.Write(0, expected.AsSpan(0, 16_384));
+        byte[] read = new byte[expected.Length + 1];
+        file.Read(0, read);
+        Files.Rename("a", "b");
+        new Random(1).NextBytes(expected.AsSpan(offset, length));
+
+        file.WriteDirect(offset, expected.AsSpan(offset, length));
+
+        Assert.Equal(expected.Length, file.Read(0, read));
+        Assert.True(read.AsSpan().StartsWith(expected));
+        Assert.Equal(["b"], Files.List(""));
+    }
+
     [Fact]
     public void A_length_set_cuts_and_grows_with_zeros()
     {
@@ -169,6 +192,38 @@ public sealed class PhysicalFileSystemTests : FileSystemConformance, IDisposable
         Assert.Contains("rename", error.Message, StringComparison.Ordinal);
         Assert.Contains(Path.Combine(_root, "absent"), error.Message, StringComparison.Ordinal);
         Assert.Contains("start the node again", error.Message, StringComparison.Ordinal);
+    }
+
+    // As a leader reads a recycled segment for a follower: the kernel reads ahead into what is written next.
+    [Fact]
+    public async Task A_reader_close_behind_direct_writes_never_sees_the_old_bytes()
+    {
+        const int Page = 4096;
+        const int Pages = 1000;
+        using IFile file = Files.Open("a", FileOpenMode.New);
+        file.Write(0, new byte[Page * Pages]);
+        file.Sync();
+        file.DropCache();
+        using SemaphoreSlim written = new(0);
+        byte[] ones = [.. Enumerable.Repeat((byte)1, Page)];
+        Task writer = Task.Run(() =>
+        {
+            for (int page = 0; page < Pages; page++)
+            {
+                file.WriteDirect(page * Page, ones);
+                written.Release();
+            }
+        });
+
+        byte[] read = new byte[Page];
+        for (int page = 0; page < Pages; page++)
+        {
+            Assert.True(await written.WaitAsync(TimeSpan.FromSeconds(30)), $"{writer.Exception}");
+            file.Read(page * Page, read);
+            Assert.True(read.AsSpan().SequenceEqual(ones), $"Page {page} is old.");
+        }
+
+        await writer;
     }
 
     [Fact]

@@ -1,0 +1,90 @@
+using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
+
+namespace Replication.Storage.Files;
+
+/// <summary>Writes whole pages of a file past the page cache (O_DIRECT), by a second descriptor. One caller at a
+/// time.</summary>
+/// <remarks>The kernel forgets what it had cached of these pages, so that reads by the first descriptor see the new
+/// bytes. The disk's own cache still takes a sync.</remarks>
+internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
+{
+    /// <summary>Where a write may begin and end: smaller parts would have the disk read before it writes.</summary>
+    public const int PageBytes = 4096;
+
+    private const int HugePageBytes = 2 << 20;
+
+    // The numbers of Linux on x64.
+    private const int WriteOnlyDirect = 0x1 | 0x4000;
+    private const int AdviseHugePage = 14;
+    private const int Statx = 332;
+    private const int EmptyPath = 0x1000;
+    private const uint DirectAlignments = 0x2000;
+
+    [ThreadStatic]
+    private static Memory<byte> _staging;
+
+    /// <summary>Opens an open file again, under whatever name it has by now.</summary>
+    /// <returns>Null unless the system says that direct writes of pages work for this file, as Linux does from 6.1 on
+    /// for ext4 and XFS.</returns>
+    public static DirectWriter? TryOpen(SafeFileHandle file)
+    {
+        if (!OperatingSystem.IsLinux() || RuntimeInformation.ProcessArchitecture != Architecture.X64
+            || Describe(Statx, file, "", EmptyPath, DirectAlignments, out FileStatus status) != 0
+            || (status.Mask & DirectAlignments) == 0
+            || status.OffsetAlignment is 0 or > PageBytes || status.MemoryAlignment > PageBytes)
+        {
+            return null;
+        }
+
+        string path = $"/proc/self/fd/{file.DangerousGetHandle()}";
+        return SystemCalls.Open(path, WriteOnlyDirect, out SafeFileHandle direct) == 0 ? new(direct) : null;
+    }
+
+    /// <summary>Writes; offset and length are multiples of <see cref="PageBytes"/>.</summary>
+    /// <exception cref="IOException">The disk refused.</exception>
+    public void Write(long offset, ReadOnlySpan<byte> source)
+    {
+        Span<byte> staging = (_staging.IsEmpty ? _staging = NewStaging() : _staging).Span;
+        for (int at = 0; at < source.Length; at += staging.Length)
+        {
+            int count = Math.Min(staging.Length, source.Length - at);
+            source.Slice(at, count).CopyTo(staging);
+            RandomAccess.Write(handle, staging[..count], offset + at);
+        }
+    }
+
+    public void Dispose() => handle.Dispose();
+
+    // In one huge page, if the system has one: the disk gets one piece of memory instead of one for every 4 KiB.
+    private static Memory<byte> NewStaging()
+    {
+        byte[] memory = GC.AllocateUninitializedArray<byte>(2 * HugePageBytes, pinned: true);
+        nint address = Marshal.UnsafeAddrOfPinnedArrayElement(memory, 0);
+        int skipped = (int)(-address & (HugePageBytes - 1));
+        _ = AdviseMemory(address + skipped, HugePageBytes, AdviseHugePage);
+        return memory.AsMemory(skipped, HugePageBytes);
+    }
+
+    // Older C libraries have no function for it.
+    [LibraryImport("libc", EntryPoint = "syscall", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial nint Describe(
+        nint number, SafeFileHandle file, string path, nint flags, nuint mask, out FileStatus status);
+
+    [LibraryImport("libc", EntryPoint = "madvise")]
+    private static partial int AdviseMemory(nint address, nint length, int advice);
+
+    // struct statx
+    [StructLayout(LayoutKind.Explicit, Size = 256)]
+    private struct FileStatus
+    {
+        [FieldOffset(0)]
+        public uint Mask;
+
+        [FieldOffset(152)]
+        public uint MemoryAlignment;
+
+        [FieldOffset(156)]
+        public uint OffsetAlignment;
+    }
+}
