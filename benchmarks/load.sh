@@ -13,4 +13,7 @@ if ! command -v etcd > /dev/null || ! command -v redis-server > /dev/null; then
     # The package starts a server of its own, which would run beside what is measured.
     "${as_root[@]}" service redis-server stop || true
 fi
-exec dotnet run -c Release --project benchmarks/Replication.Load -- "$@"
+
+# A compiler that stays in memory goes on using a core for a while.
+dotnet build -c Release --disable-build-servers --verbosity quiet benchmarks/Replication.Load
+exec dotnet run -c Release --no-build --project benchmarks/Replication.Load -- "$@"
