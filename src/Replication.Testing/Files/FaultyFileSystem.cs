@@ -149,19 +149,14 @@ public sealed class FaultyFileSystem : IFileSystem
 
         public void Write(long offset, ReadOnlySpan<byte> source)
         {
-            var call = new FileCall(FileOperation.Write, path);
-            if (owner.Strike(call) is not { } fault)
-            {
-                inner.Write(offset, source);
-                return;
-            }
+            CheckWrite(offset, source);
+            inner.Write(offset, source);
+        }
 
-            if (fault.Error == DiskError.NoSpace)
-            {
-                inner.Write(offset, source[..(source.Length / 2)]);
-            }
-
-            throw Failure(call, fault.Error);
+        public void WriteDirect(long offset, ReadOnlySpan<byte> source)
+        {
+            CheckWrite(offset, source);
+            inner.WriteDirect(offset, source);
         }
 
         public void Sync()
@@ -179,5 +174,21 @@ public sealed class FaultyFileSystem : IFileSystem
         }
 
         public void Dispose() => inner.Dispose();
+
+        private void CheckWrite(long offset, ReadOnlySpan<byte> source)
+        {
+            var call = new FileCall(FileOperation.Write, path);
+            if (owner.Strike(call) is not { } fault)
+            {
+                return;
+            }
+
+            if (fault.Error == DiskError.NoSpace)
+            {
+                inner.Write(offset, source[..(source.Length / 2)]);
+            }
+
+            throw Failure(call, fault.Error);
+        }
     }
 }
