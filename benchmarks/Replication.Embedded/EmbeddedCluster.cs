@@ -54,7 +54,7 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
             {
                 ClusterId = others.ClusterId, NodeId = new NodeId(1),
                 IdleHeartbeatInterval = TimeSpan.FromSeconds(30), LeaseDuration = TimeSpan.FromMilliseconds(250),
-                AllowSynchronousContinuations = true,
+                AllowSynchronousContinuations = true, DirectLogWrites = groups == 1,
             },
             Directory = directory,
             Records = new FasterRecordLogFactory(),

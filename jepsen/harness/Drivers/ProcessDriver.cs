@@ -90,8 +90,8 @@ internal sealed class ProcessDriver : IClusterDriver
         List<string> options = ["--checkpoint-log-bytes", CheckpointLogBytes, .. _placement.Options];
         options.AddRange(_spec.HasLeases ? ["--lease-duration", LeaseDuration] : []);
 
-        // Our power loss drops only what the page cache holds: a flush that is missing shows on a majority that uses
-        // it, while the others write as by default.
+        // Our power loss doesn't empty the disk's own cache, so a direct write may outlive it without a flush: every
+        // other node goes through the page cache, where a missing flush shows.
         options.AddRange(Disks is not null && node % 2 == 1 ? ["--direct-log-writes", "false"] : []);
         foreach (int peer in Nodes.Where(peer => peer != node))
         {

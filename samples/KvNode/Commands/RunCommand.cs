@@ -57,6 +57,7 @@ internal static partial class RunCommand
             throw;
         }
 
+        settings.Host.DirectLogWrites = settings.DirectLogWrites ?? (settings.Stores.Count == 1);
         ReplicaHost host = await StartHostAsync(settings, directory, transport, loggers, stop);
         transport.Serve(host);
         ReportLine.Ready(settings.Host.NodeId.Value, transport.Address!);

@@ -26,6 +26,9 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets the names of the key-value stores.</summary>
     public IReadOnlyList<string> Stores { get; set; } = ["kv"];
 
+    /// <summary>Gets or sets whether the log is written past the page cache; null for only with one store.</summary>
+    public bool? DirectLogWrites { get; set; }
+
     /// <summary>Gets or sets the PEM file of the node's certificate; empty for plain text.</summary>
     public string Certificate { get; set; } = "";
 

@@ -76,8 +76,8 @@ internal static class SettingTable
             Size(t)),
         new("EntryCacheBytesMax", "SIZE", "recent entries in memory per group (4MiB)", (s, t) =>
             s.Host.EntryCacheBytesMax = Size(t)),
-        new("DirectLogWrites", "BOOL", "write the log past the page cache, where the system can (true)", (s, t) =>
-            s.Host.DirectLogWrites = Flag(t)),
+        new("DirectLogWrites", "BOOL", "write the log past the page cache, where the system can (true for one store)",
+            (s, t) => s.DirectLogWrites = Flag(t)),
         new("CheckpointLogBytes", "SIZE", "applied log between checkpoints, which groups share (64MiB)", (s, t) =>
             s.Host.CheckpointLogBytes = Size(t)),
         new("LogBytesMax", "SIZE", "retained log from which writes are refused (8GiB)", (s, t) => s.Host.LogBytesMax =

@@ -83,11 +83,13 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets or sets whether the write-ahead log is written past the page cache, where the system can do that:
     /// a flush takes less time and no memory, but what a member lacks beyond <see cref="EntryCacheBytesMax"/> is read
     /// from the disk. Durability and the bytes on the disk are the same either way.</summary>
-    /// <value>The default value is true.</value>
-    public bool DirectLogWrites { get; set; } = true;
+    /// <remarks>The group waits for such reads, up to 16 MiB at a time. Where many groups share the log, their entries
+    /// lie apart and far more is read: leave it off there, and on disks that read slowly.</remarks>
+    /// <value>The default value is false.</value>
+    public bool DirectLogWrites { get; set; }
 
-    /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Several groups
-    /// share them equally, but each gets at least a quarter, and keeps the share that it got when it was opened.
+    /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Of several
+    /// each gets, when it is opened, this divided by how many the host has had since its start, but at least a quarter.
     /// While four times its share is applied and not yet written, a leader's callers wait for the disk.</summary>
     /// <remarks>A store writes a key once for each checkpoint, however often it was put since the one before. A start
     /// applies again what came after the last.</remarks>

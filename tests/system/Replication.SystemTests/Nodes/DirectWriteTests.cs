@@ -11,11 +11,12 @@ public sealed partial class DirectWriteTests
 
     [Theory]
     [InlineData(true)]
-    [InlineData(false)]
-    public async Task The_log_is_written_past_the_page_cache_unless_that_is_turned_off_and_synced_either_way(bool isOn)
+    [InlineData(false, "--direct-log-writes", "false")]
+    [InlineData(false, "--stores", "kv,other")]
+    public async Task The_log_of_one_store_is_written_past_the_page_cache_and_every_log_is_synced(
+        bool isOn, params string[] options)
     {
-        await using LoadedCluster cluster =
-            await LoadedCluster.InitializeAsync(isOn ? [] : ["--direct-log-writes", "false"]);
+        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync(options);
         await cluster.Nodes.StartAllAsync();
         cluster.StartLoad();
         await cluster.MoreWritesAsync(20);
@@ -24,7 +25,7 @@ public sealed partial class DirectWriteTests
         ToolResult trace = await Tool.RunAsync(
             "timeout", ["3", "strace", "-f", "-y", "-s", "0", "-e", "trace=pwrite64,fdatasync", "-p", $"{process}"]);
 
-        Match[] calls = [.. LogCall().Matches(trace.Error)];
+        IEnumerable<Match> calls = LogCall().Matches(trace.Error);
         Assert.Contains(calls, call => call.Groups["call"].Value == "fdatasync");
         IEnumerable<string> written = calls.Where(call => call.Groups["call"].Value == "pwrite64")
             .Select(call => call.Groups["descriptor"].Value).Distinct();
