@@ -24,15 +24,19 @@ public sealed class CheckpointShareTests
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(HostCluster.Store);
 
-        // The first comes early, by its phase.
         SortedSet<LogIndex> checkpoints = [];
-        for (int put = 0; checkpoints.Count < 6; put++)
+        for (int put = 0; checkpoints.Count < 9; put++)
         {
             Assert.True(put < 100 * Puts, "There are too few checkpoints.");
             Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(new byte[1], new byte[ValueBytes])).Outcome);
+
+            // The background worker gets its turn.
+            await Task.Delay(1);
             checkpoints.Add(leader.Status(HostCluster.Store).CheckpointId.Index);
         }
 
-        Assert.InRange((checkpoints.Max - checkpoints.ElementAt(1)) / 4.0, Puts / shares * 0.8, Puts / shares * 1.5);
+        // The median: the first comes early by its phase, and one may wait for the one before on a busy machine.
+        long[] gaps = [.. checkpoints.Zip(checkpoints.Skip(1), (earlier, later) => later - earlier).Order()];
+        Assert.InRange(gaps[gaps.Length / 2], (Puts / shares) - 1, (Puts / shares) + 1);
     }
 }
