@@ -10,7 +10,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
 {
     // Flushed in pieces: a flush of the write-ahead log waits for the one that the disk is at. They are larger where
     // much waits, so that a slow disk keeps up.
-    private const int Pieces = 192;
+    private const int Pieces = 48;
     private const long PieceBytesMin = 256 << 10;
     private const long PieceBytesMax = 2 << 20;
 
