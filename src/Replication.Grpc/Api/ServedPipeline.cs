@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
@@ -17,6 +18,7 @@ internal sealed class ServedPipeline
     private readonly SharedDeadlines _deadlines;
     private readonly Lock _lock = new();
     private volatile bool _isEnding;
+    private volatile bool _answersInPlace;
     private int _underWay;
     private int _awaitedCount;
     private TaskCompletionSource? _awaited;
@@ -27,7 +29,7 @@ internal sealed class ServedPipeline
         (_api, _logger, _calls) = (api, logger, calls);
         _deadlines = new SharedDeadlines(time);
         _answers = new FrameOutlet(
-            async frames => await answers.WriteFramesAsync(frames).ConfigureAwait(false), static () => { });
+            async frames => await WriteAsync(answers, frames).ConfigureAwait(false), static () => { });
     }
 
     /// <summary>Serves until the client ends the stream and has its answers, or the node stops.</summary>
@@ -41,6 +43,12 @@ internal sealed class ServedPipeline
         {
             while (await _calls.ReadAllAsync(calls, ending).ConfigureAwait(false))
             {
+                _answersInPlace = Trampoline.IsOpen;
+                if (!IsLoneWrite(calls))
+                {
+                    await Trampoline.LeaveAsync();
+                }
+
                 begun += (ulong)calls.Count;
                 Begin(calls);
                 calls.Clear();
@@ -63,6 +71,19 @@ internal sealed class ServedPipeline
             await _answers.DrainAsync().ConfigureAwait(false);
         }
     }
+
+    // As the calls came: behind large ones the step that answers has better things to do.
+    private ValueTask<FlushResult> WriteAsync(MessageWriter<PipelinedAnswer> answers, ReadOnlyMemory<byte> frames)
+    {
+        using (_answersInPlace ? Trampoline.Open() : default)
+        {
+            return answers.WriteFramesAsync(frames);
+        }
+    }
+
+    // A read may wait for the disk.
+    private bool IsLoneWrite(List<PipelinedCall> calls) =>
+        calls is [{ RequestCase: not PipelinedCall.RequestOneofCase.Get }] && Volatile.Read(ref _underWay) == 0;
 
     private Task EndAllAsync()
     {

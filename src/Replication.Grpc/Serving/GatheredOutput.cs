@@ -10,22 +10,24 @@ namespace Replication.Grpc.Serving;
 /// <remarks>The HTTP server flushes after each answer, which on an inline transport is a system call each.</remarks>
 internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
 {
-    private readonly IDuplexPipe _transport;
+    private readonly PipeWriter _socket;
     private readonly Pipe _answers;
     private int _calls;
 
     private GatheredOutput(IDuplexPipe transport, MemoryPool<byte> memory, CancellationToken ended)
     {
-        _transport = transport;
+        _socket = transport.Output;
         Ended = ended;
         _answers = new Pipe(new PipeOptions(memory, readerScheduler: this, useSynchronizationContext: false));
+        Input = new TrampolinedInput(transport.Input, HasLoneCall);
+        Output = new TrampolinedOutput(_answers.Writer, HasLoneCall);
     }
 
     /// <inheritdoc/>
-    public PipeReader Input => _transport.Input;
+    public PipeReader Input { get; }
 
     /// <inheritdoc/>
-    public PipeWriter Output => _answers.Writer;
+    public PipeWriter Output { get; }
 
     /// <summary>Gets a token that fires when the client is gone or the server stops.</summary>
     public CancellationToken Ended { get; }
@@ -78,10 +80,11 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
         }
     }
 
+    private bool HasLoneCall() => Volatile.Read(ref _calls) == 1;
+
     private async Task SendAllAsync()
     {
         PipeReader answers = _answers.Reader;
-        PipeWriter target = _transport.Output;
         try
         {
             bool isOpen = true;
@@ -90,11 +93,11 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
                 ReadResult ready = await answers.ReadAsync().ConfigureAwait(false);
                 foreach (ReadOnlyMemory<byte> part in ready.Buffer)
                 {
-                    target.Write(part.Span);
+                    _socket.Write(part.Span);
                 }
 
                 answers.AdvanceTo(ready.Buffer.End);
-                FlushResult flushed = await target.FlushAsync().ConfigureAwait(false);
+                FlushResult flushed = await _socket.FlushAsync().ConfigureAwait(false);
                 isOpen = !ready.IsCompleted && !flushed.IsCompleted;
             }
         }

@@ -65,14 +65,21 @@ internal sealed class GrpcListener : IAsyncDisposable
             });
         });
 
-        // No call of ours blocks: what arrives is handled by the thread that read it, without a hop to another.
-        builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
+        builder.WebHost.UseSockets(sockets =>
+        {
+            // What arrives is handled by the thread that read it, without a hop to another.
+            sockets.UnsafePreferInlineScheduling = true;
+
+            // A system call less for each message, and a block of memory more for each silent connection.
+            sockets.WaitForDataBeforeAllocatingBuffer = false;
+        });
 
         // Sockets take the factory that was added last; what the server itself writes stays in its own.
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ReceiveBuffers>();
         _container = builder.Build();
         _memory = _container.Services.GetServices<IMemoryPoolFactory<byte>>().First().Create();
         _server = _container.Services.GetRequiredService<IServer>();
+        _ = ServerScheduler.TrySet(_server);
         _application = new GrpcApplication(
             services, messageBytesMax, time, loggers.CreateLogger("Replication.Grpc"), _stopping.Token);
     }

@@ -32,6 +32,7 @@ internal sealed class UnaryServerMethod<TRequest, TResponse>(
     {
         MessageReader<TRequest> reader = new(http.Request.BodyReader, method.RequestMarshaller, messageBytesMax);
         TRequest request = await ReadSingleAsync(reader, context).ConfigureAwait(false);
+        await Trampoline.LeaveAsync();
         TResponse response = await handler(request, context).ConfigureAwait(false);
         MessageFrame.Write(response, method.ResponseMarshaller, http.Response.BodyWriter);
     }
