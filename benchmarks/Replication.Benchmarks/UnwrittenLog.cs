@@ -1,3 +1,4 @@
+using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 
@@ -20,6 +21,8 @@ internal sealed class UnwrittenLog : IRecordLog
     }
 
     public void Flush() => DurableAddress = TailAddress;
+
+    public IBackgroundWork BeginFlush() => throw new NotSupportedException("There is no disk to wait for.");
 
     public void TruncatePrefix(long address)
     {

@@ -62,6 +62,7 @@ static async Task<ExitCode> RunAsync(NodeOptions options)
                 NodeId = new(options.NodeId),
                 CheckpointLogBytes = options.CheckpointLogBytes,
                 DirectLogWrites = options.DirectLogWrites,
+                LogFlushesMax = 4,
             },
             Directory = directory,
             Records = new FasterRecordLogFactory(),

@@ -49,7 +49,10 @@ internal sealed class NodeSettings
     public MemberSettings Change { get; } = new();
 
     /// <summary>Gets the settings of the host.</summary>
-    public ReplicaHostOptions Host { get; } = new() { AllowSynchronousContinuations = true };
+    public ReplicaHostOptions Host { get; } = new()
+    {
+        AllowSynchronousContinuations = true, LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
+    };
 
     /// <summary>Gets the settings of the network.</summary>
     public GrpcTransportOptions Network { get; } = new();

@@ -78,6 +78,8 @@ internal static class SettingTable
             s.Host.EntryCacheBytesMax = Size(t)),
         new("DirectLogWrites", "BOOL", "write the log past the page cache, where the system can (true for one store)",
             (s, t) => s.DirectLogWrites = Flag(t)),
+        new("LogFlushesMax", "NUMBER", "flushes of the log at once, on a slow disk (4 on Linux, else 1)", (s, t) =>
+            s.Host.LogFlushesMax = Count(t)),
         new("CheckpointLogBytes", "SIZE", "applied log between checkpoints, which groups share (64MiB)", (s, t) =>
             s.Host.CheckpointLogBytes = Size(t)),
         new("LogBytesMax", "SIZE", "retained log from which writes are refused (8GiB)", (s, t) => s.Host.LogBytesMax =

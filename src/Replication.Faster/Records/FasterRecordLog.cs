@@ -26,7 +26,7 @@ internal sealed class FasterRecordLog : RecordLog
     private FasterRecordLog(RecordLogOpening opening, RecordLogOptions options)
         : base(opening, options)
     {
-        _device = new SegmentDevice(opening.Segments, options.Directory) { DurableAddress = opening.TailAddress };
+        _device = new SegmentDevice(opening.Segments, options.Directory) { FlushedAddress = opening.TailAddress };
         _log = new FasterLog(new FasterLogSettings
         {
             LogDevice = _device,
@@ -81,7 +81,7 @@ internal sealed class FasterRecordLog : RecordLog
 
     protected override void WriteOut()
     {
-        _device.DurableAddress = DurableAddress;
+        _device.FlushedAddress = FlushedAddress;
         long tail = TailAddress;
         _flush.Run();
         SpinWait wait = default;

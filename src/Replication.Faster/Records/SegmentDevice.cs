@@ -9,7 +9,7 @@ namespace Replication.Faster.Records;
 /// <remarks>
 /// After the first error it does nothing any more but report it. FASTER's threads never see an exception from here, and
 /// what was
-/// durable is never written again, whatever FASTER asks for.
+/// flushed is never written again, whatever FASTER asks for.
 /// </remarks>
 internal sealed class SegmentDevice(SegmentFiles segments, string name)
     : StorageDeviceBase(name, (uint)segments.Geometry.SectorBytes, Devices.CAPACITY_UNSPECIFIED)
@@ -17,16 +17,16 @@ internal sealed class SegmentDevice(SegmentFiles segments, string name)
     private const uint Failed = 5;
 
     private Exception? _fault;
-    private long _durableAddress;
+    private long _flushedAddress;
 
     /// <summary>Gets the first error.</summary>
     public Exception? Fault => Volatile.Read(ref _fault);
 
     /// <summary>Gets or sets the address below which nothing is written.</summary>
-    public long DurableAddress
+    public long FlushedAddress
     {
-        get => Volatile.Read(ref _durableAddress);
-        set => Volatile.Write(ref _durableAddress, value);
+        get => Volatile.Read(ref _flushedAddress);
+        set => Volatile.Write(ref _flushedAddress, value);
     }
 
     public override unsafe void WriteAsync(
@@ -43,8 +43,8 @@ internal sealed class SegmentDevice(SegmentFiles segments, string name)
             {
                 var bytes = new ReadOnlySpan<byte>((void*)sourceAddress, checked((int)numBytesToWrite));
                 long address = segments.Geometry.SegmentStart(segmentId) + (long)destinationAddress;
-                int durable = (int)Math.Clamp(DurableAddress - address, 0, bytes.Length);
-                segments.Write(address + durable, bytes[durable..]);
+                int flushed = (int)Math.Clamp(FlushedAddress - address, 0, bytes.Length);
+                segments.Write(address + flushed, bytes[flushed..]);
             }
         }
         catch (Exception exception)

@@ -136,16 +136,21 @@ internal sealed class GroupExecutor
         }
     }
 
-    /// <summary>Gets whether something of this executor is on its way to the disk.</summary>
-    public bool IsFlushing => _batchesUnderWay > 0;
+    /// <summary>Gets how many flushes the log's writer has under way at most, on a slow disk.</summary>
+    public int FlushesMax { get; init; } = 1;
+
+    /// <summary>Gets whether another batch of this executor would have to wait for a flush under way.</summary>
+    public bool IsFlushing => _batchesUnderWay >= (FlushesOverlap ? FlushesMax : 1);
+
+    private bool FlushesOverlap => FlushesMax > 1 && _flushPace.IsVerySlow;
 
     /// <summary>Gets or sets the group that proposed last.</summary>
     public ReplicaGroup? Proposer { get; set; }
 
-    /// <summary>Gets whether flushes take longer than callers need to come back.</summary>
-    public bool IsDiskSlow => _flushPace.IsSlow;
+    /// <summary>Gets whether a flush keeps the next one waiting for longer than callers need to come back.</summary>
+    public bool IsDiskSlow => _flushPace.IsSlow && !FlushesOverlap;
 
-    /// <summary>Has a group looked at again when nothing is on its way to the disk.</summary>
+    /// <summary>Has a group looked at again when a batch need not wait for a flush.</summary>
     /// <param name="group">The group.</param>
     public void WaitForFlush(ReplicaGroup group)
     {
@@ -371,6 +376,7 @@ internal sealed class GroupExecutor
         }
 
         Turn.Batch.HandedOverAt = Turn.Now;
+        Turn.Batch.MayOverlap = FlushesOverlap;
         _log.Post(Turn.Batch);
         Turn.Batch = _batches.Count > 0 ? _batches.Pop() : new PersistBatch(_durable);
     }

@@ -85,7 +85,7 @@ internal sealed partial class ReplicaGroup : IDisposable
     /// <summary>Gets or sets whether the executor has this group among those to look at in this turn.</summary>
     public bool IsReady { get; set; }
 
-    /// <summary>Gets or sets whether the executor looks at this group when nothing is on its way to the disk.</summary>
+    /// <summary>Gets or sets whether the executor looks at this group when a batch need not wait for a flush.</summary>
     public bool WaitsForFlush { get; set; }
 
     /// <summary>Gets the executor that owns this group; set when it takes it over.</summary>

@@ -73,7 +73,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
             parts.RefuseUnknownGroups(_log.Recovered);
             parts.Directory.Begin(new Boot(_log.Report.BootCount, _bootId));
-            _logLoop = new WalLoop(_log, parts.LogOptions.HintInterval, _clock, Failed);
+            _logLoop = new WalLoop(_log, parts.LogOptions.HintInterval, parts.Options.LogFlushesMax, _clock, Failed);
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
@@ -382,7 +382,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
                 Logger = _logger,
             };
             GroupExecutor executor = new(turn, _logLoop.Batches, _log, _parts.Files, _parts.Options.DiskReserveBytes,
-                inbox.Quiet);
+                inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax };
             loops[i] = new ExecutorLoop(i, executor, inbox, _clock, _logLoop,
                 _parts.Options.AllowSynchronousContinuations, Failed);
         }

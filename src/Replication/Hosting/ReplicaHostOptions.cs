@@ -88,6 +88,15 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is false.</value>
     public bool DirectLogWrites { get; set; }
 
+    /// <summary>Gets or sets how many flushes of the write-ahead log may be under way at once, while each takes 3 ms
+    /// or more: a write then need not wait for the flush before its own. Writes still count in order, and only when all
+    /// before them are durable.</summary>
+    /// <remarks>More than one takes as many threads, and a system that tells a failed write to each handle of a file:
+    /// Linux from 4.17 on, with a local file system. A disk that does its flushes one after the other gains
+    /// nothing.</remarks>
+    /// <value>The default value is 1. From 1 to 8.</value>
+    public int LogFlushesMax { get; set; } = 1;
+
     /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Of several
     /// each gets, when it is opened, this divided by how many the host has had since its start, but at least a quarter.
     /// While four times its share is applied and not yet written, a leader's callers wait for the disk.</summary>

@@ -33,6 +33,11 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
             failures.Add($"NodeId is {options.NodeId}; it must be at least 1.");
         }
 
+        if (options.LogFlushesMax is < 1 or > 8)
+        {
+            failures.Add($"LogFlushesMax is {options.LogFlushesMax}; it must be from 1 to 8.");
+        }
+
         CheckTimes(options, failures);
         CheckSizes(options, failures);
         CheckEngine(options, failures);

@@ -26,6 +26,8 @@ public sealed class OptionsTests
         { options => options.ReadTimeout = TimeSpan.FromMinutes(11), "ReadTimeout", "00:11:00" },
         { options => options.PendingBytesMax = (4 << 20) - 1, "PendingBytesMax", "4194303" },
         { options => options.EntryCacheBytesMax = 0, "EntryCacheBytesMax", "0" },
+        { options => options.LogFlushesMax = 0, "LogFlushesMax", "0" },
+        { options => options.LogFlushesMax = 9, "LogFlushesMax", "9" },
         { options => options.CheckpointLogBytes = 65_535, "CheckpointLogBytes", "65535" },
         { options => options.LogBytesMax = 1 << 20, "LogBytesMax", "1048576" },
         { options => options.DiskReserveBytes = 1, "DiskReserveBytes", "1" },

@@ -1,3 +1,4 @@
+using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 
@@ -47,6 +48,21 @@ internal sealed class RecordLogProgram : IDisposable
     {
         Log.Flush();
         Acknowledged = _records.Count;
+    }
+
+    /// <summary>Begins a flush.</summary>
+    /// <returns>Its wait for the disk, and what completes it.</returns>
+    public (Action Run, Action Complete) BeginFlush()
+    {
+        IBackgroundWork flush = Log.BeginFlush();
+        int records = _records.Count;
+        return (flush.Run, Complete);
+
+        void Complete()
+        {
+            flush.Completed();
+            Acknowledged = records;
+        }
     }
 
     public void Truncate(int records)

@@ -31,6 +31,8 @@ public sealed class RecordLogSuite : ConformanceSuite
         Add("Options out of bounds are refused with the value", WrongOptions);
         Add("A truncated prefix returns whole segments which are recycled by rename", TruncatedPrefix);
         Add("Everything may be given up and the log goes on after a restart", EverythingGivenUp);
+        Add("Flushes that overlap count in their order, whichever is done first", OverlappingFlushes);
+        Add("Once one of several flushes has failed none counts", FailedFlushes);
         for (int seed = 1; seed <= 4; seed++)
         {
             int drawn = seed;
@@ -230,6 +232,58 @@ public sealed class RecordLogSuite : ConformanceSuite
         after.Flush();
         using RecordLogProgram again = Open(restarted.CrashClone());
         RecordLogProgram.AssertPrefix(after, again);
+    }
+
+    private void OverlappingFlushes()
+    {
+        var random = new Random(1);
+        var disk = new SimulatedDisk(1);
+        using RecordLogProgram program = Open(disk);
+        for (int round = 0; round < 20; round++)
+        {
+            long durable = program.Log.DurableAddress;
+            (Action Run, Action Complete)[] flushes = [.. Enumerable.Range(0, 3).Select(_ =>
+            {
+                program.Append(random.Next(1, 900), random.Next());
+                return program.BeginFlush();
+            })];
+            Expect.Throws<InvalidOperationException>(flushes[0].Complete);
+            flushes[2].Run();
+            Expect.Throws<InvalidOperationException>(flushes[2].Complete);
+            Expect.Throws<InvalidOperationException>(program.Flush);
+            Expect.Equal(durable, program.Log.DurableAddress);
+            for (int i = 0; i < flushes.Length; i++)
+            {
+                (i < 2 ? flushes[i].Run : null)?.Invoke();
+                flushes[i].Complete();
+                using RecordLogProgram after =
+                    Open(disk.ImageAfter(new PowerLoss(SectorLoss.Torn, NameLoss.Any), (ulong)random.Next()));
+                RecordLogProgram.AssertPrefix(program, after);
+            }
+
+            Expect.Equal(program.Log.TailAddress, program.Log.DurableAddress);
+        }
+    }
+
+    private void FailedFlushes()
+    {
+        var disk = new SimulatedDisk(1);
+        RecordLogProgram program = Open(disk);
+        program.Append(100, 1);
+        program.Flush();
+        program.Append(100, 2);
+        (Action Run, Action Complete) first = program.BeginFlush();
+        program.Append(100, 3);
+        (Action Run, Action Complete) second = program.BeginFlush();
+
+        // The sync of the second loses the pages of both, and that of the first finds nothing left to write.
+        disk.Faults.Arm(DiskFault.SyncErrorKeepsPages);
+        Expect.Throws<StorageFailedException>(second.Run);
+        first.Run();
+        Expect.Throws<StorageFailedException>(first.Complete);
+        program.Dispose();
+        using RecordLogProgram after = Open(disk.DurableImage());
+        Expect.Equal(1, after.Records.Count);
     }
 
     private void PowerLosses(int seed)

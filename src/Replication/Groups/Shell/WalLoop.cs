@@ -4,7 +4,8 @@ using Replication.Storage.Wal;
 
 namespace Replication.Groups.Shell;
 
-/// <summary>The write-ahead log's writer on a thread of its own: the only one that waits for flushes.</summary>
+/// <summary>The write-ahead log's writer on a thread of its own, and the threads that wait for flushes that
+/// overlap: no others wait for the log's flushes.</summary>
 internal sealed class WalLoop
 {
     private readonly WalWriter _writer;
@@ -12,16 +13,21 @@ internal sealed class WalLoop
     private readonly MonotonicClock _clock;
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
+    private readonly StepLoop[] _syncers;
     private Instant _hintAt = Instant.Never;
     private IReadOnlyList<LoopInbox> _executors = [];
 
-    public WalLoop(WriteAheadLog log, TimeSpan hintInterval, MonotonicClock clock, Action<Exception> failed)
+    public WalLoop(
+        WriteAheadLog log, TimeSpan hintInterval, int flushesMax, MonotonicClock clock, Action<Exception> failed)
     {
         _log = log;
-        _writer = new WalWriter(log);
         _hintInterval = hintInterval;
         _clock = clock;
         Inbox = new LoopInbox(clock);
+        int threads = flushesMax > 1 ? flushesMax : 0;
+        LoopInbox[] syncers = [.. Enumerable.Range(0, threads).Select(_ => new LoopInbox(clock))];
+        _syncers = [.. syncers.Select(inbox => new StepLoop("replication log sync", inbox, Sync, failed))];
+        _writer = new WalWriter(log, Inbox, syncers);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);
         Batches = new BatchInbox(_loop, Inbox, new ProcessorOffer(clock, static () => Thread.Yield()));
     }
@@ -39,19 +45,40 @@ internal sealed class WalLoop
     public void Start(IReadOnlyList<LoopInbox> executors)
     {
         _executors = executors;
+        Array.ForEach(_syncers, syncer => syncer.Start());
         _loop.Start();
     }
 
-    public Task StopAsync() => _loop.StopAsync();
+    /// <summary>Ends the threads; afterwards no flush is under way.</summary>
+    public async Task StopAsync()
+    {
+        await _loop.StopAsync().ConfigureAwait(false);
+        await Task.WhenAll(_syncers.Select(syncer => syncer.StopAsync())).ConfigureAwait(false);
+        _writer.Append(Inbox.TakeAll());
+    }
+
+    // One at a time: the next comes when this one is home.
+    private static Instant Sync(InboxItem? item)
+    {
+        ((LogSync?)item)?.Run();
+        return Instant.Never;
+    }
 
     private Instant Step(InboxItem? items)
     {
         if (items is not null)
         {
+            int underWay = _writer.FlushesUnderWay;
             _writer.Append(items);
+            if (underWay > 0 && _log.NeedsFlush)
+            {
+                // What has just been completed doesn't wait for the disk again.
+                RunExecutors(mayRun: false);
+            }
+
             _writer.Flush();
-            _hintAt = _clock.Now + _hintInterval;
-            RunExecutors();
+            _hintAt = _writer.FlushesUnderWay == 0 ? _clock.Now + _hintInterval : Instant.Never;
+            RunExecutors(mayRun: true);
         }
         else if (_clock.Now >= _hintAt)
         {
@@ -70,11 +97,11 @@ internal sealed class WalLoop
 
     // Once all batches of the flush are home: what they allow is done by this thread, which is awake, if no batch waits
     // for it.
-    private void RunExecutors()
+    private void RunExecutors(bool mayRun)
     {
         foreach (LoopInbox executor in _executors)
         {
-            if (Inbox.IsEmpty)
+            if (mayRun && Inbox.IsEmpty)
             {
                 executor.Run();
             }

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.StateMachines;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Records;
@@ -43,7 +44,17 @@ public interface IRecordLog : IDisposable
     /// again.
     /// </summary>
     /// <exception cref="StorageFailedException">A write or sync failed.</exception>
+    /// <exception cref="InvalidOperationException">A flush that was begun is not completed.</exception>
     void Flush();
+
+    /// <summary>Does as <see cref="Flush"/>, but leaves the wait for the disk to another thread: the owner may go on,
+    /// and begin further flushes.</summary>
+    /// <returns>Work that must be run, at the same time as others or not, and completed in the order of the beginnings;
+    /// only that moves <see cref="DurableAddress"/>. Once any has failed, none can be completed.</returns>
+    /// <remarks>Each syncs by handles of its own, see <see cref="IFile.Sync"/>. A log that is disposed before all are
+    /// completed opens as after a crash.</remarks>
+    /// <exception cref="StorageFailedException">A write failed.</exception>
+    IBackgroundWork BeginFlush();
 
     /// <summary>Gives up the records below an address; their space returns by whole segments.</summary>
     /// <param name="address">
@@ -56,9 +67,9 @@ public interface IRecordLog : IDisposable
     /// Makes the durable-until hint durable, if the log moved since: damage below it is refused from then on.
     /// </summary>
     /// <remarks>
-    /// Only the last flush needs it: each record testifies for all flushes before its own. So the owner calls this when
-    /// nothing was
-    /// appended for <see cref="RecordLogOptions.HintInterval"/>; the log itself has no clock. Disposing does it too.
+    /// Only the last flushes need it: each record testifies for all that were completed when it was appended. So the
+    /// owner calls this when nothing was appended for <see cref="RecordLogOptions.HintInterval"/>; the log itself has
+    /// no clock. Disposing does it too.
     /// </remarks>
     /// <exception cref="StorageFailedException">A write or sync failed.</exception>
     void WriteHint();

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Errors;
+using Replication.StateMachines;
 
 namespace Replication.Storage.Records;
 
@@ -9,10 +10,12 @@ namespace Replication.Storage.Records;
 internal abstract class RecordLog : IRecordLog
 {
     private readonly LogStateFile _state;
-    private Exception? _fault;
+    private volatile Exception? _fault;
     private bool _disposed;
     private long _beginAddress;
     private long _durableAddress;
+    private long _flushesBegun;
+    private long _flushesCompleted;
 
     protected RecordLog(RecordLogOpening opening, RecordLogOptions options)
     {
@@ -20,7 +23,7 @@ internal abstract class RecordLog : IRecordLog
         _state = opening.State;
         Appender = new RecordAppender(opening, options);
         _beginAddress = _state.State.BeginAddress;
-        _durableAddress = Appender.DurableAddress;
+        _durableAddress = FlushedAddress = Appender.DurableAddress;
     }
 
     public long BeginAddress => Volatile.Read(ref _beginAddress);
@@ -32,6 +35,11 @@ internal abstract class RecordLog : IRecordLog
     protected SegmentFiles Segments { get; }
 
     protected RecordAppender Appender { get; }
+
+    /// <summary>Gets where the last flush ends, completed or not: nothing below it may be written again.</summary>
+    protected long FlushedAddress { get; private set; }
+
+    private bool IsFlushing => _flushesCompleted < _flushesBegun;
 
     public long Append(ReadOnlySpan<byte> head, ReadOnlySpan<byte> body)
     {
@@ -57,6 +65,11 @@ internal abstract class RecordLog : IRecordLog
     public void Flush()
     {
         ThrowIfUnusable();
+        if (IsFlushing)
+        {
+            throw new InvalidOperationException("A flush that was begun is not completed.");
+        }
+
         if (TailAddress == DurableAddress)
         {
             return;
@@ -64,15 +77,23 @@ internal abstract class RecordLog : IRecordLog
 
         try
         {
-            if (Appender.SectorFiller() is { } filler)
-            {
-                AppendFrame(filler, default, default);
-            }
-
-            WriteOut();
+            WriteWholeSectors();
             Segments.Sync();
-            Appender.DurableAddress = TailAddress;
-            Volatile.Write(ref _durableAddress, TailAddress);
+            MoveDurable(TailAddress);
+        }
+        catch (Exception exception)
+        {
+            throw Faulted(exception);
+        }
+    }
+
+    public IBackgroundWork BeginFlush()
+    {
+        ThrowIfUnusable();
+        try
+        {
+            WriteWholeSectors();
+            return new BegunFlush(this, Segments.HandOverSync(), _flushesBegun++, TailAddress);
         }
         catch (Exception exception)
         {
@@ -180,7 +201,7 @@ internal abstract class RecordLog : IRecordLog
 
         try
         {
-            if (_fault is null)
+            if (_fault is null && !IsFlushing)
             {
                 Flush();
                 _state.WriteBoth(
@@ -213,6 +234,23 @@ internal abstract class RecordLog : IRecordLog
         fault is StorageFailedException ? fault : new StorageFailedException(
             $"The log failed before: {fault.Message}", fault);
 
+    private void WriteWholeSectors()
+    {
+        if (Appender.SectorFiller() is { } filler)
+        {
+            AppendFrame(filler, default, default);
+        }
+
+        WriteOut();
+        FlushedAddress = TailAddress;
+    }
+
+    private void MoveDurable(long address)
+    {
+        Appender.DurableAddress = address;
+        Volatile.Write(ref _durableAddress, address);
+    }
+
     private void ThrowIfUnusable()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -224,7 +262,39 @@ internal abstract class RecordLog : IRecordLog
 
     private Exception Faulted(Exception exception)
     {
-        _fault ??= exception;
+        Interlocked.CompareExchange(ref _fault, exception, null);
         return Again(exception);
+    }
+
+    private sealed class BegunFlush(RecordLog log, SegmentSync sync, long number, long end) : IBackgroundWork
+    {
+        private bool _hasRun;
+
+        public void Run()
+        {
+            try
+            {
+                sync.Run();
+                _hasRun = true;
+            }
+            catch (Exception exception)
+            {
+                // At once: the sync that failed may have been the one to write what an earlier flush holds.
+                throw log.Faulted(exception);
+            }
+        }
+
+        public void Completed()
+        {
+            log.ThrowIfUnusable();
+            if (!_hasRun || number != log._flushesCompleted)
+            {
+                throw new InvalidOperationException(
+                    $"The flush up to address {end} has not run, or is not the oldest that is not completed.");
+            }
+
+            log._flushesCompleted++;
+            log.MoveDurable(end);
+        }
     }
 }

@@ -93,6 +93,15 @@ internal sealed class SegmentFiles : IDisposable
         SyncDirectory();
     }
 
+    /// <summary>Leaves what <see cref="Sync"/> would do now to another thread.</summary>
+    public SegmentSync HandOverSync()
+    {
+        SegmentSync sync = new(_files, _unsynced.Select(FileName), _directoryUnsynced ? _directory : null);
+        _unsynced.Clear();
+        _directoryUnsynced = false;
+        return sync;
+    }
+
     /// <summary>Has the segments from one on read as the disk holds them, as far as the kernel follows the advice: what
     /// a former process left in memory becomes durable, and what a failed sync of it left there is
     /// forgotten.</summary>

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 
@@ -33,6 +34,9 @@ internal sealed class WriteAheadLog : IDisposable
     private long _neededBytes;
     private bool _compacted;
 
+    // How many of the pending batches belong to flushes that were begun.
+    private int _flushing;
+
     private WriteAheadLog(IRecordLog log, RecordLogOptions options, RecordLogReport report, WalReplay replay)
     {
         _log = log;
@@ -49,13 +53,19 @@ internal sealed class WriteAheadLog : IDisposable
     public RecordLogReport Report { get; }
 
     /// <summary>Gets whether something was appended that no flush has covered.</summary>
-    public bool NeedsFlush => _pending.Count > 0;
+    public bool NeedsFlush => _pending.Count > _flushing;
+
+    /// <summary>Gets whether the next flush may be one of <see cref="BeginFlush"/>: it gives no segments up.</summary>
+    public bool CanBeginFlush => !_compacted;
 
     /// <summary>Gets the error that stopped the log; null while it is well.</summary>
     public Exception? Fault { get; private set; }
 
     /// <summary>Gets the address of the next record.</summary>
     public long TailAddress => _log.TailAddress;
+
+    /// <summary>Gets the address below which everything is durable.</summary>
+    public long DurableAddress => _log.DurableAddress;
 
     /// <summary>Gets how many bytes of disk the log spans, from its first record to the last durable one. Callable from
     /// any thread.</summary>
@@ -156,6 +166,31 @@ internal sealed class WriteAheadLog : IDisposable
         CompletePending();
     }
 
+    /// <summary>Begins a flush as <see cref="IRecordLog.BeginFlush"/> does, if <see cref="CanBeginFlush"/>.</summary>
+    /// <returns>Work whose completion completes its batches; null if the log has failed, which its batches are
+    /// told.</returns>
+    public IBackgroundWork? BeginFlush()
+    {
+        try
+        {
+            BegunFlush flush = new(this, _log.BeginFlush(), _pending.Count - _flushing);
+            _flushing = _pending.Count;
+            return flush;
+        }
+        catch (Exception exception)
+        {
+            Fail(exception);
+            return null;
+        }
+    }
+
+    /// <summary>Faults the log, and completes all batches with the first error.</summary>
+    public void Fail(Exception error)
+    {
+        Fault ??= error;
+        CompletePending();
+    }
+
     /// <summary>
     /// Makes the durable-until hint durable; to be called when nothing was appended for <see
     /// cref="RecordLogOptions.HintInterval"/>.
@@ -191,8 +226,7 @@ internal sealed class WriteAheadLog : IDisposable
 
     public void Dispose()
     {
-        Fault ??= new ObjectDisposedException(nameof(WriteAheadLog));
-        CompletePending();
+        Fail(new ObjectDisposedException(nameof(WriteAheadLog)));
         _log.Dispose();
     }
 
@@ -277,9 +311,41 @@ internal sealed class WriteAheadLog : IDisposable
 
     private void CompletePending()
     {
-        while (_pending.TryDequeue(out WalBatch? batch))
+        _flushing = 0;
+        Complete(_pending.Count);
+    }
+
+    private void Complete(int batches)
+    {
+        for (; batches > 0 && _pending.TryDequeue(out WalBatch? batch); batches--)
         {
             batch.Completed?.Invoke(batch, Fault);
+        }
+    }
+
+    private sealed class BegunFlush(WriteAheadLog log, IBackgroundWork records, int batches) : IBackgroundWork
+    {
+        public void Run() => records.Run();
+
+        public void Completed()
+        {
+            if (log.Fault is not null)
+            {
+                return;
+            }
+
+            try
+            {
+                records.Completed();
+            }
+            catch (Exception exception)
+            {
+                log.Fail(exception);
+                return;
+            }
+
+            log._flushing -= batches;
+            log.Complete(batches);
         }
     }
 }

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Conformance;
@@ -23,6 +24,8 @@ public sealed class RecordLogSuiteTests
         { nameof(Plant.SaysNoSizes), "Options out of bounds are refused with the value" },
         { nameof(Plant.KeepsPrefix), "A truncated prefix returns whole segments which are recycled by rename" },
         { nameof(Plant.StopsWhenEmptied), "Everything may be given up and the log goes on after a restart" },
+        { nameof(Plant.SkipsSyncs), "Flushes that overlap count in their order, whichever is done first" },
+        { nameof(Plant.ForgivesOtherFlushes), "Once one of several flushes has failed none counts" },
         { nameof(Plant.SkipsSyncs), "After any power loss a prefix with everything acknowledged is there, seed 1" },
         { nameof(Plant.SkipsSyncs), "After any power loss a prefix with everything acknowledged is there, seed 2" },
         { nameof(Plant.SkipsSyncs), "After any power loss a prefix with everything acknowledged is there, seed 3" },
@@ -60,6 +63,7 @@ public sealed class RecordLogSuiteTests
         StopsWhenEmptied,
         ForgetsBoots,
         SkipsSyncs,
+        ForgivesOtherFlushes,
     }
 
     private sealed class PlantedFactory(Plant plant) : IRecordLogFactory
@@ -134,6 +138,9 @@ public sealed class RecordLogSuiteTests
             }
         }
 
+        public IBackgroundWork BeginFlush() =>
+            plant == Plant.ForgivesOtherFlushes ? new ForgivingFlush(inner.BeginFlush()) : inner.BeginFlush();
+
         public void TruncatePrefix(long address)
         {
             if (plant != Plant.KeepsPrefix)
@@ -162,6 +169,13 @@ public sealed class RecordLogSuiteTests
         }
 
         public void Dispose() => inner.Dispose();
+    }
+
+    private sealed class ForgivingFlush(IBackgroundWork inner) : IBackgroundWork
+    {
+        public void Run() => inner.Run();
+
+        public void Completed() => _ = Record.Exception(inner.Completed);
     }
 
     private sealed class SyncSkippingFiles(IFileSystem inner) : IFileSystem
