@@ -110,6 +110,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets the bytes that a segment grows by ahead of small flushes.</summary>
     public int GrowthBytes { get; init; }
 
+    /// <summary>Gets how many flushes of a write-ahead log may be under way at once, on a slow disk.</summary>
+    public int LogFlushesMax { get; init; } = 1;
+
     /// <summary>Gets how long, in log time, the store keeps overwritten values.</summary>
     public long VersionWindowMilliseconds { get; init; } = 1_000;
 

@@ -63,6 +63,27 @@ public sealed class StorageScenarios
         Assert.True(result.Probes[Probe.PutsMerged] >= 50, $"{result.Probes[Probe.PutsMerged]} entries were shared");
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void Flushes_that_overlap_lose_nothing_acknowledged_when_one_fails_or_the_power_goes(int nodes)
+    {
+        SimulationResult result = (Base with
+        {
+            Config = Base.Config with
+            {
+                Nodes = nodes, Clients = 16, OperationsPerSecond = 500, FlushMicroseconds = 20_000, LogFlushesMax = 4,
+            },
+            Faults =
+            [
+                new PlannedFault(1_000, FaultKind.SyncError, 1, 0, 100, 0),
+                .. Every(1_500, at => new PlannedFault(at, FaultKind.PowerLossOfAll, 0, 0, 100, 0)),
+            ],
+        }).Reach(Probe.FlushOvertaken, Probe.NodeFaultedByDisk, Probe.UnsyncedLostWithPower, Probe.CrashWithinFlush);
+
+        Assert.InRange(result.Probes[Probe.FlushesOverlapped], 50, long.MaxValue);
+    }
+
     [Fact]
     public void A_machine_that_is_restored_executes_again_what_came_after_its_checkpoint_and_nothing_twice()
     {

@@ -20,8 +20,10 @@ internal sealed class ShadowLog(CommittedEntries committed)
     private readonly ShadowHistory _history = new();
     private readonly Dictionary<long, NodeId> _durableVotes = [];
     private readonly Dictionary<long, long> _peaks = [];
+
+    // Where in the history the flushes under way end.
+    private readonly Queue<int> _flushing = new();
     private int _applied;
-    private int _flushing;
 
     /// <summary>Gets the last index.</summary>
     public long Last => _current.Count;
@@ -74,12 +76,12 @@ internal sealed class ShadowLog(CommittedEntries committed)
     }
 
     /// <summary>Everything handed over so far is being flushed.</summary>
-    public void Flushing() => _flushing = _history.Count;
+    public void Flushing() => _flushing.Enqueue(_history.Count);
 
-    /// <summary>What was being flushed is durable.</summary>
+    /// <summary>What the oldest flush under way holds is durable.</summary>
     public void Flushed()
     {
-        for (; _applied < _flushing; _applied++)
+        for (int end = _flushing.Dequeue(); _applied < end; _applied++)
         {
             Apply(_history[_applied]);
         }
@@ -120,7 +122,7 @@ internal sealed class ShadowLog(CommittedEntries committed)
         // The entries may fit before a change of the hard state that was found.
         _history.Add(recovered.HardState);
         _applied = _history.Count;
-        _flushing = _applied;
+        _flushing.Clear();
         _durable.Clear();
         _durable.AddRange(_current);
         HardState = recovered.HardState;

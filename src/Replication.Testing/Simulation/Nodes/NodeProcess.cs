@@ -37,7 +37,9 @@ internal sealed class NodeProcess : ITransport
         Background = new SimulatedInbox(node.WakeBackground);
         SegmentRecordLogFactory records = new();
         Log = WriteAheadLog.Open(records, files, Options(config, LogDirectory));
-        Writer = new WalWriter(Log);
+        int syncers = config.LogFlushesMax > 1 ? config.LogFlushesMax : 0;
+        Syncers = [.. Enumerable.Range(0, syncers).Select(number => new SimulatedInbox(() => node.WakeSyncer(number)))];
+        Writer = new WalWriter(Log, LogInbox, Syncers);
         TurnContext turn = new()
         {
             MembersChanged = (_, _) => { },
@@ -48,7 +50,10 @@ internal sealed class NodeProcess : ITransport
             Metrics = Metrics,
             Logger = NullLogger.Instance,
         };
-        Executor = new GroupExecutor(turn, LogInbox, Log, files, DiskReserveBytes);
+        Executor = new GroupExecutor(turn, LogInbox, Log, files, DiskReserveBytes)
+        {
+            FlushesMax = config.LogFlushesMax,
+        };
         SimulatedGroup[] groups = node.Cluster.Groups;
         Replicas = new GroupReplica[groups.Length];
         for (int i = 0; i < groups.Length; i++)
@@ -61,6 +66,8 @@ internal sealed class NodeProcess : ITransport
     public SimulatedInbox Home { get; }
 
     public SimulatedInbox LogInbox { get; }
+
+    public SimulatedInbox[] Syncers { get; }
 
     public SimulatedInbox Background { get; }
 
@@ -176,7 +183,11 @@ internal sealed class NodeProcess : ITransport
 
     private void Submitted(InboxItem item)
     {
-        IReadOnlyList<WalOperation> operations = ((PersistBatch)item).Wal.Operations;
+        if (item is not PersistBatch { Wal.Operations: var operations })
+        {
+            return;
+        }
+
         foreach (GroupReplica replica in Replicas)
         {
             replica.Of.Oracle.Submitted(_node.Number, operations);

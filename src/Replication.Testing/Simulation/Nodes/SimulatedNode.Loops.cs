@@ -25,6 +25,9 @@ internal sealed partial class SimulatedNode
     private long _vouchedUntil;
     private long _flushFrom;
 
+    // What was durable when the first record of the next flush was appended.
+    private long _appendedAt;
+
     /// <summary>Has the log's writer look at its inbox soon.</summary>
     public void WakeLog()
     {
@@ -49,17 +52,18 @@ internal sealed partial class SimulatedNode
     {
         NodeProcess process = Process!;
         _isLogWoken = false;
-        _isLogBusy = true;
         long failedCalls = Disk.FailedCalls;
         long tail = process.Log.TailAddress;
-        process.Home.BeginHold(_flushing);
+        _appendedAt = process.Log.NeedsFlush ? _appendedAt : process.Log.DurableAddress;
         process.Writer.Append(process.LogInbox.TakeAll());
+        _mustStop |= _isSyncFailureHome || Disk.FailedCalls > failedCalls;
+        bool wasNeeded = process.Log.NeedsFlush;
+        process.Home.BeginHold(_flushing);
         process.Writer.Flush();
         process.Home.EndHold();
-        _flushFrom = process.Log.TailAddress > tail ? tail : _vouchedUntil;
-        _flushPosition = Disk.Position;
         _hasFlushFailed = Disk.FailedCalls > failedCalls;
-        if (process.Log.Fault is null)
+        _isLogBusy = wasNeeded && process.Writer.FlushesUnderWay == 0;
+        if (wasNeeded && !process.Log.NeedsFlush && process.Log.Fault is null)
         {
             foreach (SimulatedGroup group in Cluster.Groups)
             {
@@ -67,26 +71,43 @@ internal sealed partial class SimulatedNode
             }
         }
 
-        Cluster.Schedule(this, DeviceTime(1), FlushedKind, Tag(0));
+        if (_isLogBusy)
+        {
+            _flushFrom = process.Log.TailAddress > tail ? _appendedAt : _vouchedUntil;
+            _flushPosition = Disk.Position;
+            Cluster.Schedule(this, DeviceTime(1), FlushedKind, Tag(0));
+        }
+        else
+        {
+            TellFlushed(process);
+        }
     }
 
     private void Flushed()
     {
-        NodeProcess process = Process!;
         _isLogBusy = false;
         Disk.Settle(_flushPosition);
-        _mustStop |= _hasFlushFailed;
-        if (process.Log.Fault is null)
+        if (Process!.Log.Fault is null)
         {
-            _vouchedUntil = _flushFrom;
-            foreach (SimulatedGroup group in Cluster.Groups)
-            {
-                group.Oracle.Flushed(Number);
-            }
-
-            _hasFlushed = true;
+            NoteDurable(_flushFrom);
         }
 
+        TellFlushed(Process);
+    }
+
+    private void NoteDurable(long vouchedUntil)
+    {
+        _vouchedUntil = vouchedUntil;
+        _hasFlushed = true;
+        foreach (SimulatedGroup group in Cluster.Groups)
+        {
+            group.Oracle.Flushed(Number);
+        }
+    }
+
+    private void TellFlushed(NodeProcess process)
+    {
+        _mustStop |= _hasFlushFailed;
         while (_flushing.TryDequeue(out InboxItem? item))
         {
             process.Home.Post(item);
@@ -116,7 +137,7 @@ internal sealed partial class SimulatedNode
     private void HintDue()
     {
         _isHintPlanned = false;
-        if (_isLogBusy)
+        if (_isLogBusy || Process!.Writer.FlushesUnderWay > 0)
         {
             return;
         }

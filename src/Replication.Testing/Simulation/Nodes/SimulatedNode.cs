@@ -23,6 +23,8 @@ internal sealed partial class SimulatedNode : SimulationActor
     private const int PeerLostKind = 7;
     private const int StartKind = 8;
     private const int PeerClosedKind = 9;
+    private const int SyncKind = 10;
+    private const int SyncedKind = 11;
 
     // Waking a thread, and what it then does, on an idle machine.
     private const long WakeNanosecondsMin = 4_000;
@@ -159,7 +161,7 @@ internal sealed partial class SimulatedNode : SimulationActor
             return;
         }
 
-        if (_isLogBusy)
+        if (_isLogBusy || _syncs.Count > 0)
         {
             Cluster.Probes.Reached(Probe.CrashWithinFlush);
         }
@@ -181,6 +183,7 @@ internal sealed partial class SimulatedNode : SimulationActor
         Boots++;
         _pausedUntil = 0;
         _flushing.Clear();
+        _syncs.Clear();
         _working.Clear();
         Cluster.Workload.ProcessEnded(this);
         Cluster.Network.Died(new NodeId(Number));
@@ -250,7 +253,7 @@ internal sealed partial class SimulatedNode : SimulationActor
         }
 
         long value = due.Argument & uint.MaxValue;
-        bool isOfDevice = due.Kind is FlushedKind or BackgroundDoneKind;
+        bool isOfDevice = due.Kind is FlushedKind or SyncedKind or BackgroundDoneKind;
         if (IsPaused && !isOfDevice)
         {
             Postpone(due);
@@ -267,6 +270,12 @@ internal sealed partial class SimulatedNode : SimulationActor
                 break;
             case FlushedKind:
                 Flushed();
+                break;
+            case SyncKind:
+                Sync((int)value);
+                break;
+            case SyncedKind:
+                Synced((int)value);
                 break;
             case HintKind:
                 HintDue();
@@ -480,7 +489,7 @@ internal sealed partial class SimulatedNode : SimulationActor
         _isBackgroundWoken = false;
         _isCheckpointing = false;
         _hasFlushed = false;
-        _mustStop = false;
+        _mustStop = _hasSyncFailed = _isSyncFailureHome = false;
         _isHintPlanned = false;
     }
 }

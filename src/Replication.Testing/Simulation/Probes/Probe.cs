@@ -140,4 +140,10 @@ internal enum Probe
 
     /// <summary>An entry was executed that holds the puts of several callers.</summary>
     PutsMerged,
+
+    /// <summary>A flush of the write-ahead log began while another was under way.</summary>
+    FlushesOverlapped,
+
+    /// <summary>The disk was done with such a flush before it was with an earlier one.</summary>
+    FlushOvertaken,
 }
