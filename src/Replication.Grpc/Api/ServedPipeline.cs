@@ -73,23 +73,20 @@ internal sealed class ServedPipeline
     }
 
     // As the calls came: behind large ones the step that answers has better things to do.
-    private ValueTask<FlushResult> WriteAsync(MessageWriter<PipelinedAnswer> answers, ReadOnlyMemory<byte> frames)
-    {
-        using (_answersInPlace ? Trampoline.Open() : default)
-        {
-            return answers.WriteFramesAsync(frames);
-        }
-    }
+    private ValueTask<FlushResult> WriteAsync(MessageWriter<PipelinedAnswer> answers, ReadOnlyMemory<byte> frames) =>
+        _answersInPlace && frames.Length <= Trampoline.BytesMax
+            ? TrampolinedOutput.WriteInPlaceAsync(answers, frames) : answers.WriteFramesAsync(frames);
 
     // A read may wait for the disk.
     private bool IsLoneWrite(List<PipelinedCall> calls) =>
         calls is [{ RequestCase: not PipelinedCall.RequestOneofCase.Get }] && Volatile.Read(ref _underWay) == 0;
 
-    private Task EndAllAsync()
+    private async Task EndAllAsync()
     {
+        await Trampoline.LeaveAsync();
         _isEnding = true;
         _deadlines.Cancel();
-        return WaitUntilAsync(0);
+        await WaitUntilAsync(0).ConfigureAwait(false);
     }
 
     private void Begin(List<PipelinedCall> calls)

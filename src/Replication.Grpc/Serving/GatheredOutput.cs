@@ -14,12 +14,12 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
     private readonly Pipe _answers;
     private int _calls;
 
-    private GatheredOutput(IDuplexPipe transport, MemoryPool<byte> memory, CancellationToken ended)
+    private GatheredOutput(IDuplexPipe transport, MemoryPool<byte> memory, TimeProvider time, CancellationToken ended)
     {
         _socket = transport.Output;
         Ended = ended;
         _answers = new Pipe(new PipeOptions(memory, readerScheduler: this, useSynchronizationContext: false));
-        Input = new TrampolinedInput(transport.Input, HasLoneCall);
+        Input = new TrampolinedInput(transport.Input, HasLoneCall, time);
         Output = new TrampolinedOutput(_answers.Writer, HasLoneCall);
     }
 
@@ -36,14 +36,15 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
     /// <param name="connection">The connection.</param>
     /// <param name="next">What serves it.</param>
     /// <param name="memory">Where the server keeps what it reads and writes; not what the socket receives.</param>
+    /// <param name="time">The clock.</param>
     /// <param name="stopping">Fires when the server stops.</param>
-    public static async Task RunAsync(
-        ConnectionContext connection, ConnectionDelegate next, MemoryPool<byte> memory, CancellationToken stopping)
+    public static async Task RunAsync(ConnectionContext connection, ConnectionDelegate next, MemoryPool<byte> memory,
+        TimeProvider time, CancellationToken stopping)
     {
         using CancellationTokenSource ended =
             CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed, stopping);
         IDuplexPipe transport = connection.Transport;
-        GatheredOutput output = new(transport, memory, ended.Token);
+        GatheredOutput output = new(transport, memory, time, ended.Token);
         connection.Features.Set<IMemoryPoolFeature>(new ServerMemory(memory));
         Task sending = output.SendAllAsync();
         connection.Features.Set(output);

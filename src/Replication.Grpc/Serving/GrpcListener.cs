@@ -61,7 +61,7 @@ internal sealed class GrpcListener : IAsyncDisposable
                 }
 
                 listen.Use(next => connection =>
-                    GatheredOutput.RunAsync(connection, next, _memory!, _stopping.Token));
+                    GatheredOutput.RunAsync(connection, next, _memory!, time, _stopping.Token));
             });
         });
 

@@ -1,6 +1,7 @@
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 using Microsoft.AspNetCore.Hosting.Server;
+using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 

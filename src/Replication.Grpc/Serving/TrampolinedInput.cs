@@ -1,5 +1,6 @@
 using System.IO.Pipelines;
 using System.Threading.Tasks.Sources;
+using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
@@ -7,13 +8,15 @@ namespace Replication.Grpc.Serving;
 /// thread that read them, within a scope of the <see cref="Trampoline"/>. One reader at a time.</summary>
 /// <param name="input">The connection's bytes.</param>
 /// <param name="hasLoneCall">Tells whether exactly one call of this client is under way.</param>
-internal sealed class TrampolinedInput(PipeReader input, Func<bool> hasLoneCall)
+/// <param name="time">Tells how long that takes.</param>
+internal sealed class TrampolinedInput(PipeReader input, Func<bool> hasLoneCall, TimeProvider time)
     : PipeReader, IValueTaskSource<ReadResult>
 {
-    // More is worth another thread: this one may serve other sockets too.
-    private const int BytesMax = 4 << 10;
-
     private ManualResetValueTaskSourceCore<ReadResult> _read;
+
+    // A thread rests from this client for as long as it has just worked for it. One who sends more as soon as it is
+    // answered would otherwise never let it go back to the other sockets.
+    private long _restsUntil = long.MinValue;
 
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -68,8 +71,18 @@ internal sealed class TrampolinedInput(PipeReader input, Func<bool> hasLoneCall)
         }
 
         // The end of a read may come from anybody, who may hold a lock.
-        bool isKept = result is { IsCanceled: false, IsCompleted: false, Buffer.Length: <= BytesMax } && hasLoneCall();
-        using (isKept ? Trampoline.Open() : default)
+        if (result is { IsCanceled: false, IsCompleted: false, Buffer.Length: <= Trampoline.BytesMax } && hasLoneCall()
+            && time.GetTimestamp() is long begun && begun >= Volatile.Read(ref _restsUntil))
+        {
+            using (Trampoline.Open())
+            {
+                _read.SetResult(result);
+            }
+
+            long ended = time.GetTimestamp();
+            Volatile.Write(ref _restsUntil, ended + (ended - begun));
+        }
+        else
         {
             _read.SetResult(result);
         }

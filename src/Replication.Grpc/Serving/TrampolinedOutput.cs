@@ -1,9 +1,10 @@
 using System.IO.Pipelines;
+using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>What the HTTP server writes to a client: its writer of messages is next woken by the
-/// <see cref="Trampoline"/>, if the client has only one call. One writer at a time.</summary>
+/// <summary>What the HTTP server writes to a client: if that has only one call, <see cref="WriteInPlaceAsync"/> runs
+/// the server's writer of messages itself, by the <see cref="Trampoline"/>. One writer at a time.</summary>
 /// <remarks>
 /// That writer is a loop that awaits its work in the current synchronization context, whatever the server's scheduler
 /// is. Only it flushes frames of data, so it gets a context here; the runtime takes that back when the loop waits.
@@ -17,6 +18,11 @@ internal sealed class TrampolinedOutput(PipeWriter output, Func<bool> hasLoneCal
     private const byte DataFrame = 0;
 
     private static readonly Context Trampolined = new();
+
+    // Whatever else wakes the writer, such as a client who makes room, may give it any amount to write.
+    [ThreadStatic]
+    private static bool _isWritingInPlace;
+
     private Memory<byte> _firstFrame;
 
     /// <inheritdoc/>
@@ -24,6 +30,21 @@ internal sealed class TrampolinedOutput(PipeWriter output, Func<bool> hasLoneCal
 
     /// <inheritdoc/>
     public override long UnflushedBytes => output.UnflushedBytes;
+
+    /// <summary>Writes a few bytes of whole frames; this thread takes them to the socket, if it can.</summary>
+    public static ValueTask<FlushResult> WriteInPlaceAsync<T>(MessageWriter<T> writer, ReadOnlyMemory<byte> frames)
+    {
+        using Trampoline.Scope scope = Trampoline.Open();
+        _isWritingInPlace = true;
+        try
+        {
+            return writer.WriteFramesAsync(frames);
+        }
+        finally
+        {
+            _isWritingInPlace = false;
+        }
+    }
 
     /// <inheritdoc/>
     public override Memory<byte> GetMemory(int sizeHint = 0)
@@ -61,6 +82,16 @@ internal sealed class TrampolinedOutput(PipeWriter output, Func<bool> hasLoneCal
 
     private sealed class Context : SynchronizationContext
     {
-        public override void Post(SendOrPostCallback d, object? state) => Trampoline.Schedule(d.Invoke, state);
+        public override void Post(SendOrPostCallback d, object? state)
+        {
+            if (_isWritingInPlace)
+            {
+                Trampoline.Schedule(d.Invoke, state);
+            }
+            else
+            {
+                ThreadPool.UnsafeQueueUserWorkItem(d.Invoke, state, preferLocal: false);
+            }
+        }
     }
 }

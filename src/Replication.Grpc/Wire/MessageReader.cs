@@ -24,6 +24,11 @@ internal sealed class MessageReader<T>(PipeReader pipe, Marshaller<T> marshaller
             }
 
             ReadOnlySequence<byte> buffer = result.Buffer;
+            if (buffer.Length > Trampoline.BytesMax)
+            {
+                await Trampoline.LeaveAsync();
+            }
+
             if (MessageFrame.TryRead(ref buffer, messageBytesMax, out ReadOnlySequence<byte> message))
             {
                 Current = marshaller.Deserialize(message);
@@ -51,6 +56,11 @@ internal sealed class MessageReader<T>(PipeReader pipe, Marshaller<T> marshaller
         {
             ReadResult result = await pipe.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> buffer = result.Buffer;
+            if (buffer.Length > Trampoline.BytesMax)
+            {
+                await Trampoline.LeaveAsync();
+            }
+
             int before = messages.Count;
             while (MessageFrame.TryRead(ref buffer, messageBytesMax, out ReadOnlySequence<byte> message))
             {

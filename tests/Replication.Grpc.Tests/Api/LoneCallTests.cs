@@ -2,8 +2,8 @@ using Google.Protobuf;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
-using Replication.Grpc.Serving;
 using Replication.Grpc.Tests.Peers;
+using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Tests.Api;
 
@@ -77,7 +77,7 @@ public sealed class LoneCallTests
         Assert.True(hasLeftInPlace);
     }
 
-    // Within a scope of the test's own, what is kept on this thread has to wait for it.
+    // Within a scope of the test's own, what is kept on this thread has to wait for it: a pool thread would send it.
     private static bool IsAnswerKept(TaskCompletionSource end, Task answer)
     {
         using (Trampoline.Open())

@@ -74,6 +74,7 @@ public sealed class GatheredOutputTests
                 return Task.Delay(Timeout.Infinite, ended).ContinueWith(_ => { }, TaskScheduler.Default);
             },
             MemoryPool<byte>.Shared,
+            TimeProvider.System,
             CancellationToken.None).WaitAsync(TimeSpan.FromSeconds(60));
         Assert.False(wasOver);
     }
@@ -85,6 +86,7 @@ public sealed class GatheredOutputTests
             connection,
             _ => serve(connection.Features.Get<GatheredOutput>()!),
             MemoryPool<byte>.Shared,
+            TimeProvider.System,
             CancellationToken.None);
     }
 

@@ -1,6 +1,6 @@
-using Replication.Grpc.Serving;
+using Replication.Grpc.Wire;
 
-namespace Replication.Grpc.Tests.Calls;
+namespace Replication.Grpc.Tests.Wire;
 
 public sealed class TrampolineTests
 {

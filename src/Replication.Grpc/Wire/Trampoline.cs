@@ -1,11 +1,14 @@
 using System.Runtime.CompilerServices;
 
-namespace Replication.Grpc.Serving;
+namespace Replication.Grpc.Wire;
 
 /// <summary>Keeps work that would go to the thread pool on the thread that brought it about, until that has returned to
 /// a place where it holds no lock: waking pool threads takes longer than all that a small call needs of them.</summary>
 internal static class Trampoline
 {
+    /// <summary>More bytes are worth another thread: this one may serve the sockets of all peers.</summary>
+    public const int BytesMax = 4 << 10;
+
     [ThreadStatic]
     private static Queue<(Action<object?> Action, object? State)>? _work;
 
@@ -36,7 +39,7 @@ internal static class Trampoline
         }
     }
 
-    /// <summary>Goes on on a pool thread, if a scope is open: this one may serve the sockets of all peers.</summary>
+    /// <summary>Goes on on a pool thread, if a scope is open.</summary>
     public static ConfiguredTaskAwaitable LeaveAsync() =>
         Task.CompletedTask.ConfigureAwait(_isOpen ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
