@@ -8,6 +8,10 @@ using Replication.Kv;
 // SECONDS GROUPS IN_FLIGHT: one load of puts, three times, for a profiler or to compare builds; or
 // memory: proposals to three nodes within this process, without disk, network and store; or
 // idle GROUPS: what a node of so many groups needs while nothing happens.
+const string InlineCompletions = "DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS";
+
+// As in KvNode: what a socket received is handled by the thread that waits for sockets.
+Environment.SetEnvironmentVariable(InlineCompletions, Environment.GetEnvironmentVariable(InlineCompletions) ?? "1");
 if (args is ["idle", var groups])
 {
     await IdleAsync(int.Parse(groups, CultureInfo.InvariantCulture));
