@@ -50,8 +50,11 @@ internal sealed class HostParts
     public IFileSystem Files => Directory.Files;
 
     /// <summary>Gets where the write-ahead log is and how it is cut into files.</summary>
-    public RecordLogOptions LogOptions =>
-        new() { Directory = DirectoryLayout.Log, GrowthBytes = 512 << 10, DirectWrites = Options.DirectLogWrites };
+    public RecordLogOptions LogOptions => new()
+    {
+        Directory = DirectoryLayout.Log, GrowthBytes = 512 << 10, DirectWrites = Options.DirectLogWrites,
+        BegunFlushesMax = Options.LogFlushesMax > 1 ? Options.LogFlushesMax : 0,
+    };
 
     /// <summary>Gets the settings of a group's core. The seed differs per group, node and start, so that no two draw
     /// alike.</summary>

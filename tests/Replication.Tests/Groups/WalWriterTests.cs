@@ -90,8 +90,8 @@ public sealed class WalWriterTests : IDisposable
         Assert.IsType<StorageFailedException>(_completed[3].Error);
     }
 
-    private static WriteAheadLog Open(IFileSystem files) =>
-        WriteAheadLog.Open(new SegmentRecordLogFactory(), files, new RecordLogOptions { Directory = "wal" });
+    private static WriteAheadLog Open(IFileSystem files) => WriteAheadLog.Open(
+        new SegmentRecordLogFactory(), files, new RecordLogOptions { Directory = "wal", BegunFlushesMax = 2 });
 
     private void Write(int term, bool mayOverlap = true, bool forgets = false)
     {

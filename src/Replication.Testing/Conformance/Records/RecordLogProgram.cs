@@ -19,8 +19,11 @@ internal sealed class RecordLogProgram : IDisposable
         Acknowledged = _records.Count;
     }
 
-    public static RecordLogOptions SmallOptions =>
-        new() { Directory = "d/log", PageSizeBits = 10, MemorySizeBits = 12, SegmentSizeBits = 11, SectorBytes = 512 };
+    public static RecordLogOptions SmallOptions => new()
+    {
+        Directory = "d/log", PageSizeBits = 10, MemorySizeBits = 12, SegmentSizeBits = 11, SectorBytes = 512,
+        BegunFlushesMax = 3,
+    };
 
     public RecordLogOptions Options { get; }
 

@@ -248,6 +248,7 @@ public sealed class RecordLogSuite : ConformanceSuite
                 return program.BeginFlush();
             })];
             Expect.Throws<InvalidOperationException>(flushes[0].Complete);
+            Expect.Throws<InvalidOperationException>(() => program.BeginFlush());
             flushes[2].Run();
             Expect.Throws<InvalidOperationException>(flushes[2].Complete);
             Expect.Throws<InvalidOperationException>(program.Flush);

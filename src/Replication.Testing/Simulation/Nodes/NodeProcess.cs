@@ -36,8 +36,8 @@ internal sealed class NodeProcess : ITransport
         LogInbox = new SimulatedInbox(node.WakeLog) { Posting = Submitted };
         Background = new SimulatedInbox(node.WakeBackground);
         SegmentRecordLogFactory records = new();
-        Log = WriteAheadLog.Open(records, files, Options(config, LogDirectory));
         int syncers = config.LogFlushesMax > 1 ? config.LogFlushesMax : 0;
+        Log = WriteAheadLog.Open(records, files, Options(config, LogDirectory, syncers));
         Syncers = [.. Enumerable.Range(0, syncers).Select(number => new SimulatedInbox(() => node.WakeSyncer(number)))];
         Writer = new WalWriter(Log, LogInbox, Syncers);
         TurnContext turn = new()
@@ -122,7 +122,7 @@ internal sealed class NodeProcess : ITransport
     }
 
     /// <summary>Gets the sizes of a record log of the run.</summary>
-    public static RecordLogOptions Options(SimulationConfig config, string directory) => new()
+    public static RecordLogOptions Options(SimulationConfig config, string directory, int begunFlushesMax = 0) => new()
     {
         Directory = directory,
         PageSizeBits = config.PageSizeBits,
@@ -130,6 +130,7 @@ internal sealed class NodeProcess : ITransport
         SegmentSizeBits = config.SegmentSizeBits,
         SectorBytes = 512,
         GrowthBytes = config.GrowthBytes,
+        BegunFlushesMax = begunFlushesMax,
     };
 
     public void Ended(SimulatedProposal proposal) => _proposals.Add(proposal);

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Raft.Primitives;
+using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
 namespace Replication.Groups.Shell;
@@ -17,15 +18,13 @@ internal sealed class WalLoop
     private Instant _hintAt = Instant.Never;
     private IReadOnlyList<LoopInbox> _executors = [];
 
-    public WalLoop(
-        WriteAheadLog log, TimeSpan hintInterval, int flushesMax, MonotonicClock clock, Action<Exception> failed)
+    public WalLoop(WriteAheadLog log, RecordLogOptions options, MonotonicClock clock, Action<Exception> failed)
     {
         _log = log;
-        _hintInterval = hintInterval;
+        _hintInterval = options.HintInterval;
         _clock = clock;
         Inbox = new LoopInbox(clock);
-        int threads = flushesMax > 1 ? flushesMax : 0;
-        LoopInbox[] syncers = [.. Enumerable.Range(0, threads).Select(_ => new LoopInbox(clock))];
+        LoopInbox[] syncers = [.. Enumerable.Range(0, options.BegunFlushesMax).Select(_ => new LoopInbox(clock))];
         _syncers = [.. syncers.Select(inbox => new StepLoop("replication log sync", inbox, Sync, failed))];
         _writer = new WalWriter(log, Inbox, syncers);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);

@@ -91,8 +91,8 @@ public interface IFile : IDisposable
     void WriteDirect(long offset, ReadOnlySpan<byte> source) => Write(offset, source);
 
     /// <summary>Makes everything written so far, and the length, durable.</summary>
-    /// <remarks>For <see cref="Records.IRecordLog.BeginFlush"/> also what other handles of the file wrote, while they go
-    /// on to write and sync; a failure must then be told to each handle that is open, as Linux does.</remarks>
+    /// <remarks>For <see cref="Records.IRecordLog.BeginFlush"/> also what other handles of the file wrote, while they
+    /// go on to write and sync; a failure must then be told to each handle that is open, as Linux does.</remarks>
     void Sync();
 
     /// <summary>Forgets what memory keeps of the file, so that later reads see the disk; what waits for a sync

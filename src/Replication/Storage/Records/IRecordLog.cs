@@ -54,6 +54,8 @@ public interface IRecordLog : IDisposable
     /// <remarks>Each syncs by handles of its own, see <see cref="IFile.Sync"/>. A log that is disposed before all are
     /// completed opens as after a crash.</remarks>
     /// <exception cref="StorageFailedException">A write failed.</exception>
+    /// <exception cref="InvalidOperationException">As many as <see cref="RecordLogOptions.BegunFlushesMax"/> are not
+    /// completed.</exception>
     IBackgroundWork BeginFlush();
 
     /// <summary>Gives up the records below an address; their space returns by whole segments.</summary>
@@ -158,6 +160,11 @@ public sealed class RecordLogOptions
     /// <value>The default value is false.</value>
     public bool DirectWrites { get; init; }
 
+    /// <summary>Gets how many flushes of <see cref="IRecordLog.BeginFlush"/> may be under way; a segment is open so
+    /// many times more while it is written.</summary>
+    /// <value>The default value is 0. From 0 to 8.</value>
+    public int BegunFlushesMax { get; init; }
+
     /// <summary>
     /// Gets how long after the last flush the owner writes the durable-until hint, see <see
     /// cref="IRecordLog.WriteHint"/>.
@@ -178,6 +185,7 @@ public sealed class RecordLogOptions
         Check(nameof(SegmentSizeBits), SegmentSizeBits, PageSizeBits, 30);
         Check(nameof(SectorBytes), SectorBytes, 512, Math.Min(65_536, 1 << PageSizeBits));
         Check(nameof(GrowthBytes), GrowthBytes, 0, 16 << 20);
+        Check(nameof(BegunFlushesMax), BegunFlushesMax, 0, 8);
         if (!System.Numerics.BitOperations.IsPow2(SectorBytes))
         {
             throw new ArgumentException($"SectorBytes is {SectorBytes}; it must be a power of two.");

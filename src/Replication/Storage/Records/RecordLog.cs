@@ -1,6 +1,7 @@
 using System.Buffers;
 using Replication.Errors;
 using Replication.StateMachines;
+using Replication.Storage.Files;
 
 namespace Replication.Storage.Records;
 
@@ -10,6 +11,7 @@ namespace Replication.Storage.Records;
 internal abstract class RecordLog : IRecordLog
 {
     private readonly LogStateFile _state;
+    private readonly int _begunFlushesMax;
     private volatile Exception? _fault;
     private bool _disposed;
     private long _beginAddress;
@@ -21,6 +23,7 @@ internal abstract class RecordLog : IRecordLog
     {
         Segments = opening.Segments;
         _state = opening.State;
+        _begunFlushesMax = options.BegunFlushesMax;
         Appender = new RecordAppender(opening, options);
         _beginAddress = _state.State.BeginAddress;
         _durableAddress = FlushedAddress = Appender.DurableAddress;
@@ -90,10 +93,16 @@ internal abstract class RecordLog : IRecordLog
     public IBackgroundWork BeginFlush()
     {
         ThrowIfUnusable();
+        if (_flushesBegun - _flushesCompleted == _begunFlushesMax)
+        {
+            throw new InvalidOperationException(
+                $"BegunFlushesMax is {_begunFlushesMax}, and as many flushes are not completed.");
+        }
+
         try
         {
             WriteWholeSectors();
-            return new BegunFlush(this, Segments.HandOverSync(), _flushesBegun++, TailAddress);
+            return new BegunFlush(this, Segments.HandOverSync(_flushesBegun), _flushesBegun++, TailAddress);
         }
         catch (Exception exception)
         {
@@ -249,6 +258,7 @@ internal abstract class RecordLog : IRecordLog
     {
         Appender.DurableAddress = address;
         Volatile.Write(ref _durableAddress, address);
+        Segments.NoteDurable(address);
     }
 
     private void ThrowIfUnusable()
@@ -266,7 +276,7 @@ internal abstract class RecordLog : IRecordLog
         return Again(exception);
     }
 
-    private sealed class BegunFlush(RecordLog log, SegmentSync sync, long number, long end) : IBackgroundWork
+    private sealed class BegunFlush(RecordLog log, IFile[] segments, long number, long end) : IBackgroundWork
     {
         private bool _hasRun;
 
@@ -274,7 +284,7 @@ internal abstract class RecordLog : IRecordLog
         {
             try
             {
-                sync.Run();
+                Array.ForEach(segments, segment => segment.Sync());
                 _hasRun = true;
             }
             catch (Exception exception)

@@ -18,6 +18,7 @@ internal sealed class SegmentFiles : IDisposable
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly SortedSet<long> _unsynced = [];
+    private readonly SegmentSyncHandles _syncHandles;
     private readonly byte[] _zeros;
     private readonly bool _writesDirect;
     private bool _directoryUnsynced;
@@ -34,6 +35,7 @@ internal sealed class SegmentFiles : IDisposable
         string directory = options.Directory;
         _files = files;
         _directory = directory;
+        _syncHandles = new SegmentSyncHandles(files, options.BegunFlushesMax);
         _zeros = new byte[options.GrowthBytes];
         _writesDirect = options.DirectWrites;
         Geometry = new RecordGeometry(options);
@@ -73,6 +75,11 @@ internal sealed class SegmentFiles : IDisposable
             long offset = Geometry.OffsetInSegment(address);
             int count = (int)Math.Min(source.Length, Geometry.SegmentBytes - offset);
             IFile file = FileOf(segment);
+            if (_syncHandles.Lacks(segment))
+            {
+                _syncHandles.Open(segment, FileName(segment));
+            }
+
             Write(file, offset, source[..count]);
             _unsynced.Add(segment);
             GrowAhead(segment, file, offset + count, count);
@@ -93,14 +100,20 @@ internal sealed class SegmentFiles : IDisposable
         SyncDirectory();
     }
 
-    /// <summary>Leaves what <see cref="Sync"/> would do now to another thread.</summary>
-    public SegmentSync HandOverSync()
+    /// <summary>Does as <see cref="Sync"/> for the names, which seldom change, and leaves the files to another
+    /// thread.</summary>
+    /// <param name="flush">How many were left to others before.</param>
+    /// <returns>Handles to sync, which no other flush under way has; they stay this object's.</returns>
+    public IFile[] HandOverSync(long flush)
     {
-        SegmentSync sync = new(_files, _unsynced.Select(FileName), _directoryUnsynced ? _directory : null);
+        IFile[] handles = [.. _unsynced.Select(segment => _syncHandles.Of(segment, flush))];
         _unsynced.Clear();
-        _directoryUnsynced = false;
-        return sync;
+        SyncDirectory();
+        return handles;
     }
+
+    /// <summary>Takes note that everything below an address is durable.</summary>
+    public void NoteDurable(long address) => _syncHandles.CloseBefore(Geometry.SegmentOf(address));
 
     /// <summary>Has the segments from one on read as the disk holds them, as far as the kernel follows the advice: what
     /// a former process left in memory becomes durable, and what a failed sync of it left there is
@@ -180,6 +193,7 @@ internal sealed class SegmentFiles : IDisposable
 
     public void Dispose()
     {
+        _syncHandles.Dispose();
         foreach (IFile file in _open.Values)
         {
             file.Dispose();

@@ -2,55 +2,43 @@ using Replication.Storage.Files;
 
 namespace Replication.Storage.Records;
 
-/// <summary>A sync of segments that may run beside others, on any thread.</summary>
-/// <remarks>
-/// It has handles of its own, because Linux tells a failed write once to each: of two syncs by the same handle one
-/// could take the error, and the other confirm what is lost. They are open before the next sync can begin; an error
-/// that an earlier one has taken by then ends the log before this one counts.
-/// </remarks>
-internal sealed class SegmentSync
+/// <summary>Further handles of the segments that are being written, one for each flush that may be under way. For the
+/// log's owner.</summary>
+/// <remarks>Linux tells a failed write once to each handle that was open: of two syncs by the same one, either could
+/// take the error and let the other confirm what is lost.</remarks>
+/// <param name="files">Where the segments are.</param>
+/// <param name="count">How many flushes may be under way.</param>
+internal sealed class SegmentSyncHandles(IFileSystem files, int count) : IDisposable
 {
-    private readonly IFileSystem _files;
-    private readonly List<IFile> _segments = [];
-    private readonly string? _directory;
+    // In the order of the segments.
+    private readonly List<(long Segment, List<IFile> Handles)> _open = [];
 
-    /// <summary>Opens the files.</summary>
-    /// <param name="files">Where they are.</param>
-    /// <param name="segments">The paths of those that were written.</param>
-    /// <param name="directory">Their directory, if its names have changed.</param>
-    public SegmentSync(IFileSystem files, IEnumerable<string> segments, string? directory)
+    /// <summary>Gets whether a segment that is about to be written has none yet.</summary>
+    public bool Lacks(long segment) => count > 0 && (_open.Count == 0 || _open[^1].Segment < segment);
+
+    /// <summary>Opens those of a segment, before its first write.</summary>
+    public void Open(long segment, string path)
     {
-        (_files, _directory) = (files, directory);
-        try
+        List<IFile> handles = [];
+        _open.Add((segment, handles));
+        while (handles.Count < count)
         {
-            foreach (string path in segments)
-            {
-                _segments.Add(files.Open(path, FileOpenMode.Existing));
-            }
-        }
-        catch
-        {
-            Close();
-            throw;
+            handles.Add(files.Open(path, FileOpenMode.Existing));
         }
     }
 
-    /// <summary>Syncs the files and then their names, and closes them; once.</summary>
-    public void Run()
+    /// <summary>Gets the handle of a segment for the flush with a number: they take turns.</summary>
+    public IFile Of(long segment, long flush) =>
+        _open.Find(open => open.Segment == segment).Handles[(int)(flush % count)];
+
+    /// <summary>Closes those of the segments before one.</summary>
+    public void CloseBefore(long segment)
     {
-        try
+        for (; _open.Count > 0 && _open[0].Segment < segment; _open.RemoveAt(0))
         {
-            _segments.ForEach(segment => segment.Sync());
-            if (_directory is not null)
-            {
-                _files.SyncDirectory(_directory);
-            }
-        }
-        finally
-        {
-            Close();
+            _open[0].Handles.ForEach(handle => handle.Dispose());
         }
     }
 
-    private void Close() => _segments.ForEach(segment => segment.Dispose());
+    public void Dispose() => CloseBefore(long.MaxValue);
 }
