@@ -18,5 +18,6 @@ public sealed class GrowingFactory(IRecordLogFactory inner) : IRecordLogFactory
         SegmentSizeBits = options.SegmentSizeBits,
         SectorBytes = options.SectorBytes,
         GrowthBytes = 16 << 10,
+        BegunFlushesMax = options.BegunFlushesMax,
     };
 }
