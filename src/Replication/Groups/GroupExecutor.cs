@@ -198,10 +198,15 @@ internal sealed class GroupExecutor
             group.StepCore();
         }
 
-        // The peers' disks work beside this node's.
-        Turn.Messages.Leave();
+        // The peers' disks work beside this node's. Much takes longer to send than the log's writer takes to wake.
+        if (Turn.Batch.Wal.PayloadBytes < GroupSettings.LogFirstBytesMin)
+        {
+            Turn.Messages.Leave();
+        }
+
         _cleaner.Run();
         HandOverBatch();
+        Turn.Messages.Leave();
         foreach (ReplicaGroup group in _stepping)
         {
             group.ApplyCommitted(isAlone: _stepping.Count == 1);

@@ -22,6 +22,9 @@ internal sealed class GroupSettings
     /// these.</summary>
     public const int JoinMax = 150;
 
+    /// <summary>So many bytes of entries go to the log's writer before they are sent to the peers.</summary>
+    public const int LogFirstBytesMin = 32 << 10;
+
     /// <summary>A caller's entry of so many bytes is answered before the next is applied: its client can go on
     /// meanwhile.</summary>
     public const int AnswerFirstBytesMin = 8 << 10;

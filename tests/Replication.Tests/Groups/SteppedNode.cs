@@ -67,6 +67,9 @@ internal sealed class SteppedNode : ITransport
 
     public bool IsLeader => IsAlive && Fault is null && Status.Raft.Role == RaftRole.Leader;
 
+    /// <summary>Gets whether a batch was handed to the log's writer, which has not looked yet.</summary>
+    public bool HasHandedOver => !_logInbox.IsEmpty;
+
     public long WrittenBytes => _log.RetainedBytes;
 
     /// <summary>Gets when something is to be done here; the past if at once.</summary>

@@ -36,6 +36,9 @@ internal sealed class WalBatch
 
     public bool IsEmpty => _operations.Count == 0;
 
+    /// <summary>Gets the bytes of the payloads of its new entries.</summary>
+    public long PayloadBytes { get; private set; }
+
     public void SetHardState(GroupId group, HardState state) =>
         _operations.Add(new WalOperation { Group = group, Kind = WalOperationKind.HardState, HardState = state });
 
@@ -43,7 +46,11 @@ internal sealed class WalBatch
     public void Truncate(GroupId group, LogIndex from) =>
         _operations.Add(new WalOperation { Group = group, Kind = WalOperationKind.Truncate, Index = from });
 
-    public void Append(GroupId group, in LogEntry entry) => _operations.AddSlot().SetEntry(group, entry);
+    public void Append(GroupId group, in LogEntry entry)
+    {
+        _operations.AddSlot().SetEntry(group, entry);
+        PayloadBytes += entry.Payload.Length;
+    }
 
     /// <summary>Writes an entry that the group's log holds again, so that its earlier record may go.</summary>
     /// <param name="group">The group.</param>
@@ -108,6 +115,7 @@ internal sealed class WalBatch
     {
         _operations.Clear();
         Locations.Clear();
+        PayloadBytes = 0;
     }
 }
 
