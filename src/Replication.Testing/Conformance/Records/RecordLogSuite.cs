@@ -247,22 +247,30 @@ public sealed class RecordLogSuite : ConformanceSuite
                 program.Append(random.Next(1, 900), random.Next());
                 return program.BeginFlush();
             })];
+            CheckPowerLoss();
             Expect.Throws<InvalidOperationException>(flushes[0].Complete);
             Expect.Throws<InvalidOperationException>(() => program.BeginFlush());
             flushes[2].Run();
             Expect.Throws<InvalidOperationException>(flushes[2].Complete);
             Expect.Throws<InvalidOperationException>(program.Flush);
             Expect.Equal(durable, program.Log.DurableAddress);
-            for (int i = 0; i < flushes.Length; i++)
+            foreach ((Action run, Action complete) in flushes[..2])
             {
-                (i < 2 ? flushes[i].Run : null)?.Invoke();
-                flushes[i].Complete();
-                using RecordLogProgram after =
-                    Open(disk.ImageAfter(new PowerLoss(SectorLoss.Torn, NameLoss.Any), (ulong)random.Next()));
-                RecordLogProgram.AssertPrefix(program, after);
+                run();
+                complete();
+                CheckPowerLoss();
             }
 
+            flushes[2].Complete();
+            CheckPowerLoss();
             Expect.Equal(program.Log.TailAddress, program.Log.DurableAddress);
+        }
+
+        void CheckPowerLoss()
+        {
+            using RecordLogProgram after =
+                Open(disk.ImageAfter(new PowerLoss(SectorLoss.Torn, NameLoss.Any), (ulong)random.Next()));
+            RecordLogProgram.AssertPrefix(program, after);
         }
     }
 

@@ -63,7 +63,7 @@ internal sealed partial class SimulatedNode
         process.Home.EndHold();
         _hasFlushFailed = Disk.FailedCalls > failedCalls;
         _isLogBusy = wasNeeded && process.Writer.FlushesUnderWay == 0;
-        if (wasNeeded && !process.Log.NeedsFlush && process.Log.Fault is null)
+        if (wasNeeded && (_isLogBusy || !process.Log.NeedsFlush) && process.Log.Fault is null)
         {
             foreach (SimulatedGroup group in Cluster.Groups)
             {
