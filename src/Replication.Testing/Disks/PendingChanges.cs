@@ -76,22 +76,19 @@ internal sealed class PendingChanges
             kept--;
         }
 
-        if (kept == Count)
-        {
-            Clear();
-        }
-        else if (kept > 0)
-        {
-            int start = _changes[kept].SavedStart;
-            _saved.AsSpan(start, _savedBytes - start).CopyTo(_saved);
-            _savedBytes -= start;
-            for (int i = kept; i < Count; i++)
-            {
-                _changes[i - kept] = _changes[i] with { SavedStart = _changes[i].SavedStart - start };
-            }
+        DropFirst(kept);
+    }
 
-            Count -= kept;
+    /// <summary>Drops everything up to a position.</summary>
+    public void DropUntil(long position)
+    {
+        int dropped = 0;
+        while (dropped < Count && _changes[dropped].Position <= position)
+        {
+            dropped++;
         }
+
+        DropFirst(dropped);
     }
 
     /// <summary>Drops the syncs that did not become durable, and keeps the changes.</summary>
@@ -116,6 +113,26 @@ internal sealed class PendingChanges
         _savedBytes = _savedBytes,
         Count = Count,
     };
+
+    private void DropFirst(int dropped)
+    {
+        if (dropped == Count)
+        {
+            Clear();
+        }
+        else if (dropped > 0)
+        {
+            int start = _changes[dropped].SavedStart;
+            _saved.AsSpan(start, _savedBytes - start).CopyTo(_saved);
+            _savedBytes -= start;
+            for (int i = dropped; i < Count; i++)
+            {
+                _changes[i - dropped] = _changes[i] with { SavedStart = _changes[i].SavedStart - start };
+            }
+
+            Count -= dropped;
+        }
+    }
 
     private void Add(in PendingChange change)
     {

@@ -69,6 +69,13 @@ internal sealed class SimulatedContent
         }
     }
 
+    /// <summary>Makes durable what was changed up to a position, and nothing later.</summary>
+    public void SyncUntil(long position)
+    {
+        Heal(position);
+        _pending.DropUntil(position);
+    }
+
     public void Settle(long position)
     {
         if (Medium is not null)

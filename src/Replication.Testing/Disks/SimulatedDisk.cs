@@ -22,6 +22,7 @@ public sealed partial class SimulatedDisk : IFileSystem
     private readonly List<SimulatedContent> _dirty = [];
     private readonly SplitMix64 _stream;
     private NameTree _names;
+    private List<(SimulatedContent Content, long Position)>? _begunSyncs;
     private long _settled;
     private long _usedBytes;
     private int _process;
@@ -211,6 +212,23 @@ public sealed partial class SimulatedDisk : IFileSystem
 
             _dirty.RemoveAll(content => !content.IsListed);
         }
+    }
+
+    /// <summary>Makes the calls of a thread that waits for the disk beside others: its syncs of files are under way
+    /// until they are ended, whatever else is written or settled meanwhile.</summary>
+    /// <param name="calls">Makes them.</param>
+    /// <returns>What ends them: each has then made durable what was written before it began.</returns>
+    internal Action BeginSyncs(Action calls)
+    {
+        List<(SimulatedContent Content, long Position)> begun = _begunSyncs = [];
+        calls();
+        _begunSyncs = null;
+        long position = Position;
+        return () =>
+        {
+            begun.ForEach(sync => sync.Content.SyncUntil(sync.Position));
+            Settle(position);
+        };
     }
 
     private static StorageFailedException Failure(string operation, string path, string reason) =>

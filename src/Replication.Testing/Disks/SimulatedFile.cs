@@ -48,7 +48,11 @@ public sealed partial class SimulatedDisk
                 return;
             }
 
-            if (disk.DefersDurability)
+            if (disk._begunSyncs is { } begun)
+            {
+                begun.Add((content, disk.Position));
+            }
+            else if (disk.DefersDurability)
             {
                 content.Sync(disk.Position);
             }

@@ -153,6 +153,9 @@ internal sealed class NodeDisk
     /// <summary>The time of every call up to a position has passed.</summary>
     public void Settle(long position) => _disk.Settle(position);
 
+    /// <inheritdoc cref="SimulatedDisk.BeginSyncs"/>
+    public Action BeginSyncs(Action calls) => _disk.BeginSyncs(calls);
+
     public void EndProcess() => _disk.EndProcess();
 
     /// <summary>Loses power in one of the ways in which disks do.</summary>

@@ -32,9 +32,8 @@ internal sealed partial class SimulatedNode
         SyncUnderWay sync = SyncOf(syncer);
         long failedCalls = Disk.FailedCalls;
         process.LogInbox.BeginHold(sync.Held);
-        ((LogSync)process.Syncers[syncer].TakeAll()!).Run();
+        sync.End = Disk.BeginSyncs(((LogSync)process.Syncers[syncer].TakeAll()!).Run);
         process.LogInbox.EndHold();
-        sync.Position = Disk.Position;
         sync.HasFailed = Disk.FailedCalls > failedCalls;
         _hasSyncFailed |= sync.HasFailed;
         Cluster.Schedule(this, DeviceTime(1), SyncedKind, Tag(syncer));
@@ -44,7 +43,7 @@ internal sealed partial class SimulatedNode
     {
         SyncUnderWay sync = SyncOf(syncer);
         sync.IsDone = true;
-        Disk.Settle(sync.Position);
+        sync.End!();
         _isSyncFailureHome |= sync.HasFailed;
         if (sync != _syncs[0])
         {
@@ -71,7 +70,7 @@ internal sealed partial class SimulatedNode
 
         public Queue<InboxItem> Held { get; } = new();
 
-        public long Position { get; set; }
+        public Action? End { get; set; }
 
         public bool HasFailed { get; set; }
 

@@ -141,6 +141,25 @@ public class PowerLossTests
     }
 
     [Fact]
+    public void A_sync_under_way_may_lose_its_bytes_while_later_ones_stay_and_ends_with_its_own_alone()
+    {
+        IFile a = NewFile("a", new string('0', 1024));
+        _disk.DefersDurability = true;
+        a.Write(0, "1"u8);
+        Action end = _disk.BeginSyncs(a.Sync);
+        a.Write(512, "2"u8);
+        _disk.Settle(_disk.Position);
+
+        Assert.Equal(["00", "02", "10", "12"], Images());
+        end();
+        Assert.Equal(["10", "12"], Images());
+
+        IEnumerable<string> Images() => Enumerable.Range(0, 100)
+            .Select(seed => Text(_disk.ImageAfter(new PowerLoss(SectorLoss.Reordered, default), (ulong)seed), "a"))
+            .Select(text => $"{text[0]}{text[512]}").Distinct().Order(StringComparer.Ordinal);
+    }
+
+    [Fact]
     public void Bytes_whose_name_may_go_are_not_durable()
     {
         NewFile("a", "1", syncName: false);
