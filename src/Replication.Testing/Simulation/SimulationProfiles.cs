@@ -63,7 +63,7 @@ internal static class SimulationProfiles
         int regions = random.Chance(0.15) ? 1 + random.Below(count) : 1;
         long latency = random.LogBetween(20, 5_000);
         long tail = random.LogBetween(10, 5_000);
-        long flush = random.LogBetween(50, 10_000);
+        long flush = HasVerySlowDisks(seed) ? random.LogBetween(10_000, 30_000) : random.LogBetween(50, 10_000);
 
         // Broadcast time must stay well below the election timeout (paper, section 5.6).
         long broadcast = 1 + ((2 * (latency + tail + flush)) / 1000) + (regions > 1 ? 250 : 0);
@@ -71,7 +71,7 @@ internal static class SimulationProfiles
         long electionMin = heartbeat * random.Between(3, 10);
         long checkpoint = random.LogBetween(512, 256 << 10);
         int damaged = random.Chance(0.5) ? (count - 1) / 2 : 0;
-        return new SimulationConfig
+        SimulationConfig config = new()
         {
             Seed = seed,
             Nodes = count,
@@ -118,6 +118,7 @@ internal static class SimulationProfiles
             IsMostlyPuts = random.Chance(0.1),
             LogFlushesMax = random.Chance(0.6) ? (int)random.Between(2, 4) : 1,
         };
+        return HasVerySlowDisks(seed) ? WithFlushesThatOverlap(config) : config;
     }
 
     /// <summary>Draws settings as the swarm does, for clusters that can stand lost disks, and makes the disks their
@@ -279,6 +280,18 @@ internal static class SimulationProfiles
         3 => Leases(seed),
         7 => seed % 16 == 7 ? Members(seed) : Witnesses(seed),
         _ => Sparse(seed),
+    };
+
+    private static bool HasVerySlowDisks(ulong seed) => seed % 64 == 16;
+
+    // Several flushes are then under way for most of the time, also when the power goes.
+    private static SimulationConfig WithFlushesThatOverlap(SimulationConfig config) => config with
+    {
+        Clients = Math.Max(16, config.Clients),
+        OperationsPerSecond = 200,
+        LogFlushesMax = Math.Max(2, config.LogFlushesMax),
+        Faults = (config.Faults & (FaultClasses.DiskDamage | FaultClasses.Kills)) | FaultClasses.PowerLosses
+            | FaultClasses.DiskTrouble,
     };
 
     // Half of the seeds of each profile that others are mixed of by the remainder of the seed.

@@ -79,7 +79,8 @@ public sealed class StorageScenarios
                 new PlannedFault(1_000, FaultKind.SyncError, 1, 0, 100, 0),
                 .. Every(1_500, at => new PlannedFault(at, FaultKind.PowerLossOfAll, 0, 0, 100, 0)),
             ],
-        }).Reach(Probe.FlushOvertaken, Probe.NodeFaultedByDisk, Probe.UnsyncedLostWithPower, Probe.CrashWithinFlush);
+        }).Reach(Probe.FlushOvertaken, Probe.NodeFaultedByDisk, Probe.UnsyncedLostWithPower,
+            Probe.PowerLostWithinOverlap);
 
         Assert.InRange(result.Probes[Probe.FlushesOverlapped], 50, long.MaxValue);
     }

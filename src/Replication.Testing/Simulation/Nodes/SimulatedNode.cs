@@ -194,6 +194,11 @@ internal sealed partial class SimulatedNode : SimulationActor
     /// <summary>Ends the process and loses what the disk may lose.</summary>
     public void LosePower()
     {
+        if (_syncs.Count(sync => !sync.IsDone) > 1)
+        {
+            Cluster.Probes.Reached(Probe.PowerLostWithinOverlap);
+        }
+
         Kill();
         if (Disk.LosePower())
         {

@@ -146,4 +146,7 @@ internal enum Probe
 
     /// <summary>The disk was done with such a flush before it was with an earlier one.</summary>
     FlushOvertaken,
+
+    /// <summary>The power went while several flushes were under way.</summary>
+    PowerLostWithinOverlap,
 }
