@@ -74,10 +74,12 @@ internal sealed class GrpcListener : IAsyncDisposable
             sockets.WaitForDataBeforeAllocatingBuffer = false;
         });
 
-        // Sockets take the factory that was added last; what the server itself writes stays in its own.
+        // Sockets take the factory that was added last; what the server itself writes stays in its own, the last
+        // before ours. The first is the process's, which keeps fewer blocks than there are calls under way.
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ReceiveBuffers>();
         _container = builder.Build();
-        _memory = _container.Services.GetServices<IMemoryPoolFactory<byte>>().First().Create();
+        _memory = _container.Services.GetServices<IMemoryPoolFactory<byte>>()
+            .Last(factory => factory is not ReceiveBuffers).Create();
         _server = _container.Services.GetRequiredService<IServer>();
         _ = ServerScheduler.TrySet(_server);
         _application = new GrpcApplication(

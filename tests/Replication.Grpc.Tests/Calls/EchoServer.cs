@@ -25,7 +25,7 @@ internal sealed class EchoServer : IAsyncDisposable
 
     private int _hanging;
 
-    public EchoServer(int port = 0, Status failure = default)
+    public EchoServer(int port = 0, Status failure = default, ConnectionFilter? filter = null)
     {
         Failure = failure;
         ServiceTable services = new ServiceTable()
@@ -37,7 +37,7 @@ internal sealed class EchoServer : IAsyncDisposable
             .Add(Repeat, RepeatAsync);
         Listener = new GrpcListener(
             new IPEndPoint(IPAddress.Loopback, port), services, null, NullLoggerFactory.Instance, TimeProvider.System,
-            TimeSpan.FromSeconds(1));
+            TimeSpan.FromSeconds(1), filter: filter);
     }
 
     public GrpcListener Listener { get; }
