@@ -20,7 +20,10 @@ public sealed class GrpcUnary : IDisposable
     public GrpcUnary(Uri address, TimeSpan connectTimeout)
     {
         _address = address;
-        _http = new HttpMessageInvoker(new SocketsHttpHandler { ConnectTimeout = connectTimeout, UseProxy = false });
+        _http = new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            ConnectTimeout = connectTimeout, UseProxy = false, UseCookies = false, AllowAutoRedirect = false,
+        });
     }
 
     /// <summary>Makes a call.</summary>
@@ -47,16 +50,19 @@ public sealed class GrpcUnary : IDisposable
         message.Content.Headers.TryAddWithoutValidation("content-type", "application/grpc");
         message.Headers.TryAddWithoutValidation("te", "trailers");
         using HttpResponseMessage response = await _http.SendAsync(message, cancellationToken).ConfigureAwait(false);
-        byte[] body = await response.Content.ReadAsByteArrayAsync(cancellationToken).ConfigureAwait(false);
+
+        // Reading it as an array would rent 16 KiB for each call.
+        using MemoryStream received = new();
+        await response.Content.CopyToAsync(received, cancellationToken).ConfigureAwait(false);
         string status = Find(response, "grpc-status");
-        if (response.StatusCode != HttpStatusCode.OK || status != "0" || body.Length < PrefixBytes)
+        if (response.StatusCode != HttpStatusCode.OK || status != "0" || received.Length < PrefixBytes)
         {
             throw new HttpRequestException($"{_address}{method}: HTTP {(int)response.StatusCode}, gRPC status "
                 + $"{status}: {Find(response, "grpc-message")}");
         }
 
-        int length = BinaryPrimitives.ReadInt32BigEndian(body.AsSpan(1));
-        return parser.ParseFrom(body, PrefixBytes, length);
+        ReadOnlySpan<byte> body = received.GetBuffer().AsSpan(0, (int)received.Length);
+        return parser.ParseFrom(body.Slice(PrefixBytes, BinaryPrimitives.ReadInt32BigEndian(body[1..])));
     }
 
     /// <inheritdoc/>
