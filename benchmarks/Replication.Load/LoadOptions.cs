@@ -32,9 +32,9 @@ internal sealed record LoadOptions
                                (default: 1)
           --lease-duration MILLISECONDS
                                leases of Replication's leaders, from 0 to 1000 (default: 0, none)
-          --flush-delay MICROSECONDS
-                               every flush of every node begins so much later, from 0 to 100000; needs Linux and
-                               python3 (default: 0)
+          --flush-time MICROSECONDS
+                               every flush of every node takes so long at least, from 0 to 100000; needs Linux
+                               and a C compiler (default: 0)
           --connections N      connections that calls made alone share, for both systems; the bound has one for
                                each client (default: 2)
           --failovers NUMBER   kills of each system's leader after the passes, from 0 to 100 (default: 10)
@@ -66,7 +66,7 @@ internal sealed record LoadOptions
 
     public int LeaseMilliseconds { get; private init; }
 
-    public int FlushDelayMicroseconds { get; private init; }
+    public int FlushTimeMicroseconds { get; private init; }
 
     public int Connections { get; private init; } = 2;
 
@@ -99,7 +99,7 @@ internal sealed record LoadOptions
                 },
                 "--groups" => options with { Groups = Number(option, value, 1, 1000) },
                 "--lease-duration" => options with { LeaseMilliseconds = Number(option, value, 0, 1000) },
-                "--flush-delay" => options with { FlushDelayMicroseconds = Number(option, value, 0, 100_000) },
+                "--flush-time" => options with { FlushTimeMicroseconds = Number(option, value, 0, 100_000) },
                 "--connections" => options with { Connections = Number(option, value, 1, 64) },
                 "--failovers" => options with { Failovers = Number(option, value, 0, 100) },
                 "--output" => options with { Output = value },

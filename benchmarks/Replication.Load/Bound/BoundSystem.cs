@@ -49,7 +49,7 @@ internal sealed class BoundSystem(LoadOptions options) : ILoadedSystem
 
     private async Task StartNodeAsync(string directory, int port, params int[] followers)
     {
-        Process node = ServerProcess.Start(FlushDelay.Wrapper(options.FlushDelayMicroseconds),
+        Process node = ServerProcess.Start(SlowFlush.Wrapper(options.FlushTimeMicroseconds),
         [
             "dotnet", Path.Combine(AppContext.BaseDirectory, "Replication.Bound.dll"),
             port.ToString(CultureInfo.InvariantCulture),

@@ -36,7 +36,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         for (int i = 0; i < 3; i++)
         {
             _nodes.Add(new EtcdProcess(i + 1, ports[2 * i], ports[(2 * i) + 1], directory,
-                FlushDelay.Wrapper(options.FlushDelayMicroseconds)));
+                SlowFlush.Wrapper(options.FlushTimeMicroseconds)));
         }
 
         foreach (EtcdProcess node in _nodes)

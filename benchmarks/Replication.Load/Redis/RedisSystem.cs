@@ -68,7 +68,7 @@ internal sealed class RedisSystem(LoadOptions options) : ILoadedSystem
     {
         Directory.CreateDirectory(directory);
         string number = port.ToString(CultureInfo.InvariantCulture);
-        _nodes.Add(ServerProcess.Start(FlushDelay.Wrapper(options.FlushDelayMicroseconds),
+        _nodes.Add(ServerProcess.Start(SlowFlush.Wrapper(options.FlushTimeMicroseconds),
         [
             "redis-server", "--port", number, "--bind", "127.0.0.1", "--dir", directory, "--logfile", "redis.log",
             "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", "0",

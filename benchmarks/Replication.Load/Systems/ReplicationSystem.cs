@@ -42,7 +42,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
                 "--log-level", "Warning", "--stores", string.Join(',', Stores),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms",
             ],
-            Wrapper = FlushDelay.Wrapper(options.FlushDelayMicroseconds),
+            Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
             Assembly = build is null ? KvNodeProgram.Assembly : Path.Combine(build, "KvNode.dll"),
         });
         await _cluster.StartAllAsync();
