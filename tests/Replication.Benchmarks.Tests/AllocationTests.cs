@@ -6,12 +6,6 @@ namespace Replication.Benchmarks.Tests;
 /// benchmarks/Replication.Benchmarks/expected-allocations.json.</summary>
 public sealed class AllocationTests
 {
-    // The state of an asynchronous method that waits is an object more where nothing is optimized.
-#if DEBUG
-    private const string Build = "Debug";
-#else
-    private const string Build = "Release";
-#endif
     private const int Operations = 20_000;
 
     /// <summary>
@@ -47,8 +41,8 @@ public sealed class AllocationTests
     public void Every_operation_allocates_what_the_file_expects()
     {
         string path = Path.Combine(AppContext.BaseDirectory, "expected-allocations.json");
-        Dictionary<string, long> expected = JsonSerializer.Deserialize<Dictionary<string,
-            Dictionary<string, long>>>(File.ReadAllText(path))![Build];
+        Dictionary<string, long> expected =
+            JsonSerializer.Deserialize<Dictionary<string, long>>(File.ReadAllText(path))!;
 
         Assert.Equal(Measured.Keys.Order(StringComparer.Ordinal), expected.Keys.Order(StringComparer.Ordinal));
         string[] different =
@@ -61,7 +55,7 @@ public sealed class AllocationTests
         Assert.True(
             different.Length == 0,
             "Find the new allocation; if it is meant (or gone), change benchmarks/Replication.Benchmarks/"
-            + $"expected-allocations.json under {Build} and say why in the commit.\n" + string.Join('\n', different));
+            + "expected-allocations.json and say why in the commit.\n" + string.Join('\n', different));
     }
 
     [Fact]
