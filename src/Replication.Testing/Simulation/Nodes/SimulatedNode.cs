@@ -194,7 +194,7 @@ internal sealed partial class SimulatedNode : SimulationActor
     /// <summary>Ends the process and loses what the disk may lose.</summary>
     public void LosePower()
     {
-        if (_syncs.Count(sync => !sync.IsDone) > 1)
+        if (_syncs.Count(sync => sync is { End: not null, IsDone: false }) > 1)
         {
             Cluster.Probes.Reached(Probe.PowerLostWithinOverlap);
         }
