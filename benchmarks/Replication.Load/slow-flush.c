@@ -2,7 +2,7 @@
 //
 //     slow-flush MICROSECONDS PROGRAM [ARGUMENT...]
 //
-// The kernel hands each such call to a process beside the program (seccomp user notification, Linux 5.9), which makes
+// The kernel hands each such call to a process beside the program (seccomp user notification, Linux 5.19), which makes
 // it on the same open file and gives its result back when the time is over. Nothing else is held up or traced, and the
 // program keeps the process id that it was started with.
 #define _GNU_SOURCE
@@ -117,8 +117,10 @@ static int install_filter(void)
     };
     struct sock_fprog filter = { sizeof steps / sizeof *steps, steps };
     prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); // what an ordinary user needs for a filter
-    return must(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_NEW_LISTENER, &filter),
-        "the kernel takes no filter");
+
+    // No signal interrupts a real flush.
+    int flags = SECCOMP_FILTER_FLAG_NEW_LISTENER | SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV;
+    return must(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &filter), "the kernel takes no filter");
 }
 
 int main(int count, char **arguments)
