@@ -10,10 +10,11 @@ internal sealed class BatchMarshaller() : ProtobufMarshaller<BatchRequest>(Batch
     public override int SizeOf(BatchRequest message) =>
         checked(base.SizeOf(message) + BatchOperations.SizeOf(message.ToSend));
 
-    public override void Serialize(BatchRequest message, IBufferWriter<byte> output)
+    public override void Serialize(BatchRequest message, Span<byte> output)
     {
-        base.Serialize(message, output);
-        BatchOperations.Write(message.ToSend, output);
+        int generated = base.SizeOf(message);
+        base.Serialize(message, output[..generated]);
+        BatchOperations.Write(message.ToSend, output[generated..]);
     }
 
     protected override BatchRequest Parse(ReadOnlySequence<byte> bytes)

@@ -1,4 +1,3 @@
-using System.Buffers;
 using Google.Protobuf;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
@@ -37,14 +36,11 @@ internal static class BatchOperations
     public static int SizeOfField(int content) => checked(1 + CodedOutputStream.ComputeLengthSize(content) + content);
 
     /// <summary>Writes operations as fields of a request.</summary>
-    public static void Write(ReadOnlySpan<KeyValueOperation> operations, IBufferWriter<byte> output)
+    public static void Write(ReadOnlySpan<KeyValueOperation> operations, Span<byte> rest)
     {
         foreach (ref readonly KeyValueOperation operation in operations)
         {
-            int content = SizeOfContent(operation);
-            int size = SizeOfField(content);
-            Span<byte> rest = output.GetSpan(size);
-            WriteVarint(ref rest, Tag, content);
+            WriteVarint(ref rest, Tag, SizeOfContent(operation));
             WriteVarint(ref rest, KindTag, (long)operation.Kind);
             WriteBytes(ref rest, KeyTag, operation.Key.Span);
             WriteBytes(ref rest, ValueTag, operation.Value.Span);
@@ -52,8 +48,6 @@ internal static class BatchOperations
             {
                 WriteVarint(ref rest, VersionTag, operation.Version.Value);
             }
-
-            output.Advance(size);
         }
     }
 

@@ -14,19 +14,21 @@ internal sealed class PipelinedCallMarshaller() : ProtobufMarshaller<PipelinedCa
     public override int SizeOf(PipelinedCall message) => base.SizeOf(message)
         + (message.Batch is { } batch ? BatchOperations.SizeOfField(BatchOperations.SizeOf(batch.ToSend)) : 0);
 
-    public override void Serialize(PipelinedCall message, IBufferWriter<byte> output)
+    public override void Serialize(PipelinedCall message, Span<byte> output)
     {
-        base.Serialize(message, output);
-        if (message.Batch is { } batch)
+        if (message.Batch is not { } batch)
         {
-            // The field again: protobuf merges the two.
-            int size = BatchOperations.SizeOf(batch.ToSend);
-            int head = BatchOperations.SizeOfField(size) - size;
-            Span<byte> rest = output.GetSpan(head);
-            BatchOperations.WriteVarint(ref rest, BatchTag, size);
-            output.Advance(head);
-            BatchOperations.Write(batch.ToSend, output);
+            base.Serialize(message, output);
+            return;
         }
+
+        int generated = base.SizeOf(message);
+        base.Serialize(message, output[..generated]);
+
+        // The field again: protobuf merges the two.
+        Span<byte> rest = output[generated..];
+        BatchOperations.WriteVarint(ref rest, BatchTag, BatchOperations.SizeOf(batch.ToSend));
+        BatchOperations.Write(batch.ToSend, rest);
     }
 
     protected override PipelinedCall Parse(ReadOnlySequence<byte> bytes)

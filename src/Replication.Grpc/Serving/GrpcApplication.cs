@@ -2,159 +2,67 @@ using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Abstractions;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using Microsoft.Extensions.Logging;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>
-/// Turns HTTP/2 requests into calls and calls' ends into statuses. Sits on the server itself: no middleware between.
-/// </summary>
-internal sealed class GrpcApplication(
-    ServiceTable services, int messageBytesMax, TimeProvider time, ILogger logger, CancellationToken stopping)
-    : IHttpApplication<DefaultHttpContext>
+/// <summary>Turns HTTP/2 requests into calls. Sits on the server itself: no middleware between.</summary>
+internal sealed class GrpcApplication(ServiceTable services, ServerSettings settings) : IHttpApplication<ServedStream>
 {
-    public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
+    public ServedStream CreateContext(IFeatureCollection contextFeatures) =>
+        contextFeatures is IHostContextContainer<ServedStream> pooled
+            ? pooled.HostContext ??= new ServedStream(contextFeatures)
+            : new ServedStream(contextFeatures);
+
+    public void DisposeContext(ServedStream context, Exception? exception)
     {
-        // The server keeps one context per pooled stream, so that a call allocates none.
-        if (contextFeatures is not IHostContextContainer<DefaultHttpContext> container)
-        {
-            return new DefaultHttpContext(contextFeatures);
-        }
-
-        if (container.HostContext is null)
-        {
-            return container.HostContext = new DefaultHttpContext(contextFeatures);
-        }
-
-        container.HostContext.Initialize(contextFeatures);
-        return container.HostContext;
+        // It holds nothing of a call.
     }
 
-    public void DisposeContext(DefaultHttpContext context, Exception? exception) => context.Uninitialize();
-
-    public Task ProcessRequestAsync(DefaultHttpContext context)
+    public Task ProcessRequestAsync(ServedStream context)
     {
-        HttpRequest request = context.Request;
+        IHttpRequestFeature request = context.Request;
+        IHeaderDictionary headers = request.Headers;
         if (!HttpMethods.IsPost(request.Method))
         {
             return Refuse(context, StatusCodes.Status405MethodNotAllowed);
         }
 
-        if (!GrpcHeaders.IsGrpc(request.ContentType))
+        if (!GrpcHeaders.IsGrpc(headers.ContentType))
         {
             return Refuse(context, StatusCodes.Status415UnsupportedMediaType);
         }
 
-        context.Response.ContentType = GrpcHeaders.ContentType;
-        if (!services.TryFind(request.Path.Value ?? "", out ServerMethod? method))
+        context.Response.Headers.ContentType = GrpcHeaders.ContentType;
+        if (!services.TryFind(request.Path, out ServerMethod? method))
         {
-            return End(context, new Status(StatusCode.Unimplemented, $"There is no method {request.Path.Value}."));
+            return Refuse(context, StatusCode.Unimplemented, $"There is no method {request.Path}.");
         }
 
-        if (request.Headers.TryGetValue(GrpcHeaders.Encoding, out var encoding) && encoding != GrpcHeaders.Identity)
+        if (headers.GrpcEncoding is { Count: > 0 } encoding && encoding != GrpcHeaders.Identity)
         {
-            return End(context, new Status(StatusCode.Unimplemented, $"Encoding '{encoding}' isn't understood."));
+            return Refuse(context, StatusCode.Unimplemented, $"Encoding '{encoding}' isn't understood.");
         }
 
-        TimeSpan? timeout = null;
-        if (request.Headers.TryGetValue(GrpcHeaders.Timeout, out var text))
+        if (headers.GrpcTimeout is not { Count: > 0 } text)
         {
-            if (!GrpcTimeout.TryDecode(text.ToString(), out TimeSpan value))
-            {
-                return End(context, new Status(StatusCode.Internal, $"grpc-timeout '{text}' is no timeout."));
-            }
-
-            timeout = value;
+            return method.ServeAsync(new ServerCallContext(context, timeout: null, settings));
         }
 
-        return RunAsync(context, method, timeout);
+        return GrpcTimeout.TryDecode(text.ToString(), out TimeSpan timeout)
+            ? method.ServeAsync(new ServerCallContext(context, timeout, settings))
+            : Refuse(context, StatusCode.Internal, $"grpc-timeout '{text}' is no timeout.");
     }
 
-    private static Task Refuse(HttpContext context, int httpStatus)
+    private static Task Refuse(ServedStream stream, int httpStatus)
     {
-        context.Response.StatusCode = httpStatus;
+        stream.Response.StatusCode = httpStatus;
         return Task.CompletedTask;
     }
 
-    private static Task End(HttpContext context, Status status, Metadata? metadata = null)
+    private static Task Refuse(ServedStream stream, StatusCode code, string detail)
     {
-        // Before the first byte of the body the status goes into the headers ("trailers-only").
-        IHeaderDictionary target = context.Response.HasStarted
-            ? context.Features.GetRequiredFeature<IHttpResponseTrailersFeature>().Trailers
-            : context.Response.Headers;
-        if (status.StatusCode == StatusCode.Unimplemented)
-        {
-            target[GrpcHeaders.AcceptEncoding] = GrpcHeaders.Identity;
-        }
-
-        WriteStatus(target, status, metadata);
+        stream.Fail(new Status(code, detail));
         return Task.CompletedTask;
-    }
-
-    private static void WriteStatus(IHeaderDictionary target, Status status, Metadata? metadata)
-    {
-        target[GrpcHeaders.Status] = StatusText(status.StatusCode);
-        if (status.Detail.Length > 0)
-        {
-            target[GrpcHeaders.Message] = PercentEncoding.Encode(status.Detail);
-        }
-
-        if (metadata is null)
-        {
-            return;
-        }
-
-        foreach (Metadata.Entry entry in metadata)
-        {
-            target.Append(entry.Name, entry.HeaderValue);
-        }
-    }
-
-    private static string StatusText(StatusCode code) =>
-        code == StatusCode.OK ? "0" : ((int)code).ToString(System.Globalization.CultureInfo.InvariantCulture);
-
-    private async Task RunAsync(HttpContext http, ServerMethod method, TimeSpan? timeout)
-    {
-        GatheredOutput output = http.Features.GetRequiredFeature<GatheredOutput>();
-        output.CallBegins();
-        ServerCallContext context = new(http, timeout, time, output.Ended, stopping);
-        try
-        {
-            await method.InvokeAsync(http, context, messageBytesMax).ConfigureAwait(false);
-            WriteStatus(
-                http.Features.GetRequiredFeature<IHttpResponseTrailersFeature>().Trailers, Status.OK,
-                    context.ResponseTrailersOrNull);
-        }
-        catch (RpcException e)
-        {
-            await End(http, e.Status, e.Trailers).ConfigureAwait(false);
-        }
-        catch (Exception e) when (context.IsDeadlinePassed)
-        {
-            logger.CallPassedItsDeadline(http.Request.Path.Value, e.Message);
-            await End(http,
-                new Status(StatusCode.DeadlineExceeded, "The deadline of the call has passed.")).ConfigureAwait(false);
-        }
-        catch (Exception) when (http.RequestAborted.IsCancellationRequested)
-        {
-            // Nobody is left to read a status.
-            await End(http, new Status(StatusCode.Cancelled, "The caller went away.")).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            await End(http, new Status(StatusCode.Unavailable, "The server is stopping.")).ConfigureAwait(false);
-        }
-        catch (Exception e)
-        {
-            // The top of the call: a handler's bug ends its call, not the server.
-            logger.HandlerFailed(http.Request.Path.Value, e);
-            await End(http, new Status(StatusCode.Unknown, "The handler failed.")).ConfigureAwait(false);
-        }
-        finally
-        {
-            context.Dispose();
-            output.CallEnds();
-        }
     }
 }

@@ -83,7 +83,8 @@ internal sealed class GrpcListener : IAsyncDisposable
         _server = _container.Services.GetRequiredService<IServer>();
         _ = ServerScheduler.TrySet(_server);
         _application = new GrpcApplication(
-            services, messageBytesMax, time, loggers.CreateLogger("Replication.Grpc"), _stopping.Token);
+            services,
+            new ServerSettings(messageBytesMax, time, loggers.CreateLogger("Replication.Grpc"), _stopping.Token));
     }
 
     /// <summary>

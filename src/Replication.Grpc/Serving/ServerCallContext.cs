@@ -1,45 +1,44 @@
 using System.Security.Cryptography.X509Certificates;
-using Microsoft.AspNetCore.Http;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
 /// <summary>What a handler knows of the call that it answers. Void after the handler has returned.</summary>
-internal sealed class ServerCallContext : IDisposable
+internal sealed class ServerCallContext
 {
-    private readonly HttpContext _http;
-    private readonly TimeProvider _time;
-    private readonly CancellationToken _connectionEnded;
-    private readonly CancellationToken _stopping;
+    private readonly ServerSettings _settings;
     private CallTokens? _tokens;
     private Metadata? _requestHeaders;
+    private Metadata? _responseTrailers;
 
-    /// <summary>Creates the context of a call that arrives now.</summary>
-    /// <param name="http">The request.</param>
+    /// <summary>Begins a call that arrives now; <see cref="End"/> must follow.</summary>
+    /// <param name="stream">Its stream.</param>
     /// <param name="timeout">The time that the caller gave; null for any.</param>
-    /// <param name="time">The clock.</param>
-    /// <param name="connectionEnded">Fires when the connection ends or the server stops.</param>
-    /// <param name="stopping">Fires when the server stops.</param>
-    public ServerCallContext(HttpContext http, TimeSpan? timeout, TimeProvider time,
-        CancellationToken connectionEnded, CancellationToken stopping)
+    /// <param name="settings">Those of the server.</param>
+    public ServerCallContext(ServedStream stream, TimeSpan? timeout, ServerSettings settings)
     {
-        _http = http;
-        _time = time;
-        _connectionEnded = connectionEnded;
-        _stopping = stopping;
+        Stream = stream;
+        _settings = settings;
         Timeout = timeout;
         if (timeout is not null)
         {
             _tokens = Watch();
         }
+
+        stream.Connection.CallBegins();
     }
+
+    /// <summary>Gets the stream, for the method that calls the handler.</summary>
+    public ServedStream Stream { get; }
+
+    public int MessageBytesMax => _settings.MessageBytesMax;
 
     /// <summary>Gets a token that fires when the caller went away, its deadline passed, or the server stops.</summary>
     public CancellationToken CancellationToken => (_tokens ??= Watch()).Token;
 
     /// <summary>Gets a token for work that ends soon by itself: it fires when the deadline passed, the connection ended
     /// or the server stops, but need not when the caller gave up this one call.</summary>
-    public CancellationToken ShortWorkToken => _tokens?.Token ?? _connectionEnded;
+    public CancellationToken ShortWorkToken => _tokens?.Token ?? Stream.Connection.Ended;
 
     /// <summary>Gets whether the caller's time is up.</summary>
     public bool IsDeadlinePassed => _tokens?.IsDeadlinePassed == true;
@@ -50,25 +49,71 @@ internal sealed class ServerCallContext : IDisposable
     public TimeSpan? Timeout { get; }
 
     /// <summary>Gets the caller's certificate, checked at the handshake; null if it showed none.</summary>
-    public X509Certificate2? ClientCertificate => _http.Connection.ClientCertificate;
+    public X509Certificate2? ClientCertificate => Stream.ClientCertificate;
 
     /// <summary>Gets metadata to send with the status.</summary>
-    public Metadata ResponseTrailers => ResponseTrailersOrNull ??= new Metadata();
-
-    /// <summary>Gets the metadata to send with the status if a handler asked for it.</summary>
-    internal Metadata? ResponseTrailersOrNull { get; private set; }
+    public Metadata ResponseTrailers => _responseTrailers ??= new Metadata();
 
     /// <summary>Gets the caller's metadata.</summary>
     public Metadata RequestHeaders => _requestHeaders ??= ReadHeaders();
 
-    public void Dispose() => _tokens?.Dispose();
+    /// <summary>Writes the status, and ends the call.</summary>
+    /// <param name="failure">What was thrown; null if it went well.</param>
+    public void End(Exception? failure)
+    {
+        try
+        {
+            if (failure is null)
+            {
+                Stream.Succeed(_responseTrailers);
+            }
+            else
+            {
+                Stream.Fail(StatusOf(failure), (failure as RpcException)?.Trailers);
+            }
+        }
+        finally
+        {
+            _tokens?.Dispose();
+            Stream.Connection.CallEnds();
+        }
+    }
 
-    private CallTokens Watch() => new(Timeout, _time, _http.RequestAborted, _stopping);
+    private Status StatusOf(Exception failure)
+    {
+        if (failure is RpcException told)
+        {
+            return told.Status;
+        }
+
+        if (IsDeadlinePassed)
+        {
+            _settings.Logger.CallPassedItsDeadline(Stream.Request.Path, failure.Message);
+            return new Status(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
+        }
+
+        if (Stream.Aborted.IsCancellationRequested)
+        {
+            // Nobody is left to read a status.
+            return new Status(StatusCode.Cancelled, "The caller went away.");
+        }
+
+        if (failure is OperationCanceledException && _settings.Stopping.IsCancellationRequested)
+        {
+            return new Status(StatusCode.Unavailable, "The server is stopping.");
+        }
+
+        // The top of the call: a handler's bug ends its call, not the server.
+        _settings.Logger.HandlerFailed(Stream.Request.Path, failure);
+        return new Status(StatusCode.Unknown, "The handler failed.");
+    }
+
+    private CallTokens Watch() => new(Timeout, _settings.Time, Stream.Aborted, _settings.Stopping);
 
     private Metadata ReadHeaders()
     {
         Metadata metadata = new();
-        foreach ((string name, Microsoft.Extensions.Primitives.StringValues values) in _http.Request.Headers)
+        foreach ((string name, Microsoft.Extensions.Primitives.StringValues values) in Stream.Request.Headers)
         {
             if (GrpcHeaders.IsReserved(name))
             {

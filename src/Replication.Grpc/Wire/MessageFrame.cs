@@ -11,6 +11,9 @@ internal static class MessageFrame
     /// <summary>The default limit of a received message, as in stock gRPC.</summary>
     public const int MessageBytesMaxDefault = 4 << 20;
 
+    /// <summary>What is said of a stream whose last frame is not whole.</summary>
+    public const string EndedInside = "The stream ended inside a message.";
+
     /// <summary>Takes one message off the front.</summary>
     /// <param name="buffer">What arrived; shortened by the message if there is a whole one.</param>
     /// <param name="messageBytesMax">The limit.</param>
@@ -63,10 +66,10 @@ internal static class MessageFrame
     public static void Write<T>(T message, Marshaller<T> marshaller, IBufferWriter<byte> output)
     {
         int size = marshaller.SizeOf(message);
-        Span<byte> header = output.GetSpan(HeaderBytes);
-        WriteHeader(header, size);
-        output.Advance(HeaderBytes);
-        marshaller.Serialize(message, output);
+        Span<byte> frame = output.GetSpan(checked(HeaderBytes + size));
+        WriteHeader(frame, size);
+        marshaller.Serialize(message, frame.Slice(HeaderBytes, size));
+        output.Advance(HeaderBytes + size);
     }
 
     /// <summary>Writes the five bytes before a message of the given size.</summary>

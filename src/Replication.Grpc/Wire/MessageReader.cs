@@ -87,7 +87,7 @@ internal sealed class MessageReader<T>(PipeReader pipe, Marshaller<T> marshaller
         {
             return isEmpty
                 ? true
-                : throw new RpcException(StatusCode.Internal, "The stream ended inside a message.");
+                : throw new RpcException(StatusCode.Internal, MessageFrame.EndedInside);
         }
 
         return result.IsCanceled ? throw new OperationCanceledException(cancellationToken) : false;

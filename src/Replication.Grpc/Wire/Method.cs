@@ -10,7 +10,8 @@ internal abstract class Marshaller<T>
     /// <summary>Gets the exact number of bytes that <see cref="Serialize"/> will write.</summary>
     public abstract int SizeOf(T message);
 
-    public abstract void Serialize(T message, IBufferWriter<byte> output);
+    /// <summary>Writes a message into exactly so many bytes.</summary>
+    public abstract void Serialize(T message, Span<byte> output);
 
     public abstract T Deserialize(ReadOnlySequence<byte> bytes);
 }

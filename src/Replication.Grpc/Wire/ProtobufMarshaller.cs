@@ -9,7 +9,7 @@ internal class ProtobufMarshaller<T>(MessageParser<T> parser) : Marshaller<T>
 {
     public override int SizeOf(T message) => message.CalculateSize();
 
-    public override void Serialize(T message, IBufferWriter<byte> output) => message.WriteTo(output);
+    public override void Serialize(T message, Span<byte> output) => message.WriteTo(output);
 
     public sealed override T Deserialize(ReadOnlySequence<byte> bytes)
     {

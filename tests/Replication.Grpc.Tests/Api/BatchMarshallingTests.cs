@@ -148,10 +148,13 @@ public sealed class BatchMarshallingTests
 
     private static byte[] Write<T>(Marshaller<T> marshaller, T message)
     {
-        ArrayBufferWriter<byte> output = new();
-        marshaller.Serialize(message, output);
-        Assert.Equal(output.WrittenCount, marshaller.SizeOf(message));
-        return output.WrittenSpan.ToArray();
+        // A byte that is not written would differ.
+        byte[] bytes = new byte[marshaller.SizeOf(message)];
+        byte[] again = [.. bytes.Select(_ => byte.MaxValue)];
+        marshaller.Serialize(message, bytes);
+        marshaller.Serialize(message, again);
+        Assert.Equal(bytes, again);
+        return bytes;
     }
 
     // The bytes are only lent.

@@ -246,6 +246,8 @@ public class CallTests
         Assert.Equal("12", await StatusOfAsync("gzip", [0, 0, 0, 0, 0]));
         Assert.Equal("12", await StatusOfAsync(null, [1, 0, 0, 0, 0]));
         Assert.Equal("13", await StatusOfAsync(null, []));
+        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 2, 7]));
+        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 1, 7, 0]));
         Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0]));
 
         async Task<HttpStatusCode> SendAsync(HttpMethod method, string type, string? encoding)
