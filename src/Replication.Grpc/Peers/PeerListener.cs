@@ -79,7 +79,8 @@ internal sealed class PeerListener(PeerListenerSettings settings)
     private async Task ServeAsync(ConnectionContext connection, CancellationToken cancellationToken)
     {
         PipeReader input = connection.Transport.Input;
-        if (connection.Features.Get<IConnectionSocketFeature>()?.Socket is { } socket)
+        Socket? socket = connection.Features.Get<IConnectionSocketFeature>()?.Socket;
+        if (socket is not null)
         {
             PeerKeepAlive.Set(socket, settings.KeepAliveInterval, settings.KeepAliveTimeout);
         }
@@ -96,6 +97,7 @@ internal sealed class PeerListener(PeerListenerSettings settings)
             await SendAsync(connection, PeerProtocol.Write(settings.Judge.Hello, stream), cancellationToken)
                 .ConfigureAwait(false);
             settings.Logger.PeerStreamOpened(from.Value, stream);
+            DelayedAcks acks = new(socket);
             bool isOpen = true;
             while (isOpen)
             {
@@ -104,6 +106,7 @@ internal sealed class PeerListener(PeerListenerSettings settings)
                 ReadOnlySequence<byte> buffer = result.Buffer;
                 bool isAsked = HandOver(ref buffer, from);
                 input.AdvanceTo(buffer.Start, buffer.End);
+                acks.AfterRead();
 
                 // On a slow way the question stands behind all that was sent before it: what arrives is answered too.
                 if (isAsked || settings.Time.GetElapsedTime(signedAt) >= SignInterval)

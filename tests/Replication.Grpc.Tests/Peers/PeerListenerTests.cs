@@ -113,6 +113,26 @@ public class PeerListenerTests
         Assert.Equal(7, Option(socket, SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount));
     }
 
+    [Fact]
+    public void Acknowledgements_are_delayed_again_and_again_and_a_closed_socket_is_no_failure()
+    {
+        using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
+        DelayedAcks acks = new(socket);
+        for (int round = 0; round < 2 && OperatingSystem.IsLinux(); round++)
+        {
+            byte[] isQuick = BitConverter.GetBytes(1);
+            socket.SetRawSocketOption(6, 12, isQuick);
+            Read();
+            socket.GetRawSocketOption(6, 12, isQuick);
+            Assert.Equal(0, BitConverter.ToInt32(isQuick));
+        }
+
+        socket.Close();
+        Read();
+
+        void Read() => Enumerable.Range(0, DelayedAcks.Reads).ToList().ForEach(_ => acks.AfterRead());
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(14)]
