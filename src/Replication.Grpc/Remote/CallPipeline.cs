@@ -99,8 +99,10 @@ internal sealed class CallPipeline : IDisposable
     {
         ulong? begun = null;
         List<PipelinedAnswer> answers = [];
-        while (await stream.Responses.ReadAllAsync(answers, _closing.Token).ConfigureAwait(false))
+        PendingCall? last = null;
+        while (await new ReadBesideWork(stream.Responses.ReadAllAsync(answers, _closing.Token), last))
         {
+            last = null;
             foreach (PipelinedAnswer answer in answers)
             {
                 if (answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Begun)
@@ -108,9 +110,10 @@ internal sealed class CallPipeline : IDisposable
                     begun = answer.Begun;
                     Refuse();
                 }
-                else
+                else if (Take(answer.Id) is { } call)
                 {
-                    Take(answer.Id)?.End(answer);
+                    last?.Queue();
+                    (last = call).Answer = answer;
                 }
             }
 
@@ -217,14 +220,18 @@ internal sealed class CallPipeline : IDisposable
         }
     }
 
+    // Its caller goes on within Execute, and nowhere else.
     private sealed class PendingCall(CallPipeline pipeline, CancellationToken cancellationToken)
-        : TaskCompletionSource<PipelinedAnswer>(TaskCreationOptions.RunContinuationsAsynchronously)
+        : TaskCompletionSource<PipelinedAnswer>, IThreadPoolWorkItem
     {
         private CancellationTokenRegistration _cancellation;
+        private Exception? _error;
 
         public ulong Id { get; set; }
 
         public long Due { get; init; }
+
+        public PipelinedAnswer? Answer { get; set; }
 
         public void Watch()
         {
@@ -239,26 +246,32 @@ internal sealed class CallPipeline : IDisposable
             }
         }
 
-        public void End(PipelinedAnswer answer)
+        public void Queue() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
+
+        public void Execute()
         {
             _cancellation.Unregister();
-            if (answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Failure)
+            if (Answer is null)
             {
-                SetException(ErrorDetails.ToException(answer.Failure));
+                SetException(_error!);
+            }
+            else if (Answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Failure)
+            {
+                SetException(ErrorDetails.ToException(Answer.Failure));
             }
             else
             {
-                SetResult(answer);
+                SetResult(Answer);
             }
         }
 
-        public void Fail(RpcException error)
+        public void Fail(Exception error)
         {
-            _cancellation.Unregister();
-            SetException(error);
+            _error = error;
+            Queue();
         }
 
-        public void Cancel() => SetException(new OperationCanceledException(
+        public void Cancel() => Fail(new OperationCanceledException(
             "The call was cancelled; the server may have done its work.", cancellationToken));
 
         private void CancelAtPipeline() => pipeline.Cancel(this);

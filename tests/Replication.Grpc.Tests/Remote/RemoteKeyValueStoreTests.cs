@@ -50,6 +50,26 @@ public class RemoteKeyValueStoreTests
     }
 
     [Fact]
+    public async Task A_caller_that_blocks_behind_its_answer_holds_no_other_up()
+    {
+        await using ServedNode node = await new ServedNode(1, _members).StartAsync();
+        using ReplicationClient client = Client(1);
+        RemoteKeyValueStore store = client.KeyValueStore("orders");
+
+        for (int round = 0; round < 20; round++)
+        {
+            // Without the context of the test the caller goes on where it is told.
+            await Task.Run(async () =>
+            {
+                await store.PutAsync(Bytes("k"), Bytes("v"));
+                Task<KeyValueWriteResult> next = store.PutAsync(Bytes("k"), Bytes("w")).AsTask();
+                Assert.True(SpinWait.SpinUntil(() => next.IsCompleted, TimeSpan.FromSeconds(30)));
+                Assert.Equal(WriteOutcome.Committed, (await next).Outcome);
+            });
+        }
+    }
+
+    [Fact]
     public async Task The_leader_is_found_by_the_hint_of_a_follower_and_kept()
     {
         await using ServedNode leader = await new ServedNode(3, _members, leader: 3).StartAsync();
