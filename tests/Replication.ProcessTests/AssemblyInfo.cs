@@ -1,2 +1,2 @@
-// Every test starts processes that share few cores: one after the other.
-[assembly: CollectionBehavior(DisableTestParallelization = true)]
+// Tests start processes that share few cores: one after the other, and beside them those of MostlyWaiting.
+[assembly: CollectionBehavior(CollectionBehavior.CollectionPerAssembly)]

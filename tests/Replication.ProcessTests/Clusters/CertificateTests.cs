@@ -8,6 +8,7 @@ using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;
 
+[Collection(MostlyWaiting.Name)]
 public sealed class CertificateTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);

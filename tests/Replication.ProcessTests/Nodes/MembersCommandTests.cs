@@ -4,6 +4,7 @@ using Replication.ProcessTests.Support;
 namespace Replication.ProcessTests.Nodes;
 
 /// <summary>What the command <c>members</c> refuses, with which exit code and words.</summary>
+[Collection(MostlyWaiting.Name)]
 public sealed class MembersCommandTests
 {
     [Fact]
