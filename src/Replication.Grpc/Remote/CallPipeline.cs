@@ -22,6 +22,9 @@ internal sealed class CallPipeline : IDisposable
     private DuplexCall<PipelinedCall, PipelinedAnswer>? _stream;
     private long _alarmAt = long.MaxValue;
     private ulong _sent;
+
+    // How many calls the node has begun, once it has said so at its end.
+    private ulong _begun = ulong.MaxValue;
     private bool _isOver;
 
     public CallPipeline(GrpcChannel channel, TimeProvider time)
@@ -71,15 +74,23 @@ internal sealed class CallPipeline : IDisposable
     /// <summary>Ends the stream, and the calls under way with it.</summary>
     public void Dispose() => _closing.Cancel();
 
+    // Callers go on within this method while it waits: so nothing that awaits it, or made it begin, is left to do.
     private async Task RunAsync()
     {
         RpcException end;
-        ulong? begun = null;
         try
         {
-            _stream = await _channel.OpenAsync(KeyValueMethods.Pipeline, _closing.Token).ConfigureAwait(false);
+            _stream = await _channel.OpenAsync(KeyValueMethods.Pipeline, _closing.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             _outlet.Open();
-            begun = await ReadAsync(_stream).ConfigureAwait(false);
+            List<PipelinedAnswer> answers = [];
+            PendingCall? last = null;
+            while (await new ReadBesideWork(_stream.Responses.ReadAllAsync(answers, _closing.Token), last))
+            {
+                last = EndAllButLast(answers);
+                answers.Clear();
+            }
+
             _stream.ThrowUnlessOk();
             end = new RpcException(StatusCode.Unavailable, "The node ended the stream.");
         }
@@ -89,38 +100,31 @@ internal sealed class CallPipeline : IDisposable
             end = ResponseStatus.FromFailure(e);
         }
 
-        EndAll(end, begun);
+        EndAll(end);
         _stream?.Dispose();
         await _alarm.DisposeAsync().ConfigureAwait(false);
     }
 
-    /// <returns>How many calls the node has begun; null if it didn't say so.</returns>
-    private async Task<ulong?> ReadAsync(DuplexCall<PipelinedCall, PipelinedAnswer> stream)
+    /// <returns>The last call that has its answer; its caller is still to be told.</returns>
+    private PendingCall? EndAllButLast(List<PipelinedAnswer> answers)
     {
-        ulong? begun = null;
-        List<PipelinedAnswer> answers = [];
         PendingCall? last = null;
-        while (await new ReadBesideWork(stream.Responses.ReadAllAsync(answers, _closing.Token), last))
+        foreach (PipelinedAnswer answer in answers)
         {
-            last = null;
-            foreach (PipelinedAnswer answer in answers)
+            if (answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Begun)
             {
-                if (answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Begun)
-                {
-                    begun = answer.Begun;
-                    Refuse();
-                }
-                else if (Take(answer.Id) is { } call)
-                {
-                    last?.Queue();
-                    (last = call).Answer = answer;
-                }
+                _begun = answer.Begun;
+                Refuse();
             }
-
-            answers.Clear();
+            else if (Take(answer.Id) is { } call)
+            {
+                last?.Queue();
+                call.Keep(answer);
+                last = call;
+            }
         }
 
-        return begun;
+        return last;
     }
 
     private PendingCall? Take(ulong id)
@@ -139,7 +143,7 @@ internal sealed class CallPipeline : IDisposable
         }
     }
 
-    private void EndAll(RpcException end, ulong? begun)
+    private void EndAll(RpcException end)
     {
         PendingCall[] calls;
         lock (_lock)
@@ -149,7 +153,7 @@ internal sealed class CallPipeline : IDisposable
             _calls.Clear();
         }
 
-        ulong seen = Math.Min(_outlet.Close(), begun ?? ulong.MaxValue);
+        ulong seen = Math.Min(_outlet.Close(), _begun);
         foreach (PendingCall call in calls)
         {
             call.Fail(new RpcException(end.Status, end.Trailers, end)
@@ -225,13 +229,12 @@ internal sealed class CallPipeline : IDisposable
         : TaskCompletionSource<PipelinedAnswer>, IThreadPoolWorkItem
     {
         private CancellationTokenRegistration _cancellation;
+        private PipelinedAnswer? _answer;
         private Exception? _error;
 
         public ulong Id { get; set; }
 
         public long Due { get; init; }
-
-        public PipelinedAnswer? Answer { get; set; }
 
         public void Watch()
         {
@@ -251,19 +254,18 @@ internal sealed class CallPipeline : IDisposable
         public void Execute()
         {
             _cancellation.Unregister();
-            if (Answer is null)
+            if (_error is null)
             {
-                SetException(_error!);
-            }
-            else if (Answer.AnswerCase == PipelinedAnswer.AnswerOneofCase.Failure)
-            {
-                SetException(ErrorDetails.ToException(Answer.Failure));
+                SetResult(_answer!);
             }
             else
             {
-                SetResult(Answer);
+                SetException(_error);
             }
         }
+
+        public void Keep(PipelinedAnswer answer) =>
+            (_answer, _error) = (answer, answer.Failure is { } failure ? ErrorDetails.ToException(failure) : null);
 
         public void Fail(Exception error)
         {

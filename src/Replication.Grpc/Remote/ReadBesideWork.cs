@@ -2,8 +2,8 @@ using System.Runtime.CompilerServices;
 
 namespace Replication.Grpc.Remote;
 
-/// <summary>Awaits a read, and has work done that may block for as long as it likes without holding the reader up: by
-/// this thread once the reader waits, since another would first have to wake; by the pool if it need not wait.</summary>
+/// <summary>Awaits a read, and has work done that may block: by this thread once the reader waits, since another would
+/// first have to wake; by the pool if it need not wait. The reader goes on with any free pool thread.</summary>
 /// <param name="read">The read.</param>
 /// <param name="work">The work; null for none.</param>
 internal readonly struct ReadBesideWork(ValueTask<bool> read, IThreadPoolWorkItem? work) : ICriticalNotifyCompletion

@@ -40,9 +40,6 @@ internal sealed class ServerCallContext
     /// or the server stops, but need not when the caller gave up this one call.</summary>
     public CancellationToken ShortWorkToken => _tokens?.Token ?? Stream.Connection.Ended;
 
-    /// <summary>Gets whether the caller's time is up.</summary>
-    public bool IsDeadlinePassed => _tokens?.IsDeadlinePassed == true;
-
     /// <summary>
     /// Gets the time that the caller gave, counted from the arrival of the request; null without a deadline.
     /// </summary>
@@ -86,7 +83,7 @@ internal sealed class ServerCallContext
             return told.Status;
         }
 
-        if (IsDeadlinePassed)
+        if (_tokens is { IsDeadlinePassed: true })
         {
             _settings.Logger.CallPassedItsDeadline(Stream.Request.Path, failure.Message);
             return new Status(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");

@@ -243,12 +243,12 @@ public class CallTests
         Assert.Equal(HttpStatusCode.MethodNotAllowed, await SendAsync(HttpMethod.Get, "application/grpc", null));
         Assert.Equal(HttpStatusCode.UnsupportedMediaType, await SendAsync(HttpMethod.Post, "application/json", null));
         Assert.Equal(HttpStatusCode.UnsupportedMediaType, await SendAsync(HttpMethod.Post, "application/grpcx", null));
-        Assert.Equal("12", await StatusOfAsync("gzip", [0, 0, 0, 0, 0]));
-        Assert.Equal("12", await StatusOfAsync(null, [1, 0, 0, 0, 0]));
-        Assert.Equal("13", await StatusOfAsync(null, []));
-        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 2, 7]));
-        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 1, 7, 0]));
-        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0]));
+        Assert.Equal("12", await StatusOfAsync("gzip", [0, 0, 0, 0, 0], "gzip"));
+        Assert.Equal("12", await StatusOfAsync(null, [1, 0, 0, 0, 0], "compressed"));
+        Assert.Equal("13", await StatusOfAsync(null, [], "no request"));
+        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 2, 7], "ended inside"));
+        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 1, 7, 0], "more than one"));
+        Assert.Equal("13", await StatusOfAsync(null, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0], "more than one"));
 
         async Task<HttpStatusCode> SendAsync(HttpMethod method, string type, string? encoding)
         {
@@ -256,11 +256,12 @@ public class CallTests
             return response.StatusCode;
         }
 
-        async Task<string> StatusOfAsync(string? encoding, byte[] body)
+        async Task<string> StatusOfAsync(string? encoding, byte[] body, string words)
         {
             using HttpResponseMessage response = await RawAsync(HttpMethod.Post, "application/grpc", encoding, body);
             string status = response.Headers.GetValues("grpc-status").Single();
             Assert.Equal(status == "12", response.Headers.Contains("grpc-accept-encoding"));
+            Assert.Contains(words, response.Headers.GetValues("grpc-message").Single(), StringComparison.Ordinal);
             return status;
         }
 

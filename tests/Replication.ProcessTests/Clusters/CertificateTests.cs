@@ -8,7 +8,6 @@ using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;
 
-[Collection(MostlyWaiting.Name)]
 public sealed class CertificateTests : IDisposable
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
@@ -42,10 +41,11 @@ public sealed class CertificateTests : IDisposable
         using ReplicationClient good = NewClient(nodes, _authority.Authority, _authority.ForClient());
         await PutAsync(good, Limit);
 
-        await AssertKeptOutAsync(NewClient(nodes, _authority.Authority, null));
-        await AssertKeptOutAsync(NewClient(nodes, _authority.Authority, _foreign.ForClient()));
-        await AssertKeptOutAsync(NewClient(nodes, _authority.Authority, _authority.ForClient(isExpired: true)));
-        await AssertKeptOutAsync(NewClient(nodes, _foreign.Authority, _authority.ForClient()));
+        await Task.WhenAll(
+            AssertKeptOutAsync(NewClient(nodes, _authority.Authority, null)),
+            AssertKeptOutAsync(NewClient(nodes, _authority.Authority, _foreign.ForClient())),
+            AssertKeptOutAsync(NewClient(nodes, _authority.Authority, _authority.ForClient(isExpired: true))),
+            AssertKeptOutAsync(NewClient(nodes, _foreign.Authority, _authority.ForClient())));
         await PutAsync(good, Limit);
     }
 
