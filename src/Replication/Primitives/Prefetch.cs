@@ -4,13 +4,20 @@ using System.Runtime.Intrinsics.X86;
 namespace Replication.Primitives;
 
 /// <summary>Has the processor fetch memory that is needed a little later, without waiting for it.</summary>
-/// <remarks>Where the runtime offers no such instruction, and where an object moves meanwhile, nothing is gained and
-/// nothing lost.</remarks>
+/// <remarks>
+/// It does wait to learn where a page lies, and for several at once only if few instructions stand between them: what
+/// lies all over the memory is fetched in a loop that does nothing else. Where the runtime offers no such instruction,
+/// and where an object moves meanwhile, nothing is gained and nothing lost.
+/// </remarks>
 internal static class Prefetch
 {
+    /// <summary>So many things that are fetched together stay in the caches until their turn.</summary>
+    public const int TogetherMax = 64;
+
     private const int LineBytes = 64;
     private const int SmallBytes = 32;
     private const int ArrayHeadBytes = 16;
+    private const int AheadBytes = 1536;
 
     // The processor goes on by itself behind so many.
     private const int HolderBytesMax = 512;
@@ -22,9 +29,10 @@ internal static class Prefetch
         Lines(Unsafe.As<object?, nint>(ref instance), bytes);
 
     /// <summary>Fetches the beginning of each of some objects.</summary>
-    public static void Objects(ReadOnlySpan<object> instances, int bytes)
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static void Objects(ReadOnlySpan<object?> instances, int bytes = SmallBytes)
     {
-        foreach (object instance in instances)
+        foreach (object? instance in instances)
         {
             Object(instance, bytes);
         }
@@ -41,6 +49,19 @@ internal static class Prefetch
     public static void Holder(in ReadOnlyMemory<byte> memory) => Lines(
         Unsafe.As<ReadOnlyMemory<byte>, nint>(ref Unsafe.AsRef(in memory)),
         Math.Min(memory.Length + ArrayHeadBytes, HolderBytesMax));
+
+    /// <summary>Fetches what follows in bytes that are read in leaps, which the processor doesn't foresee.</summary>
+    /// <param name="bytes">The bytes.</param>
+    /// <param name="at">Where the reader is.</param>
+    /// <param name="fetched">How far they were fetched; moved on.</param>
+    public static void Ahead(ReadOnlyMemory<byte> bytes, int at, ref int fetched)
+    {
+        ReadOnlySpan<byte> soon = bytes.Span[..Math.Min(bytes.Length, at + AheadBytes)];
+        for (fetched = Math.Max(fetched, at); fetched < soon.Length; fetched += LineBytes)
+        {
+            At(in soon[fetched]);
+        }
+    }
 
     /// <summary>Fetches what a reference points to.</summary>
     /// <typeparam name="T">What it is.</typeparam>
@@ -68,5 +89,14 @@ internal static class Prefetch
 
         // Objects begin anywhere in a line, so that most end in one more.
         Sse.Prefetch0((byte*)address + bytes - 1);
+    }
+
+    /// <summary>Room on the stack for objects that are found in one loop, and fetched in the next.</summary>
+    /// <typeparam name="T">What they are.</typeparam>
+    [InlineArray(TogetherMax)]
+    public struct Together<T>
+        where T : class
+    {
+        private T? _first;
     }
 }

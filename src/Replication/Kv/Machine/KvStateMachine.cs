@@ -1,5 +1,6 @@
 using System.Buffers;
 using Replication.Errors;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Serialization;
 using Replication.StateMachines;
@@ -110,8 +111,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             var reader = new MessagePackReader(command.Span);
             reader.ReadByte();
             int count = reader.ReadArrayHeader();
-            for (; position < count; position++)
+            for (int fetched = 0; position < count; position++)
             {
+                Prefetch.Ahead(command, (int)reader.Consumed, ref fetched);
                 KeyValueOperation operation = KeyValueCommandCodec.ReadOperation(
                     ref reader, command, out int valueBytesMax);
                 KeyValueStatus status = Execute(context, operation, valueBytesMax);

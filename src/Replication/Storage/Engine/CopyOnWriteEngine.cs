@@ -129,14 +129,18 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     {
         _writes.Finish();
         _window.MoveTo(_timestamp);
-        _window.Prune(StepsPerPublish);
-        _timeline.Prune(_window.PruneFloor);
-        _ledger.Evict(StepsPerPublish);
-        _ledger.Compact(StepsPerPublish + (StepsPerMutation * _mutationsSincePublish), CopyBytesMax);
-        _mutationsSincePublish = 0;
         _truncation.Grant();
         _truncation.Rotate();
         Volatile.Write(ref _published, NewState());
+
+        // At once: what was written over is still in the processor's caches.
+        int steps = StepsPerPublish + (StepsPerMutation * _mutationsSincePublish);
+        _mutationsSincePublish = 0;
+        _window.ShutGates();
+        _window.Prune(steps);
+        _timeline.Prune(_window.PruneFloor);
+        _ledger.Evict(StepsPerPublish);
+        _ledger.Compact(steps, CopyBytesMax);
     }
 
     /// <inheritdoc/>

@@ -6,8 +6,8 @@ using Replication.Storage.Engine.Values;
 
 namespace Replication.Storage.Engine;
 
-/// <summary>Writes mutations into the tree, a few behind the last that was applied: meanwhile the processor fetches
-/// what they will touch.</summary>
+/// <summary>Writes mutations into the tree, many at a time: first the processor fetches what all of them will
+/// touch.</summary>
 /// <remarks>
 /// Hardly anything that a write touches is in the processor's caches, and each thing is known only by the one before:
 /// the place of the hash, the key, its newest version. For the engine's owner, who calls <see cref="Finish"/> before
@@ -19,18 +19,10 @@ namespace Replication.Storage.Engine;
 /// <param name="liveKeys">How many keys the tree has.</param>
 internal sealed class MutationWriter(VersionTree tree, ValueLedger ledger, VersionWindow window, long liveKeys)
 {
-    private const int WaitingMax = 16;
-
-    // After so many others what was asked for has arrived.
-    private const int Distance = 5;
+    private const int WaitingMax = Prefetch.TogetherMax;
 
     private readonly Waiting[] _waiting = new Waiting[WaitingMax];
-
-    // Counts of mutations: those that came, whose keys were fetched, whose versions were, that are written.
-    private long _came;
-    private long _keys;
-    private long _versions;
-    private long _written;
+    private int _count;
 
     /// <summary>Gets how many keys there are, as of the last <see cref="Finish"/>.</summary>
     public long LiveKeys { get; private set; } = liveKeys;
@@ -40,19 +32,11 @@ internal sealed class MutationWriter(VersionTree tree, ValueLedger ledger, Versi
     /// <param name="mutation">What is written.</param>
     public void Write(in ApplyContext context, in KeyValueMutation mutation)
     {
-        if (_came - _written == WaitingMax)
-        {
-            WriteOldest();
-        }
-
-        ref Waiting next = ref _waiting[_came++ % WaitingMax];
+        ref Waiting next = ref _waiting[_count++];
         next.Index = context.Id.Index;
         next.Timestamp = context.Timestamp;
         next.Mutation = mutation;
-        next.Hash = KeyCache.HashOf(mutation.Key.Span);
-        tree.Cache.FetchPlaces(next.Hash);
-        Fetch(_came - Distance, _came - (2 * Distance));
-        if (!mutation.IsLasting)
+        if (_count == WaitingMax || !mutation.IsLasting)
         {
             Finish();
         }
@@ -61,34 +45,38 @@ internal sealed class MutationWriter(VersionTree tree, ValueLedger ledger, Versi
     /// <summary>Writes all that it took.</summary>
     public void Finish()
     {
-        Fetch(_came, _came);
-        while (_written < _came)
+        if (_count > 0)
         {
-            WriteOldest();
+            Span<Waiting> all = _waiting.AsSpan(0, _count);
+            _count = 0;
+            Write(all);
+            all.Clear();
         }
     }
 
-    private void Fetch(long keysUpTo, long versionsUpTo)
+    private void Write(ReadOnlySpan<Waiting> all)
     {
-        for (; _keys < keysUpTo; _keys++)
+        Span<uint> hashes = stackalloc uint[WaitingMax];
+        Span<int> valueBytes = stackalloc int[WaitingMax];
+        for (int i = 0; i < all.Length; i++)
         {
-            tree.Cache.FetchKey(_waiting[_keys % WaitingMax].Hash);
+            hashes[i] = KeyCache.HashOf(all[i].Mutation.Key.Span);
+            valueBytes[i] = all[i].Mutation.Value.Length;
         }
 
-        for (; _versions < versionsUpTo; _versions++)
+        if (all.Length > 1)
         {
-            tree.Cache.FetchVersion(_waiting[_versions % WaitingMax].Hash);
+            tree.Cache.Fetch(hashes[..all.Length]);
+            ledger.Pool.Fetch(valueBytes[..all.Length]);
+        }
+
+        for (int i = 0; i < all.Length; i++)
+        {
+            Write(in all[i], hashes[i]);
         }
     }
 
-    private void WriteOldest()
-    {
-        ref Waiting oldest = ref _waiting[_written++ % WaitingMax];
-        Write(ref oldest);
-        oldest.Mutation = default;
-    }
-
-    private void Write(ref readonly Waiting waiting)
+    private void Write(ref readonly Waiting waiting, uint hash)
     {
         ReadOnlySpan<byte> key = waiting.Mutation.Key.Span;
         if (waiting.Mutation.IsDelete && tree.Find(key) is null or { IsTombstone: true })
@@ -96,7 +84,7 @@ internal sealed class MutationWriter(VersionTree tree, ValueLedger ledger, Versi
             return;
         }
 
-        ref KeyVersion? slot = ref tree.Slot(key, waiting.Hash, out byte[] stored);
+        ref KeyVersion? slot = ref tree.Slot(key, hash, out byte[] stored);
         KeyVersion? head = slot;
         KeyVersion version = ledger.Pool.Create(stored, waiting.Mutation, waiting.Index, waiting.Timestamp);
         version.Older = head;
@@ -132,6 +120,5 @@ internal sealed class MutationWriter(VersionTree tree, ValueLedger ledger, Versi
         public LogIndex Index;
         public HybridTimestamp Timestamp;
         public KeyValueMutation Mutation;
-        public uint Hash;
     }
 }

@@ -49,12 +49,6 @@ internal sealed class VersionWindow
     /// floor and gate.</summary>
     public void MoveTo(HybridTimestamp now)
     {
-        while (_retired.TryPeek(out RetiredGate oldest) && oldest.Gate.TryShut())
-        {
-            PruneFloor = oldest.FloorAfter;
-            _retired.Dequeue();
-        }
-
         HybridTimestamp floor = new(now.Value - _length);
         if (floor.Value - Floor.Value < Math.Max(1, _length / FloorStepShare) || _retired.Count == OpenGatesMax)
         {
@@ -64,6 +58,17 @@ internal sealed class VersionWindow
         _retired.Enqueue(new RetiredGate(Gate, floor));
         Gate = new SnapshotGate();
         Floor = floor;
+    }
+
+    /// <summary>Lets go of the moments before the floor, as far as no snapshot is open there; once the floor is
+    /// published.</summary>
+    public void ShutGates()
+    {
+        while (_retired.TryPeek(out RetiredGate oldest) && oldest.Gate.TryShut())
+        {
+            PruneFloor = oldest.FloorAfter;
+            _retired.Dequeue();
+        }
     }
 
     /// <summary>Drops versions that are older than any snapshot may ask for.</summary>

@@ -33,27 +33,30 @@ internal sealed class KeyCache
         return null;
     }
 
-    /// <summary>Has the processor fetch where a hash has its places.</summary>
-    /// <param name="hash">The hash.</param>
-    public void FetchPlaces(uint hash)
+    /// <summary>Has the processor fetch what writes of keys read: the places of their hashes, the keys there, and their
+    /// newest versions.</summary>
+    /// <param name="hashes">At most <see cref="Prefetch.TogetherMax"/>.</param>
+    public void Fetch(ReadOnlySpan<uint> hashes)
     {
-        Span<Place> set = SetOf(hash);
-        Prefetch.At(in set[0]);
-        Prefetch.At(in set[Ways - 1]);
-    }
-
-    /// <summary>Has it fetch the key there, once <see cref="FetchPlaces"/> has had time.</summary>
-    /// <param name="hash">The hash.</param>
-    public void FetchKey(uint hash) => Prefetch.Object(Guess(hash));
-
-    /// <summary>Has it fetch what a write of the key reads, once <see cref="FetchKey"/> has had time.</summary>
-    /// <param name="hash">The hash.</param>
-    public void FetchVersion(uint hash)
-    {
-        if (Guess(hash) is { } key)
+        foreach (uint hash in hashes)
         {
-            Prefetch.Object(key.Bytes);
-            Prefetch.Object(key.Newest, KeyVersion.ObjectBytes);
+            Span<Place> set = SetOf(hash);
+            Prefetch.At(in set[0]);
+            Prefetch.At(in set[Ways - 1]);
+        }
+
+        Prefetch.Together<TreeKey> room = default;
+        Span<TreeKey?> keys = room[..hashes.Length];
+        for (int i = 0; i < keys.Length; i++)
+        {
+            keys[i] = Guess(hashes[i]);
+        }
+
+        Prefetch.Objects(keys);
+        foreach (TreeKey? key in keys)
+        {
+            Prefetch.Object(key?.Bytes);
+            Prefetch.Object(key?.Newest, KeyVersion.ObjectBytes);
         }
     }
 

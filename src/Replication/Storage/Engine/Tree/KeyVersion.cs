@@ -105,10 +105,6 @@ internal sealed class KeyVersion
     /// are open: then nothing is made of it again.</summary>
     public bool IsShared => _isShared;
 
-    /// <summary>Gets the bytes that a value may have which takes the place of this one in memory; 0 if it is not in
-    /// memory.</summary>
-    public int Room => _value?.Length ?? 0;
-
     private int ValueLength { get; set; }
 
     /// <summary>Gives it its content; while nobody sees it.</summary>
@@ -121,16 +117,14 @@ internal sealed class KeyVersion
         value.CopyTo(_value);
         ValueLength = value.Length;
         (Key, KeyBytes, Index, Timestamp) = (key, key.Length, index, timestamp);
-        Older = null;
         (IsSuperseded, IsDead, IsCounted) = (false, false, true);
     }
 
     /// <summary>Lets go of all but the memory of its value; once nobody sees it.</summary>
-    /// <param name="next">What it names as its older version until it has content again.</param>
-    public void Vacate(KeyVersion? next)
+    public void Vacate()
     {
         Key = [];
-        Older = next;
+        Older = null;
     }
 
     /// <summary>Has <see cref="IsShared"/> set, for good.</summary>
@@ -160,15 +154,8 @@ internal sealed class KeyVersion
     /// <summary>Lets go of the value in memory; only once it is durable at its address.</summary>
     public void Evict() => Volatile.Write(ref _value, null);
 
-    /// <summary>Has the processor fetch the key and the value, if that is in memory.</summary>
-    public void FetchContent()
-    {
-        Prefetch.Object(Key);
-        Prefetch.Bytes(_value, ValueLength);
-    }
-
-    /// <summary>Has the processor fetch the memory where another value will lie.</summary>
-    public void FetchRoom() => Prefetch.Bytes(_value, ValueLength);
+    /// <summary>Has the processor fetch the value, if that is in memory.</summary>
+    public void FetchValue() => Prefetch.Bytes(_value, ValueLength);
 
     /// <summary>Finds the version that was current at a moment of log time.</summary>
     /// <returns>Null if the key had none.</returns>

@@ -23,8 +23,11 @@ internal sealed class VersionPool(long bytesMax)
     // As much as a copy would take besides the value: the head of an array, and padding.
     private const int KeptBesideMin = 32;
 
-    // By steps of memory; each names the next one as its older one.
-    private readonly KeyVersion?[] _free = new KeyVersion?[(ValueBytesMax / StepBytes) + 1];
+    private const int ValuesAhead = 3;
+    private const int Lengths = (ValueBytesMax / StepBytes) + 1;
+
+    // By steps of memory; the last is used first.
+    private readonly List<KeyVersion>?[] _free = new List<KeyVersion>?[Lengths];
     private LogIndex _frozenAt;
 
     /// <summary>Gets the bytes of memory that wait to be used again.</summary>
@@ -43,21 +46,44 @@ internal sealed class VersionPool(long bytesMax)
             return new KeyVersion(key, LastingValueOf(mutation), index, timestamp);
         }
 
-        ref KeyVersion? free = ref _free[(mutation.Value.Length + StepBytes - 1) / StepBytes];
-        KeyVersion? version = free;
-        if (version is null)
+        int steps = StepsOf(mutation.Value.Length);
+        KeyVersion version;
+        if (_free[steps] is [.., { } last] free)
         {
-            version = new KeyVersion(new byte[(mutation.Value.Length + StepBytes - 1) / StepBytes * StepBytes]);
+            version = last;
+            free.RemoveAt(free.Count - 1);
+            Bytes -= BytesOf(steps);
+            if (free.Count >= ValuesAhead)
+            {
+                free[^ValuesAhead].FetchValue();
+            }
         }
         else
         {
-            free = version.Older;
-            FetchNext(free);
-            Bytes -= version.Room + VersionBytes;
+            version = new KeyVersion(new byte[steps * StepBytes]);
         }
 
         version.Write(key, mutation.Value.Span, index, timestamp);
         return version;
+    }
+
+    /// <summary>Has the processor fetch what the next versions will be made of.</summary>
+    /// <param name="valueBytes">The lengths of their values; at most <see cref="Prefetch.TogetherMax"/>.</param>
+    public void Fetch(ReadOnlySpan<int> valueBytes)
+    {
+        Span<byte> taken = stackalloc byte[Lengths];
+        Prefetch.Together<KeyVersion> next = default;
+        int count = 0;
+        foreach (int bytes in valueBytes)
+        {
+            if (bytes <= ValueBytesMax && StepsOf(bytes) is var steps && _free[steps] is { } free
+                && taken[steps] < free.Count)
+            {
+                next[count++] = free[^++taken[steps]];
+            }
+        }
+
+        Prefetch.Objects(next[..count], KeyVersion.ObjectBytes);
     }
 
     /// <summary>Takes a version that no snapshot of a moment can see any more.</summary>
@@ -78,10 +104,10 @@ internal sealed class VersionPool(long bytesMax)
             Bytes = 0;
         }
 
-        ref KeyVersion? free = ref _free[version.Room / StepBytes];
-        version.Vacate(free);
-        free = version;
-        Bytes += version.Room + VersionBytes;
+        int steps = StepsOf(version.ValueBytes);
+        version.Vacate();
+        (_free[steps] ??= []).Add(version);
+        Bytes += BytesOf(steps);
         return true;
     }
 
@@ -89,15 +115,9 @@ internal sealed class VersionPool(long bytesMax)
     /// <param name="index">The last entry.</param>
     public void Freeze(LogIndex index) => _frozenAt = index;
 
-    // The last call had it fetched, so that it can tell where its value will lie and which one follows it.
-    private static void FetchNext(KeyVersion? next)
-    {
-        if (next is not null)
-        {
-            next.FetchRoom();
-            Prefetch.Object(next.Older, KeyVersion.ObjectBytes);
-        }
-    }
+    private static int StepsOf(int valueBytes) => (valueBytes + StepBytes - 1) / StepBytes;
+
+    private static int BytesOf(int steps) => (steps * StepBytes) + VersionBytes;
 
     private static ArraySegment<byte> LastingValueOf(in KeyValueMutation mutation)
     {

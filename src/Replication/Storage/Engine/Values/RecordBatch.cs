@@ -36,6 +36,9 @@ internal sealed class RecordBatch(int number)
     /// <summary>Gets a version; null if it died before it was written.</summary>
     public KeyVersion? this[int at] => Slot(at);
 
+    /// <summary>Gets the versions from one on, as far as they lie in one block; null behind the last.</summary>
+    public ReadOnlySpan<KeyVersion?> From(int at) => _blocks[at >> BlockBits].AsSpan(at & (BlockLength - 1));
+
     public void Add(KeyVersion version)
     {
         if (Count == ((_blocks.Count - 1) << BlockBits) + _blocks[^1].Length)

@@ -19,9 +19,6 @@ internal sealed class ValueLedger
     private const int PoolShare = 8;
     private const int PoolBytesMin = 64 << 10;
 
-    // After so many others what was asked for has arrived.
-    private const int FetchDistance = 6;
-
     private readonly KeyValueEngineOptions _options;
     private readonly long _compactionBytesMin;
     private readonly ReadBackValues _readBack;
@@ -126,8 +123,6 @@ internal sealed class ValueLedger
     /// <summary>Has the processor fetch what <see cref="Kill"/> will change.</summary>
     public void Fetch(KeyVersion version)
     {
-        // The pool asks for the length of its memory, and gives it to one of the next writes.
-        version.FetchRoom();
         if (version.Batch == _pending.Number)
         {
             _pending.Fetch(version);
@@ -142,13 +137,7 @@ internal sealed class ValueLedger
     /// <param name="steps">The most versions to look at.</param>
     public void Evict(int steps)
     {
-        for (int i = 0; i < steps && _dying.TryPeek(out KeyVersion dead) && !IsWithWorker(dead); i++)
-        {
-            FetchDying();
-            _dying.Dequeue();
-            Bury(dead);
-        }
-
+        BuryDying(steps);
         long most = _options.ValueCacheBytesMax / PoolShare * 5;
         while (steps-- > 0 && CachedBytes > most
             && _landed.TryPeek(ref _eviction, out KeyVersion? version))
@@ -229,11 +218,23 @@ internal sealed class ValueLedger
 
     private bool IsWithWorker(KeyVersion version) => version.Batch > _lastLanded || version.IsMoving;
 
-    private void FetchDying()
+    private void BuryDying(int steps)
     {
-        ReadOnlySpan<KeyVersion> next = _dying.Oldest(2 * FetchDistance);
-        Prefetch.Object(next[^1], KeyVersion.ObjectBytes);
-        Fetch(next[next.Length / 2]);
+        while (steps > 0 && _dying.TryPeek(out KeyVersion first) && !IsWithWorker(first))
+        {
+            ReadOnlySpan<KeyVersion> next = _dying.Oldest(Math.Min(steps, Prefetch.TogetherMax));
+            Prefetch.Objects(next, KeyVersion.ObjectBytes);
+            foreach (KeyVersion version in next)
+            {
+                _landed.Fetch(version);
+            }
+
+            for (int i = 0; i < next.Length && next[i] is var dead && !IsWithWorker(dead); i++, steps--)
+            {
+                _dying.Dequeue();
+                Bury(dead);
+            }
+        }
     }
 
     private void Bury(KeyVersion version)

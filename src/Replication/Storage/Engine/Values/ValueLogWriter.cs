@@ -14,8 +14,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
     private const long PieceBytesMin = 256 << 10;
     private const long PieceBytesMax = 2 << 20;
 
-    private const int VersionsAhead = 12;
-    private const int ContentsAhead = 5;
+    private const int ValuesAhead = 4;
 
     private byte[] _head = [];
     private long _pieceBytes;
@@ -35,11 +34,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
         LandedChunkBuilder written = new(handOver.FirstPlace);
         for (int at = 0; at < batch.Count; at++)
         {
-            if (at + VersionsAhead < batch.Count)
-            {
-                Fetch(batch[at + VersionsAhead], batch[at + ContentsAhead]);
-            }
-
+            Fetch(batch.From(at), at);
             if (batch[at] is { } version)
             {
                 last = Append(version);
@@ -90,10 +85,22 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
     }
 
     // What is read soon: the versions lie all over the memory, and so do their keys and values.
-    private static void Fetch(KeyVersion? later, KeyVersion? sooner)
+    private static void Fetch(ReadOnlySpan<KeyVersion?> next, int done)
     {
-        Prefetch.Object(later, KeyVersion.ObjectBytes);
-        sooner?.FetchContent();
+        if (done % Prefetch.TogetherMax == 0)
+        {
+            ReadOnlySpan<KeyVersion?> together = next[..Math.Min(next.Length, Prefetch.TogetherMax + ValuesAhead)];
+            Prefetch.Objects(together, KeyVersion.ObjectBytes);
+            foreach (KeyVersion? version in together)
+            {
+                Prefetch.Object(version?.Key);
+            }
+        }
+
+        if (next.Length > ValuesAhead)
+        {
+            next[ValuesAhead]?.FetchValue();
+        }
     }
 
     private void MakeDurable()
@@ -110,11 +117,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
         KeyVersion[] versions = handOver.Relocated;
         for (int at = 0; at < versions.Length; at++)
         {
-            if (at + VersionsAhead < versions.Length)
-            {
-                Fetch(versions[at + VersionsAhead], versions[at + ContentsAhead]);
-            }
-
+            Fetch(versions.AsSpan(at), at);
             handOver.RelocatedTo[at] = last = Append(versions[at]);
         }
 
