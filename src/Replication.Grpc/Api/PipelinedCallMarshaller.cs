@@ -39,7 +39,7 @@ internal sealed class PipelinedCallMarshaller() : ProtobufMarshaller<PipelinedCa
         }
 
         PipelinedCall call = new();
-        for (ProtobufFields fields = new(bytes.ToArray()); fields.MoveNext();)
+        for (ProtobufFields fields = new(call.Keep(bytes)); fields.MoveNext();)
         {
             if (fields.Tag == BatchTag)
             {

@@ -128,6 +128,7 @@ internal sealed class ServedPipeline
         }
 
         answer.Id = call.Id;
+        call.Release();
         _answers.Add(answer, KeyValueMethods.Pipeline.ResponseMarshaller, Volatile.Read(ref _underWay) == 1);
         End();
     }

@@ -13,7 +13,7 @@ internal sealed class ExactBufferWriter : IBufferWriter<byte>
     /// <param name="length">Its length: exactly what will be written.</param>
     public void Begin(int length)
     {
-        _target = new byte[length];
+        _target = GC.AllocateUninitializedArray<byte>(length);
         _written = 0;
     }
 

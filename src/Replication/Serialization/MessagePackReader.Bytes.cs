@@ -82,8 +82,16 @@ public ref partial struct MessagePackReader
     internal byte[] ReadBytesArray()
     {
         int length = ReadBinLength();
-        byte[] bytes = length <= _current.Length - _index
-            ? _current.Slice(_index, length).ToArray() : _sequence.Slice(Consumed, length).ToArray();
+        byte[] bytes = length == 0 ? [] : GC.AllocateUninitializedArray<byte>(length);
+        if (length <= _current.Length - _index)
+        {
+            _current.Slice(_index, length).CopyTo(bytes);
+        }
+        else
+        {
+            _sequence.Slice(Consumed, length).CopyTo(bytes);
+        }
+
         Advance(length);
         return bytes;
     }

@@ -10,9 +10,9 @@ internal sealed class LandedChunk(int length, long firstPlace)
 {
     /// <summary>So many places each chunk takes in <see cref="LandedVersions"/>, however few records it
     /// has.</summary>
-    public const int Places = 4096;
+    public const int Places = VersionBlocks.Length;
 
-    private KeyVersion?[] _versions = new KeyVersion?[length];
+    private KeyVersion?[] _versions = VersionBlocks.Rent(length);
 
     /// <summary>Gets how many records it has.</summary>
     public int Length => _versions.Length;
@@ -50,7 +50,15 @@ internal sealed class LandedChunk(int length, long firstPlace)
     }
 
     /// <summary>There are no more records than so many.</summary>
-    public void EndAt(int length) => Array.Resize(ref _versions, length);
+    public void EndAt(int length)
+    {
+        KeyVersion?[] all = _versions;
+        if (length < all.Length)
+        {
+            _versions = all[..length];
+            VersionBlocks.Return(all);
+        }
+    }
 
     /// <summary>Has the processor fetch the place of a version.</summary>
     public void Fetch(KeyVersion version)

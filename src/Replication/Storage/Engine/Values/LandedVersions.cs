@@ -88,6 +88,7 @@ internal sealed class LandedVersions
         for (int at = 0; at < count; at++)
         {
             bytes += _chunks[at].UnlistedBytes;
+            _chunks[at].EndAt(0);
         }
 
         _chunks.RemoveRange(0, count);

@@ -6,14 +6,13 @@ namespace Replication.Storage.Engine.Values;
 /// <summary>Versions that the next checkpoint writes to the value log, in the order in which they were
 /// applied.</summary>
 /// <remarks>
-/// The owner fills it; once handed over it never changes. In blocks: one array of all would be copied again and again
+/// The owner fills it; once handed over it is the worker's. In blocks: one array of all would be copied again and again
 /// as it grows, and its memory taken from the system and given back with each checkpoint.
 /// </remarks>
 internal sealed class RecordBatch(int number)
 {
     private const int FirstLength = 64;
-    private const int BlockBits = 12;
-    private const int BlockLength = 1 << BlockBits;
+    private const int BlockLength = VersionBlocks.Length;
 
     // The first one grows; those behind it never do.
     private readonly List<KeyVersion?[]> _blocks = [new KeyVersion?[FirstLength]];
@@ -37,11 +36,11 @@ internal sealed class RecordBatch(int number)
     public KeyVersion? this[int at] => Slot(at);
 
     /// <summary>Gets the versions from one on, as far as they lie in one block; null behind the last.</summary>
-    public ReadOnlySpan<KeyVersion?> From(int at) => _blocks[at >> BlockBits].AsSpan(at & (BlockLength - 1));
+    public ReadOnlySpan<KeyVersion?> From(int at) => _blocks[at / BlockLength].AsSpan(at % BlockLength);
 
     public void Add(KeyVersion version)
     {
-        if (Count == ((_blocks.Count - 1) << BlockBits) + _blocks[^1].Length)
+        if (Count == ((_blocks.Count - 1) * BlockLength) + _blocks[^1].Length)
         {
             Grow();
         }
@@ -77,14 +76,21 @@ internal sealed class RecordBatch(int number)
         return true;
     }
 
-    private ref KeyVersion? Slot(int at) => ref _blocks[at >> BlockBits][at & (BlockLength - 1)];
+    /// <summary>Lets go of its versions, once they are written; its figures stay.</summary>
+    public void Release()
+    {
+        _blocks.ForEach(VersionBlocks.Return);
+        _blocks.Clear();
+    }
+
+    private ref KeyVersion? Slot(int at) => ref _blocks[at / BlockLength][at % BlockLength];
 
     private void Grow()
     {
         KeyVersion?[] last = _blocks[^1];
         if (last.Length == BlockLength)
         {
-            _blocks.Add(new KeyVersion?[BlockLength]);
+            _blocks.Add(VersionBlocks.Rent(BlockLength));
             return;
         }
 

@@ -43,6 +43,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
             }
         }
 
+        batch.Release();
         MakeDurable();
         handOver.Written = written.Finish();
         handOver.TruncateTo = handOver.FirstNeeded ?? endBefore;
