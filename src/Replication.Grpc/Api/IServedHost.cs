@@ -41,6 +41,7 @@ internal interface IServedStore
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
             CancellationToken cancellationToken);
 
+    // The keys and values of the batch are lent until it ends.
     ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request, CopyRule? acknowledgement, CancellationToken cancellationToken);
 

@@ -49,6 +49,24 @@ public class RemoteKeyValueStoreTests
         Assert.True(await store.CloseSessionAsync(session));
     }
 
+    // The node reads each into memory that an earlier one had.
+    [Fact]
+    public async Task Batches_that_arrive_together_keep_their_own_values()
+    {
+        await using ServedNode node = await new ServedNode(1, _members).StartAsync();
+        using ReplicationClient client = Client(1);
+        RemoteKeyValueStore store = client.KeyValueStore("orders");
+        byte[][] values = [.. Enumerable.Range(0, 200).Select(n => Enumerable.Repeat((byte)n, 900 - n).ToArray())];
+
+        foreach (byte[][] together in values.Chunk(50))
+        {
+            await Task.WhenAll(
+                together.Select(v => store.WriteAsync(new KeyValueBatch().Put(v.AsMemory(0, 1), v)).AsTask()));
+        }
+
+        Assert.Equal(values, (await store.ScanAsync(default, default, 1000)).Select(item => item.Value.ToArray()));
+    }
+
     [Fact]
     public async Task A_caller_that_blocks_behind_its_answer_holds_no_other_up()
     {

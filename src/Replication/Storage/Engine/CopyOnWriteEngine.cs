@@ -22,9 +22,8 @@ namespace Replication.Storage.Engine;
 /// </remarks>
 internal sealed class CopyOnWriteEngine : IKeyValueEngine
 {
-    // Work that is left over from earlier is done in small steps, every few applies: more than those can add.
+    // Work that is left over from earlier is done in small steps with each publication: more than its writes can add.
     private const int StepsPerMutation = 4;
-    private const int StepsTogether = 128;
     private const int StepsPerPublish = 64;
     private const int StepsPerCheckpoint = 1024;
     private const long CopyBytesMin = 16 << 20;
@@ -49,7 +48,6 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     private LogId _id;
     private HybridTimestamp _timestamp;
     private int _mutationsSincePublish;
-    private int _stepsDue;
 
     /// <summary>Creates an engine in the state that was restored.</summary>
     public CopyOnWriteEngine(
@@ -108,13 +106,6 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         _timestamp = context.Timestamp;
         _timeline.Append(_id, _timestamp);
         _mutationsSincePublish += mutations.Length;
-        _stepsDue += StepsPerMutation * (mutations.Length + 1);
-        if (_stepsDue >= StepsTogether)
-        {
-            _window.Prune(_stepsDue);
-            _ledger.Evict(_stepsDue);
-            _stepsDue = 0;
-        }
     }
 
     /// <inheritdoc/>
@@ -139,7 +130,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         _window.ShutGates();
         _window.Prune(steps);
         _timeline.Prune(_window.PruneFloor);
-        _ledger.Evict(StepsPerPublish);
+        _ledger.Evict(steps);
         _ledger.Compact(steps, CopyBytesMax);
     }
 

@@ -2,6 +2,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Tree;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Conformance.Engine;
@@ -110,7 +111,11 @@ public sealed class CopyOnWriteEngineTests
             rig.Apply(EngineRig.Put(key, "second"), EngineRig.Put(key, "third"));
         }
 
-        rig.Engine.Publish();
+        using (rig.Engine.CaptureSnapshot())
+        {
+            rig.Engine.Publish();
+        }
+
         rig.Engine.Publish();
         for (int number = 0; number < 50; number++)
         {
@@ -119,6 +124,37 @@ public sealed class CopyOnWriteEngineTests
 
         rig.Engine.Publish();
         rig.AssertNow();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void What_a_publication_replaces_is_used_again_at_once_unless_a_snapshot_sees_it(bool isSeen)
+    {
+        using EngineRig rig = new(
+            new CopyOnWriteEngineFactory(), KeyValueEngineSuite.Options(0, 64 << 20, 0.3), new InMemoryFileSystem(),
+            seed: 8);
+        VersionPool pool = ((CopyOnWriteEngine)rig.Engine).Ledger.Pool;
+        PutAll("first");
+        using IKeyValueSnapshot? snapshot = isSeen ? rig.Engine.CaptureSnapshot() : null;
+
+        PutAll("second");
+        long waiting = pool.Bytes;
+        PutAll("third");
+
+        Assert.Equal(isSeen ? 0 : 300 * (32 + 128), waiting);
+        Assert.Equal(waiting, pool.Bytes);
+        if (snapshot is not null)
+        {
+            Assert.True(snapshot.TryGet("299"u8, out KeyValueRecord record));
+            Assert.Equal("first"u8, record.Value.Span);
+        }
+
+        void PutAll(string value)
+        {
+            rig.Apply([.. Enumerable.Range(0, 300).Select(key => EngineRig.Put($"{key}", value))]);
+            rig.Engine.Publish();
+        }
     }
 
     [Fact]

@@ -93,6 +93,20 @@ public sealed class ValueLedgerTests
     }
 
     [Fact]
+    public void A_chunk_lists_nothing_of_one_that_was_let_go()
+    {
+        LandedVersions landed = new();
+        KeyVersion[] versions = [.. Enumerable.Range(1, LandedChunk.Places).Select(
+            index => new KeyVersion([1], valueBytes: 9, new LogIndex(index), default))];
+        landed.Add(Assert.Single(LandedChunk.Of(versions, firstPlace: 0)));
+
+        landed.RemoveBefore(landed.End);
+
+        LandedChunk next = new(LandedChunk.Places, landed.End);
+        Assert.DoesNotContain(Enumerable.Range(0, next.Length), at => next[at] is not null);
+    }
+
+    [Fact]
     public void What_waits_to_be_used_again_holds_on_to_no_key()
     {
         VersionPool pool = new(1 << 20);
