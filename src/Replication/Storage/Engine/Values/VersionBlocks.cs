@@ -10,9 +10,11 @@ internal static class VersionBlocks
     /// <summary>The length of those that are used again.</summary>
     public const int Length = 4096;
 
-    /// <summary>Gets an array without any version.</summary>
+    /// <summary>Gets an array of exactly a length, without any version.</summary>
     public static KeyVersion?[] Rent(int length) =>
-        length == Length ? ArrayPool<KeyVersion?>.Shared.Rent(Length) : new KeyVersion?[length];
+        length == Length && ArrayPool<KeyVersion?>.Shared.Rent(Length) is { Length: Length } block
+            ? block
+            : new KeyVersion?[length];
 
     /// <summary>Takes an array that nobody looks at any more.</summary>
     public static void Return(KeyVersion?[] block)
