@@ -130,7 +130,9 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         _window.ShutGates();
         _window.Prune(steps);
         _timeline.Prune(_window.PruneFloor);
-        _ledger.Evict(steps);
+
+        // It also passes the copies that compaction makes.
+        _ledger.Evict(2 * steps);
         _ledger.Compact(steps, CopyBytesMax);
     }
 

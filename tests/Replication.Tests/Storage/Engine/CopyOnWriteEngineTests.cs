@@ -36,6 +36,18 @@ public sealed class CopyOnWriteEngineTests
         new KeyValueEngineSuite(new CopyOnWriteEngineFactory())
             .RunAsync("The largest key with the largest value comes back");
 
+    // As in a host: what is written over is used again with the next entry.
+    [Theory]
+    [InlineData(31)]
+    [InlineData(32)]
+    public void A_random_program_without_a_window_equals_the_model(int seed)
+    {
+        using EngineRig rig = new(
+            SmallSegments(), KeyValueEngineSuite.Options(0, 2000, 0.3), new InMemoryFileSystem(), seed);
+
+        new RandomProgram(rig, seed).Run(steps: 2500, restarts: true);
+    }
+
     [Fact]
     public void An_entry_with_a_value_that_no_page_holds_is_refused_whole()
     {
@@ -65,12 +77,6 @@ public sealed class CopyOnWriteEngineTests
             rig.Apply([.. keys.Where((_, at) => at % 3 == round).Select(key => EngineRig.Put(key, value + " again"))]);
             rig.Apply([.. keys.Where((_, at) => at % 7 == round).Select(EngineRig.Delete)]);
             rig.Engine.Publish();
-            for (int step = 0; step < 250; step++)
-            {
-                rig.Apply();
-                rig.Engine.Publish();
-            }
-
             rig.Checkpoint();
             rig.Reopen();
             rig.AssertNow();

@@ -110,7 +110,7 @@ public sealed class EngineCompactionTests
     }
 
     [Fact]
-    public void Versions_out_of_the_window_are_dropped_a_few_with_each_apply()
+    public void Versions_out_of_the_window_are_dropped_a_few_with_each_publication()
     {
         InMemoryFileSystem disk = new();
         using EngineRig rig = NewRig(disk, 54);

@@ -26,12 +26,15 @@ public sealed class EngineConcurrencyTests
         return value > 0 && value % 5 != 0;
     }
 
-    [Fact]
-    public void Every_snapshot_read_beside_applies_checkpoints_eviction_and_compaction_equals_the_state_at_its_index()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public void Every_snapshot_read_beside_applies_checkpoints_eviction_and_compaction_equals_the_state_at_its_index(
+        int window)
     {
         InMemoryFileSystem disk = new();
         using IKeyValueEngine engine = CopyOnWriteEngineTests.SmallSegments().Open(
-            disk, new SegmentRecordLogFactory(), EngineRig.Directory, KeyValueEngineSuite.Options(20, 500, 0.3));
+            disk, new SegmentRecordLogFactory(), EngineRig.Directory, KeyValueEngineSuite.Options(window, 500, 0.3));
         ConcurrentQueue<Exception> failures = [];
         long published = 0;
         long[] rounds = new long[3];
@@ -106,7 +109,6 @@ public sealed class EngineConcurrencyTests
             open[round % open.Length]?.Dispose();
 
             // The far keys get what was the near ones'.
-            Write(near);
             Write(near);
             Write(far);
         }

@@ -99,7 +99,7 @@ internal sealed class VersionPool(long bytesMax)
 
         if (Bytes > bytesMax)
         {
-            // What waits has lengths that are not written any more.
+            // What waits mostly has lengths that are not written any more.
             Array.Clear(_free);
             Bytes = 0;
         }

@@ -3,7 +3,7 @@ using Replication.Storage.Engine.Tree;
 
 namespace Replication.Storage.Engine.Values;
 
-/// <summary>Arrays of versions that are used again. Each lives for about a checkpoint: long enough to grow old, which
+/// <summary>Arrays of versions that are used again. They outlive a checkpoint or a few: long enough to grow old, which
 /// is what costs a garbage collector most. Callable from any thread.</summary>
 internal static class VersionBlocks
 {
