@@ -47,7 +47,6 @@ internal sealed class FaultProxy : IAsyncDisposable
     {
         await _ended.CancelAsync().ConfigureAwait(false);
         _listener.Dispose();
-        Break();
         await _accepting.ConfigureAwait(false);
         _ended.Dispose();
     }
@@ -90,6 +89,9 @@ internal sealed class FaultProxy : IAsyncDisposable
         }
 
         using ProxiedConnection connection = new(dialler, target);
+
+        // At once, if the proxy has ended since the node answered.
+        using CancellationTokenRegistration end = _ended.Token.Register(connection.Break);
         lock (_connections)
         {
             _connections.Add(connection);
