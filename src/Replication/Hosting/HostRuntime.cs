@@ -209,6 +209,16 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     }
 
     /// <inheritdoc/>
+    public void Received(NodeId from, ReadOnlySpan<PeerMessage> messages)
+    {
+        using HeldCalls held = ReplicaHost.HoldCalls();
+        foreach (PeerMessage message in messages)
+        {
+            Received(from, message);
+        }
+    }
+
+    /// <inheritdoc/>
     public void Disconnected(NodeId peer) => Lost(peer, hasClosed: false);
 
     /// <inheritdoc/>

@@ -51,6 +51,17 @@ public interface ITransportHandler
     /// <param name="message">The message.</param>
     void Received(NodeId from, PeerMessage message);
 
+    /// <summary>Messages arrived that are best handled together; otherwise as one after the other.</summary>
+    /// <param name="from">The sender.</param>
+    /// <param name="messages">The messages, in order; the memory is lent for the call.</param>
+    void Received(NodeId from, ReadOnlySpan<PeerMessage> messages)
+    {
+        foreach (PeerMessage message in messages)
+        {
+            Received(from, message);
+        }
+    }
+
     /// <summary>The way to a peer broke: what was on it may be lost.</summary>
     /// <param name="peer">The peer.</param>
     void Disconnected(NodeId peer);

@@ -5,8 +5,8 @@ namespace Replication.Transport.InMemory;
 
 /// <summary>A network within one process, for tests and trials: nodes reach each other through queues; links can be
 /// cut.</summary>
-/// <remarks>Callable from any thread. Messages on a link arrive in order and are not copied: they never
-/// change.</remarks>
+/// <remarks>Callable from any thread. Messages on a link arrive in order, together if they were sent together, and are
+/// not copied: they never change.</remarks>
 public sealed class InMemoryNetwork
 {
     private readonly ConcurrentDictionary<NodeId, InMemoryTransport> _nodes = new();
@@ -68,8 +68,8 @@ public sealed class InMemoryNetwork
         }
     }
 
-    internal bool TryDeliver(NodeId from, NodeId to, PeerMessage message) =>
-        !_cuts.ContainsKey((from, to)) && Find(to) is { } receiver && receiver.TryEnqueue(from, message);
+    internal bool TryDeliver(NodeId from, NodeId to, ReadOnlySpan<PeerMessage> messages) =>
+        !_cuts.ContainsKey((from, to)) && Find(to) is { } receiver && receiver.TryEnqueue(from, messages);
 
     private InMemoryTransport? Find(NodeId nodeId) => _nodes.GetValueOrDefault(nodeId);
 }

@@ -26,11 +26,13 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
         return ValueTask.CompletedTask;
     }
 
-    public void Send(NodeId receiver, PeerMessage message)
+    public void Send(NodeId receiver, PeerMessage message) => Send(receiver, [message]);
+
+    public void Send(NodeId receiver, ReadOnlySpan<PeerMessage> messages)
     {
         if (_members is not { } members || members.Contains(receiver) || _callers.ContainsKey(receiver))
         {
-            network.TryDeliver(nodeId, receiver, message);
+            network.TryDeliver(nodeId, receiver, messages);
         }
     }
 
@@ -49,7 +51,7 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
         Enqueue(new Arrival(peer, null));
     }
 
-    public bool TryEnqueue(NodeId from, PeerMessage message)
+    public bool TryEnqueue(NodeId from, ReadOnlySpan<PeerMessage> messages)
     {
         if (Volatile.Read(ref _count) >= QueuedMax)
         {
@@ -61,7 +63,7 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
             _callers.TryAdd(from, true);
         }
 
-        Enqueue(new Arrival(from, message));
+        Enqueue(new Arrival(from, messages.ToArray()));
         return true;
     }
 
@@ -72,7 +74,7 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
         {
             while (_arrivals.TryDequeue(out Arrival arrival))
             {
-                Interlocked.Decrement(ref _count);
+                Interlocked.Add(ref _count, -arrival.Count);
                 Deliver(arrival);
             }
 
@@ -84,7 +86,7 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
 
     private void Enqueue(Arrival arrival)
     {
-        Interlocked.Increment(ref _count);
+        Interlocked.Add(ref _count, arrival.Count);
         _arrivals.Enqueue(arrival);
         if (Interlocked.Exchange(ref _isDraining, 1) == 0)
         {
@@ -94,15 +96,18 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
 
     private void Deliver(Arrival arrival)
     {
-        if (arrival.Message is null)
+        if (arrival.Messages is null)
         {
             _handler?.Disconnected(arrival.From);
         }
         else
         {
-            _handler?.Received(arrival.From, arrival.Message);
+            _handler?.Received(arrival.From, arrival.Messages);
         }
     }
 
-    private readonly record struct Arrival(NodeId From, PeerMessage? Message);
+    private readonly record struct Arrival(NodeId From, PeerMessage[]? Messages)
+    {
+        public int Count => Messages?.Length ?? 0;
+    }
 }
