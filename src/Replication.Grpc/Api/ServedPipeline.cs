@@ -11,7 +11,9 @@ namespace Replication.Grpc.Api;
 internal sealed class ServedPipeline
 {
     private const int CallsMax = 4096;
+    private static readonly TimeSpan LingerMax = TimeSpan.FromMilliseconds(250);
     private readonly KeyValueApi _api;
+    private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly MessageReader<PipelinedCall> _calls;
     private readonly FrameOutlet _answers;
@@ -26,7 +28,7 @@ internal sealed class ServedPipeline
     public ServedPipeline(KeyValueApi api, TimeProvider time, ILogger logger, MessageReader<PipelinedCall> calls,
         MessageWriter<PipelinedAnswer> answers)
     {
-        (_api, _logger, _calls) = (api, logger, calls);
+        (_api, _time, _logger, _calls) = (api, time, logger, calls);
         _deadlines = new SharedDeadlines(time);
         _answers = new FrameOutlet(
             async frames => await WriteAsync(answers, frames).ConfigureAwait(false), static () => { });
@@ -63,6 +65,7 @@ internal sealed class ServedPipeline
             // What is under way ends now, and is answered if somebody is left to read it.
             await EndAllAsync().ConfigureAwait(false);
             _answers.Add(new PipelinedAnswer { Begun = begun }, KeyValueMethods.Pipeline.ResponseMarshaller);
+            await LingerAsync().ConfigureAwait(false);
         }
         finally
         {
@@ -87,6 +90,24 @@ internal sealed class ServedPipeline
         _isEnding = true;
         _deadlines.Cancel();
         await WaitUntilAsync(0).ConfigureAwait(false);
+    }
+
+    // Kestrel counts a stream as over just before it writes what is left of it. If it stops, it may close the
+    // connection in between: so the stream stays until the client has its answers and hangs up.
+    private async Task LingerAsync()
+    {
+        using CancellationTokenSource limit = new(LingerMax, _time);
+        try
+        {
+            while (await _calls.ReadAsync(limit.Token).ConfigureAwait(false))
+            {
+                _calls.Current.Release();
+            }
+        }
+        catch (Exception e) when (e is OperationCanceledException or IOException or RpcException)
+        {
+            // The client has reset the stream, or takes too long. What it sent last counts for nothing.
+        }
     }
 
     private void Begin(List<PipelinedCall> calls)

@@ -24,7 +24,7 @@ internal sealed class CallPipeline : IDisposable
     private ulong _sent;
 
     // How many calls the node has begun, once it has said so at its end.
-    private ulong _begun = ulong.MaxValue;
+    private ulong? _begun;
     private bool _isOver;
 
     public CallPipeline(GrpcChannel channel, TimeProvider time)
@@ -85,13 +85,23 @@ internal sealed class CallPipeline : IDisposable
             _outlet.Open();
             List<PipelinedAnswer> answers = [];
             PendingCall? last = null;
-            while (await new ReadBesideWork(_stream.Responses.ReadAllAsync(answers, _closing.Token), last))
+            while (_begun is null
+                && await new ReadBesideWork(_stream.Responses.ReadAllAsync(answers, _closing.Token), last))
             {
                 last = EndAllButLast(answers);
                 answers.Clear();
             }
 
-            _stream.ThrowUnlessOk();
+            if (_begun is null)
+            {
+                _stream.ThrowUnlessOk();
+            }
+            else
+            {
+                // The node has said all, and waits for us to hang up.
+                last?.Queue();
+            }
+
             end = new RpcException(StatusCode.Unavailable, "The node ended the stream.");
         }
         catch (Exception e)
@@ -153,7 +163,7 @@ internal sealed class CallPipeline : IDisposable
             _calls.Clear();
         }
 
-        ulong seen = Math.Min(_outlet.Close(), _begun);
+        ulong seen = Math.Min(_outlet.Close(), _begun ?? ulong.MaxValue);
         foreach (PendingCall call in calls)
         {
             call.Fail(new RpcException(end.Status, end.Trailers, end)

@@ -1,4 +1,6 @@
+using System.IO.Pipelines;
 using Google.Protobuf;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -75,7 +77,8 @@ public class PipelineTests
     [Fact]
     public async Task A_node_that_stops_answers_what_it_has_begun_and_says_how_much_that_was()
     {
-        await using ServedNode node = await new ServedNode(1, _members).StartAsync();
+        await using ServedNode node =
+            await new ServedNode(1, _members, configure: o => o.StopGrace = TimeSpan.FromSeconds(10)).StartAsync();
         TaskCompletionSource executed = new(TaskCreationOptions.RunContinuationsAsynchronously);
         node.Host.AfterWrite = token =>
         {
@@ -88,12 +91,46 @@ public class PipelineTests
 
         Task stopped = node.Transport.DisposeAsync().AsTask();
         await ReadAsync(stream, 2);
+        stream.Dispose();
+
         Assert.Equal([1ul, 0ul], _answers.Select(a => a.Id));
         Assert.Equal((int)StatusCode.Unavailable, _answers[0].Failure.Code);
         Assert.Equal(1ul, _answers[1].Begun);
-        Assert.False(await stream.Responses.ReadAllAsync([], CancellationToken.None).AsTask().WaitAsync(Patience));
-        stream.ThrowUnlessOk();
         await stopped.WaitAsync(Patience);
+    }
+
+    [Theory]
+    [InlineData("ends")]
+    [InlineData("resets")]
+    [InlineData("stays")]
+    public async Task A_node_that_stops_keeps_the_stream_until_the_client_hangs_up_or_is_late(string client)
+    {
+        TimeSpan linger = TimeSpan.FromMilliseconds(250);
+        TimerWatch time = new(linger);
+        (Pipe calls, Pipe answers) = (new(), new());
+        Method<PipelinedCall, PipelinedAnswer> method = KeyValueMethods.Pipeline;
+        MessageReader<PipelinedAnswer> answered = new(answers.Reader, method.ResponseMarshaller, 1024);
+        ServedPipeline pipeline = new(api: null!, time, NullLogger.Instance,
+            new(calls.Reader, method.RequestMarshaller, 1024), new(answers.Writer, method.ResponseMarshaller));
+
+        Task serving = pipeline.ServeAsync(new CancellationToken(canceled: true));
+        await time.Armed;
+        await new MessageWriter<PipelinedCall>(calls.Writer, method.RequestMarshaller).WriteAsync(Put(1), default);
+
+        Assert.True(await answered.ReadAsync(default).AsTask().WaitAsync(Patience));
+        Assert.Equal(new PipelinedAnswer { Begun = 0 }, answered.Current);
+        Assert.False(serving.IsCompleted);
+        if (client == "stays")
+        {
+            time.Advance(linger);
+        }
+        else
+        {
+            await calls.Writer.CompleteAsync(client == "resets" ? new IOException("reset") : null);
+        }
+
+        await serving.WaitAsync(Patience);
+        Assert.False(answers.Reader.TryRead(out _), "A call behind the last answer was answered.");
     }
 
     private static ByteString Key => ByteString.CopyFromUtf8("k");

@@ -10,9 +10,9 @@ internal sealed class ServedNode : IAsyncDisposable
 {
     private readonly TestNode _node;
 
-    public ServedNode(int id, ClusterMember[] members, int leader = 1)
+    public ServedNode(int id, ClusterMember[] members, int leader = 1, Action<GrpcTransportOptions>? configure = null)
     {
-        _node = new TestNode(id, members);
+        _node = new TestNode(id, members, configure);
         Host = new MemoryHost(id, leader);
         Channel = new GrpcChannel(new DnsEndPoint("127.0.0.1", members[id - 1].Address.Port), new GrpcChannelOptions());
     }
