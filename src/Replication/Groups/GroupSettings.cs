@@ -81,5 +81,7 @@ internal sealed class GroupSettings
     /// <summary>How long a leader gathers at most on a quick disk, in the whole milliseconds that a thread
     /// sleeps.</summary>
     /// <param name="callers">How many are expected: each takes its time to come back.</param>
-    public static TimeSpan GatherTime(int callers) => callers < 50 ? TimeSpan.FromMilliseconds(1) : GatherMax;
+    /// <param name="firstBytes">The payload of the first that waits: large calls take longer.</param>
+    public static TimeSpan GatherTime(int callers, int firstBytes) =>
+        callers < 50 && firstBytes < 8 << 10 ? TimeSpan.FromMilliseconds(1) : GatherMax;
 }

@@ -120,7 +120,7 @@ internal sealed partial class ReplicaGroup
     private bool IsFewOfExpected(int count) => count * 8 < _expected * 7;
 
     private Instant GatherEnd(Proposal first) => !Executor.IsDiskSlow
-        ? first.ArrivedAt + GroupSettings.GatherTime(_expected)
+        ? first.ArrivedAt + GroupSettings.GatherTime(_expected, first.LentPayload.Length)
         : (first.ArrivedAt > _flushedAt ? first.ArrivedAt : _flushedAt) + GroupSettings.GatherMax;
 
     // What can't succeed here is refused at once, with nothing in any log.

@@ -39,6 +39,23 @@ public sealed class GatheringTests
         Assert.Equal(last + 2, LastIndex(leader.Status));
     }
 
+    [Theory]
+    [InlineData(100, 1)]
+    [InlineData(10_000, 2)]
+    public void A_large_call_waits_longer_for_a_few_others(int bytes, int milliseconds)
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = LeaderAfterBatch(cluster, 4);
+        long last = LastIndex(leader.Status);
+
+        leader.Propose(new string('x', bytes));
+        cluster.RunFor((milliseconds / 1000.0) - 0.0001);
+        Assert.Equal(last, LastIndex(leader.Status));
+
+        cluster.RunFor(0.0002);
+        Assert.Equal(last + 1, LastIndex(leader.Status));
+    }
+
     [Fact]
     public void On_a_slow_disk_those_under_way_are_waited_for_too()
     {
