@@ -8,14 +8,15 @@ namespace Replication.Grpc.Calls;
 internal sealed class DuplexCall<TRequest, TResponse> : IDisposable
 {
     private readonly RequestStreamContent _content;
+    private readonly Cork _cork;
     private readonly HttpRequestMessage _request;
     private readonly HttpResponseMessage _response;
     private readonly Stream _responses;
 
-    public DuplexCall(Method<TRequest, TResponse> method, RequestStreamContent content, HttpRequestMessage request,
-        HttpResponseMessage response, int messageBytesMax)
+    public DuplexCall(Method<TRequest, TResponse> method, RequestStreamContent content, Cork cork,
+        HttpRequestMessage request, HttpResponseMessage response, int messageBytesMax)
     {
-        (_content, _request, _response) = (content, request, response);
+        (_content, _cork, _request, _response) = (content, cork, request, response);
         _responses = response.Content.ReadAsStream();
         Responses = new MessageReader<TResponse>(
             PipeReader.Create(_responses, new StreamPipeReaderOptions(bufferSize: 64 << 10, leaveOpen: true)),
@@ -27,6 +28,32 @@ internal sealed class DuplexCall<TRequest, TResponse> : IDisposable
 
     /// <summary>Sends whole frames; waits while the server has no room for them.</summary>
     public async ValueTask WriteFramesAsync(ReadOnlyMemory<byte> frames)
+    {
+        _cork.Begin(frames.Length);
+        try
+        {
+            await WriteAndFlushAsync(frames).ConfigureAwait(false);
+        }
+        finally
+        {
+            _cork.End();
+        }
+    }
+
+    /// <summary>Says how the server ended the call, after its last response.</summary>
+    /// <exception cref="RpcException">With another status than OK.</exception>
+    public void ThrowUnlessOk() => ResponseStatus.ThrowUnlessOk(_response);
+
+    /// <summary>Ends both directions; resets the stream if it still runs.</summary>
+    public void Dispose()
+    {
+        _responses.Dispose();
+        _response.Dispose();
+        _content.Complete();
+        _request.Dispose();
+    }
+
+    private async ValueTask WriteAndFlushAsync(ReadOnlyMemory<byte> frames)
     {
         // Both at once: what the server has room for leaves with this flush, two hops earlier.
         ValueTask write = _content.Stream.WriteAsync(frames);
@@ -47,18 +74,5 @@ internal sealed class DuplexCall<TRequest, TResponse> : IDisposable
             // It waited for room, and may have come behind the flush.
             await _content.Stream.FlushAsync().ConfigureAwait(false);
         }
-    }
-
-    /// <summary>Says how the server ended the call, after its last response.</summary>
-    /// <exception cref="RpcException">With another status than OK.</exception>
-    public void ThrowUnlessOk() => ResponseStatus.ThrowUnlessOk(_response);
-
-    /// <summary>Ends both directions; resets the stream if it still runs.</summary>
-    public void Dispose()
-    {
-        _responses.Dispose();
-        _response.Dispose();
-        _content.Complete();
-        _request.Dispose();
     }
 }

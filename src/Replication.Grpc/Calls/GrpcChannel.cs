@@ -15,6 +15,7 @@ internal sealed class GrpcChannel : IDisposable
     private readonly HttpMessageInvoker _invoker;
     private readonly ConcurrentDictionary<string, Uri> _uris = new(StringComparer.Ordinal);
     private readonly GrpcChannelOptions _options;
+    private readonly Cork _cork = new();
 
     public GrpcChannel(DnsEndPoint address, GrpcChannelOptions options)
     {
@@ -94,7 +95,8 @@ internal sealed class GrpcChannel : IDisposable
         {
             response = await SendAsync(message, cancellationToken).ConfigureAwait(false);
             ResponseStatus.ThrowIfFailed(response);
-            return new DuplexCall<TRequest, TResponse>(method, content, message, response, _options.MessageBytesMax);
+            return new DuplexCall<TRequest, TResponse>(
+                method, content, _cork, message, response, _options.MessageBytesMax);
         }
         catch (Exception e)
         {
@@ -112,14 +114,14 @@ internal sealed class GrpcChannel : IDisposable
 
     public void Dispose() => _invoker.Dispose();
 
-    private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context,
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context,
         CancellationToken cancellationToken)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
             await socket.ConnectAsync(context.DnsEndPoint, cancellationToken).ConfigureAwait(false);
-            return new NetworkStream(socket, ownsSocket: true);
+            return _cork.StreamOf(socket);
         }
         catch
         {

@@ -7,7 +7,7 @@ namespace Replication.Grpc.Wire;
 internal static class Trampoline
 {
     /// <summary>More bytes are worth another thread: this one may serve the sockets of all peers.</summary>
-    public const int BytesMax = 4 << 10;
+    public const int BytesMax = 32 << 10;
 
     [ThreadStatic]
     private static Queue<(Action<object?> Action, object? State)>? _work;

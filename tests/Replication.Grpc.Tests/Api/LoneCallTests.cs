@@ -17,7 +17,8 @@ public sealed class LoneCallTests
 
     [Theory]
     [InlineData(100, true)]
-    [InlineData(8_000, false)]
+    [InlineData(12_000, true)]
+    [InlineData(40_000, false)]
     public async Task A_small_write_is_begun_by_the_thread_that_read_it(int bytes, bool isKept)
     {
         await using ServedNode node = await new ServedNode(1, TestNode.Members(3)).StartAsync();
