@@ -99,10 +99,13 @@ internal sealed class ServedPipeline
         using CancellationTokenSource limit = new(LingerMax, _time);
         try
         {
-            while (await _calls.ReadAsync(limit.Token).ConfigureAwait(false))
+            while (!limit.IsCancellationRequested && await _calls.ReadAsync(limit.Token).ConfigureAwait(false))
             {
                 _calls.Current.Release();
             }
+
+            // One who has only ended its side may have done so long ago, and still waits for answers.
+            await Task.Delay(Timeout.InfiniteTimeSpan, _time, limit.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or RpcException)
         {

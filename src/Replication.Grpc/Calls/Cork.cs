@@ -14,8 +14,9 @@ internal sealed class Cork
     private const int TcpLevel = 6;
     private const int TcpCork = 3;
 
-    // Behind more a server's window may close in the middle, and other calls would wait.
-    private const int BytesMax = 64 << 10;
+    // Where a server's window closes between the frames, other calls of the connection wait too, for those 200 ms.
+    // Two frames are half of the smallest usual window.
+    private const int BytesMax = 2 * FrameBytes;
 
     private readonly Lock _lock = new();
     private Socket? _corked;

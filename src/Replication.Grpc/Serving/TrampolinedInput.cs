@@ -4,7 +4,7 @@ using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>What a client sends, on its way to the HTTP server: the next few bytes of its only call are handled by the
+/// <summary>What a client sends, on its way to the HTTP server: the next 32 KiB of its only call are handled by the
 /// thread that read them, within a scope of the <see cref="Trampoline"/>. One reader at a time.</summary>
 /// <param name="input">The connection's bytes.</param>
 /// <param name="hasLoneCall">Tells whether exactly one call of this client is under way.</param>

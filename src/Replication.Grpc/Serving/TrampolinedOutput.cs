@@ -31,7 +31,7 @@ internal sealed class TrampolinedOutput(PipeWriter output, Func<bool> hasLoneCal
     /// <inheritdoc/>
     public override long UnflushedBytes => output.UnflushedBytes;
 
-    /// <summary>Writes a few bytes of whole frames; this thread takes them to the socket, if it can.</summary>
+    /// <summary>Writes whole frames; this thread takes them to the socket, if it can.</summary>
     public static ValueTask<FlushResult> WriteInPlaceAsync<T>(MessageWriter<T> writer, ReadOnlyMemory<byte> frames)
     {
         using Trampoline.Scope scope = Trampoline.Open();

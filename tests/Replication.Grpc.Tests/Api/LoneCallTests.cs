@@ -17,7 +17,7 @@ public sealed class LoneCallTests
 
     [Theory]
     [InlineData(100, true)]
-    [InlineData(12_000, true)]
+    [InlineData(24_000, true)]
     [InlineData(40_000, false)]
     public async Task A_small_write_is_begun_by_the_thread_that_read_it(int bytes, bool isKept)
     {

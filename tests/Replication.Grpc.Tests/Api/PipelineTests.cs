@@ -100,7 +100,7 @@ public class PipelineTests
     }
 
     [Theory]
-    [InlineData("ends")]
+    [InlineData("has ended its side")]
     [InlineData("resets")]
     [InlineData("stays")]
     public async Task A_node_that_stops_keeps_the_stream_until_the_client_hangs_up_or_is_late(string client)
@@ -112,21 +112,25 @@ public class PipelineTests
         MessageReader<PipelinedAnswer> answered = new(answers.Reader, method.ResponseMarshaller, 1024);
         ServedPipeline pipeline = new(api: null!, time, NullLogger.Instance,
             new(calls.Reader, method.RequestMarshaller, 1024), new(answers.Writer, method.ResponseMarshaller));
+        await new MessageWriter<PipelinedCall>(calls.Writer, method.RequestMarshaller).WriteAsync(Put(1), default);
+        if (client == "has ended its side")
+        {
+            await calls.Writer.CompleteAsync();
+        }
 
         Task serving = pipeline.ServeAsync(new CancellationToken(canceled: true));
         await time.Armed;
-        await new MessageWriter<PipelinedCall>(calls.Writer, method.RequestMarshaller).WriteAsync(Put(1), default);
 
         Assert.True(await answered.ReadAsync(default).AsTask().WaitAsync(Patience));
         Assert.Equal(new PipelinedAnswer { Begun = 0 }, answered.Current);
-        Assert.False(serving.IsCompleted);
-        if (client == "stays")
+        Assert.NotSame(serving, await Task.WhenAny(serving, Task.Delay(50)));
+        if (client == "resets")
         {
-            time.Advance(linger);
+            await calls.Writer.CompleteAsync(new IOException("reset"));
         }
         else
         {
-            await calls.Writer.CompleteAsync(client == "resets" ? new IOException("reset") : null);
+            time.Advance(linger);
         }
 
         await serving.WaitAsync(Patience);

@@ -32,7 +32,7 @@ public sealed class CorkTests : IDisposable
     [InlineData(16 << 10, Frame)]
     [InlineData(20_000, 100)]
     [InlineData(20_000, 20_018)]
-    [InlineData(100_000, Frame)]
+    [InlineData(40_000, Frame)]
     public async Task Nothing_else_is_held(int begun, int written)
     {
         await using NetworkStream stream = Connect();
