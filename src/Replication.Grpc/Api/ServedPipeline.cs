@@ -104,7 +104,7 @@ internal sealed class ServedPipeline
                 _calls.Current.Release();
             }
 
-            // One who has only ended its side may have done so long ago, and still waits for answers. Its reset isn't seen.
+            // One who has ended its side may still wait for answers, and its reset isn't seen here.
             await Task.Delay(Timeout.InfiniteTimeSpan, _time, limit.Token).ConfigureAwait(false);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException or RpcException)
