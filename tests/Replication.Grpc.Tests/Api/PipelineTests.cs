@@ -91,11 +91,11 @@ public class PipelineTests
 
         Task stopped = node.Transport.DisposeAsync().AsTask();
         await ReadAsync(stream, 2);
-        stream.Dispose();
-
         Assert.Equal([1ul, 0ul], _answers.Select(a => a.Id));
         Assert.Equal((int)StatusCode.Unavailable, _answers[0].Failure.Code);
         Assert.Equal(1ul, _answers[1].Begun);
+        Assert.False(await stream.Responses.ReadAllAsync([], CancellationToken.None).AsTask().WaitAsync(Patience));
+        stream.ThrowUnlessOk();
         await stopped.WaitAsync(Patience);
     }
 
