@@ -28,6 +28,8 @@ internal sealed record LoadOptions
           --warm-up SECONDS    load of each system before the first pass, from 0 to 600,
                                so that just-in-time compilers are done (default: 30)
           --value-size BYTES   from 8 to 1000000, with commas between (default: 256)
+          --stored-keys NUMBER keys that are written into each store before gets ask for them, from 0 to 10000000;
+                               0: none, gets find only what a load of puts has left (default: 100000)
           --groups NUMBER      stores of Replication that share the clients, from 1 to 1000; each has its leader
                                (default: 1)
           --lease-duration MILLISECONDS
@@ -61,6 +63,8 @@ internal sealed record LoadOptions
     public TimeSpan SystemWarmUp { get; private init; } = TimeSpan.FromSeconds(30);
 
     public IReadOnlyList<int> ValueBytes { get; private init; } = [256];
+
+    public int StoredKeys { get; private init; } = 100_000;
 
     public int Groups { get; private init; } = 1;
 
@@ -97,6 +101,7 @@ internal sealed record LoadOptions
                 {
                     ValueBytes = [.. value.Split(',').Select(size => Number(option, size, 8, 1_000_000))],
                 },
+                "--stored-keys" => options with { StoredKeys = Number(option, value, 0, 10_000_000) },
                 "--groups" => options with { Groups = Number(option, value, 1, 1000) },
                 "--lease-duration" => options with { LeaseMilliseconds = Number(option, value, 0, 1000) },
                 "--flush-time" => options with { FlushTimeMicroseconds = Number(option, value, 0, 100_000) },

@@ -80,6 +80,35 @@ public class ThroughputMeasurementTests
         Assert.Equal(batches.Count, batches.Distinct().Count());
     }
 
+    [Fact]
+    public async Task Before_gets_each_store_has_each_key_written_once_with_the_length_of_the_load()
+    {
+        ConcurrentQueue<string> written = new();
+        AnsweringSystem system = new((client, keys) =>
+        {
+            written.Enqueue($"{client % 3} {keys[0]}");
+            return Task.FromResult(true);
+        });
+        StoredKeys stored = new(system, LoadOptions.Parse(["--groups", "3", "--stored-keys", "1000"]));
+        Workload gets = new(StoreCall.Get, new ClientShape(1, 0), 256);
+
+        await stored.PrepareAsync(gets with { Operation = StoreCall.Put });
+        Assert.Empty(written);
+        await stored.PrepareAsync(gets);
+        await stored.PrepareAsync(gets with { Operation = StoreCall.Put });
+        await stored.PrepareAsync(gets);
+        Assert.Equal(Enumerable.Range(0, 3000).Select(i => $"{i / 1000} key{i % 1000:d8}"), written.Order());
+
+        await stored.PrepareAsync(gets with { Operation = StoreCall.Put, ValueBytes = 16 });
+        await stored.PrepareAsync(gets);
+        Assert.Equal(6000, written.Count);
+    }
+
+    [Fact]
+    public Task Gets_are_not_measured_if_a_key_could_not_be_written() => Assert.ThrowsAsync<InvalidOperationException>(
+        () => new StoredKeys(new AnsweringSystem((_, _) => Task.FromResult(false)), LoadOptions.Parse([]))
+            .PrepareAsync(new Workload(StoreCall.Get, new ClientShape(1, 0), 256)));
+
     private static ThroughputMeasurement Measurement(AnsweringSystem system, string shape)
     {
         LoadOptions options = LoadOptions.Parse(["--clients", shape, "--seconds", "1"]);

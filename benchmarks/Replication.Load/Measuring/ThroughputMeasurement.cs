@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
-using System.Text;
 using KvProcesses.Workloads;
 using Replication.Load.Systems;
 
@@ -39,6 +38,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
 {
     private const int Keys = 100_000;
     private static readonly TimeSpan Rehearsal = TimeSpan.FromMilliseconds(300);
+    private readonly int _keys = load.Operation != StoreCall.Put && options.StoredKeys > 0 ? options.StoredKeys : Keys;
     private volatile LatencyHistogram? _histogram;
     private long _failed;
     private ulong _seed;
@@ -172,15 +172,14 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     }
 
     private KeyValuePair<byte[], byte[]>[] NewPuts() => [.. Enumerable.Range(0, load.Clients.BatchSize).Select(_ =>
-        KeyValuePair.Create(Encoding.ASCII.GetBytes("key00000000"), new byte[load.ValueBytes]))];
+        KeyValuePair.Create(StoredKeys.NewKey(), new byte[load.ValueBytes]))];
 
     // Each put of a batch has its own range of keys: etcd refuses a batch that sets one twice.
-    private static void Fill(KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
+    private void Fill(KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
     {
         for (int i = 0; i < puts.Length; i++)
         {
-            int key = random.Next(Keys * i / puts.Length, Keys * (i + 1) / puts.Length);
-            key.TryFormat(puts[i].Key.AsSpan(3), out _, "d8");
+            StoredKeys.Number(puts[i].Key, random.Next(_keys * i / puts.Length, _keys * (i + 1) / puts.Length));
             BitConverter.TryWriteBytes(puts[i].Value, random.Next());
         }
     }
