@@ -9,28 +9,41 @@ namespace Replication.Groups;
 /// <summary>The linearizable reads of a group: gathered, confirmed together by one round, then held until their index
 /// is applied.</summary>
 /// <remarks>
-/// At most <see cref="RoundsMax"/> rounds are under way; what arrives meanwhile shares the next one (thesis §6.4). A
-/// round that
-/// no leader confirmed is asked again until each read's time runs out.
+/// At most <see cref="RoundsMax"/> rounds are under way; what arrives meanwhile shares the next one (thesis §6.4).
+/// Behind a round of many the next one waits a little for about as many. A round that no leader confirmed is asked
+/// again until each read's time runs out.
 /// </remarks>
 internal sealed class ReadRounds
 {
     private const int RoundsMax = 2;
+
+    // A round costs the nodes about what ten calls do. Fewer than the least are not worth a wait, and more than the
+    // most would leave processors idle.
+    private const int ExpectedMin = 8;
+    private const int ExpectedMax = 128;
+
     private readonly Round[] _asked = new Round[RoundsMax];
     private readonly Queue<Round> _confirmed = new();
     private ItemList<ReadRequest> _waiting;
     private Instant _askAgainAt;
     private Instant _expiryAt = Instant.Never;
     private long _lastReadId;
+    private int _expected;
 
     public bool IsEmpty => _waiting.IsEmpty && _confirmed.Count == 0 && !IsAsking;
 
     private bool IsAsking => !_asked[0].Reads.IsEmpty || !_asked[1].Reads.IsEmpty;
 
     /// <summary>Gets when this wants to be looked at again.</summary>
-    public Instant Deadline => CanAsk ? Instant.Min(_askAgainAt, _expiryAt) : _expiryAt;
+    public Instant Deadline => CanAsk ? Instant.Min(AskAt, _expiryAt) : _expiryAt;
 
     private bool CanAsk => !_waiting.IsEmpty && (_asked[0].Reads.IsEmpty || _asked[1].Reads.IsEmpty);
+
+    private Instant AskAt => IsFewOfExpected && GatherEnd > _askAgainAt ? GatherEnd : _askAgainAt;
+
+    private bool IsFewOfExpected => _expected >= ExpectedMin && _waiting.Count * 8 < _expected * 7;
+
+    private Instant GatherEnd => _waiting.First!.ArrivedAt + GroupSettings.GatherTime(_expected, firstBytes: 0);
 
     public void Add(ReadRequest read, TimeSpan timeout)
     {
@@ -64,13 +77,14 @@ internal sealed class ReadRounds
     public bool TryBegin(Instant now, out long readId)
     {
         readId = 0;
-        if (!CanAsk || now < _askAgainAt)
+        if (!CanAsk || now < AskAt)
         {
             return false;
         }
 
         ref Round round = ref _asked[0].Reads.IsEmpty ? ref _asked[0] : ref _asked[1];
         round = new Round { ReadId = ++_lastReadId, Reads = _waiting };
+        _expected = Math.Min(_waiting.Count, ExpectedMax);
         _waiting = default;
         readId = round.ReadId;
         return true;

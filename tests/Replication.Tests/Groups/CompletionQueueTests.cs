@@ -219,6 +219,28 @@ public class CompletionQueueTests
         .Any(f => f.GetMethod()?.DeclaringType?.DeclaringType == typeof(CompletionQueue));
 
     // A pool thread could be the one that the continuation takes by chance; so could the number of one that has ended.
+    [Fact]
+    public async Task Many_readers_go_on_outside_of_the_step_and_a_few_within_it()
+    {
+        Assert.Equal(15, await ReadersWithinStepAsync(15));
+        Assert.Equal(0, await ReadersWithinStepAsync(16));
+        Assert.Equal(15, await ReadersWithinStepAsync(15));
+    }
+
+    private async Task<int> ReadersWithinStepAsync(int count)
+    {
+        Task<Thread>[] readers = [.. Enumerable.Range(0, count).Select(async _ =>
+        {
+            PooledRead read = ObjectPool<PooledRead>.Rent();
+            ValueTask<ReadPosition> confirmed = read.Begin(_queue, CancellationToken.None);
+            read.Complete(default);
+            await confirmed.ConfigureAwait(false);
+            return Thread.CurrentThread;
+        })];
+        Thread self = OnThreadOfItsOwn(() => _queue.Send(runsAtOnce: true));
+        return (await Task.WhenAll(readers).WaitAsync(TimeSpan.FromSeconds(60))).Count(thread => thread == self);
+    }
+
     private static Thread OnThreadOfItsOwn(Action action)
     {
         Thread thread = new(() => action());

@@ -85,4 +85,53 @@ public sealed class ReadTests
         Assert.True(cluster.RunUntil(() => reads.All(read => read.Position is not null), 0.04));
         Assert.InRange(cluster.Lines.Skip(lines).Count(line => line.Contains(" Heartbeat {")), 2, 4);
     }
+
+    [Theory]
+    [InlineData(7, 1)]
+    [InlineData(8, 7)]
+    [InlineData(80, 70)]
+    [InlineData(1000, 112)]
+    public void Behind_a_round_of_many_the_next_begins_when_most_are_there(int before, int enough)
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = LeaderAfterRound(cluster, before);
+
+        Assert.False(BeginsRound(cluster, leader, enough - 1, 0.0005));
+        Assert.True(BeginsRound(cluster, leader, 1, 0.0001));
+    }
+
+    [Theory]
+    [InlineData(20, 1)]
+    [InlineData(100, 2)]
+    public void A_read_that_nobody_joins_waits_for_its_time_and_the_next_not_at_all(int before, int milliseconds)
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = LeaderAfterRound(cluster, before);
+
+        Assert.False(BeginsRound(cluster, leader, 1, (milliseconds / 1000.0) - 0.0001));
+        Assert.True(BeginsRound(cluster, leader, 0, 0.0002));
+        cluster.RunFor(0.01);
+        Assert.True(BeginsRound(cluster, leader, 1, 0.0001));
+    }
+
+    private static SteppedNode LeaderAfterRound(SteppedCluster cluster, int count)
+    {
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        TestRead[] reads = [.. Enumerable.Range(0, count).Select(_ => leader.Read())];
+        Assert.True(cluster.RunUntil(() => reads.All(read => read.Position is not null)));
+        return leader;
+    }
+
+    private static bool BeginsRound(SteppedCluster cluster, SteppedNode leader, int reads, double seconds)
+    {
+        int lines = cluster.Lines.Count;
+        for (int i = 0; i < reads; i++)
+        {
+            leader.Read();
+        }
+
+        cluster.RunFor(seconds);
+        return cluster.Lines.Skip(lines).Any(line => line.Contains(" Heartbeat {"));
+    }
 }

@@ -11,10 +11,14 @@ namespace Replication.Groups.Shell;
 /// </remarks>
 internal sealed class CompletionQueue
 {
+    // Readers look their keys up when they go on. While many do, this thread would not see to the next round.
+    private const int ReadsAtOnceMax = 15;
+
     private readonly MonotonicClock _clock;
     private Batch _batch;
     private Batch? _spare;
     private int _publishing;
+    private int _reads;
 
     // Whether the callers of the last batch took long.
     private bool _takeLong;
@@ -32,14 +36,23 @@ internal sealed class CompletionQueue
 
     public void Add(IEndedCall call) => _batch.Calls.Add(call);
 
+    /// <summary>Adds a read that may now be answered.</summary>
+    public void AddRead(IEndedCall read)
+    {
+        _reads++;
+        Add(read);
+    }
+
     /// <summary>Publishes what was added since the last time.</summary>
     /// <param name="runsAtOnce">Whether callers have promised not to block: their continuations run within this call,
-    /// those of many that take long on pool threads.</param>
+    /// those of many that take long or read on pool threads.</param>
     /// <param name="isAwaited">Whether this thread has something else to do: many continuations go to the pool.</param>
     public void Send(bool runsAtOnce = false, bool isAwaited = false)
     {
         Batch batch = _batch;
         int count = batch.Calls.Count;
+        bool hasManyReads = _reads > ReadsAtOnceMax;
+        _reads = 0;
         if (count == 0)
         {
             return;
@@ -55,7 +68,7 @@ internal sealed class CompletionQueue
         batch.RunsAtOnce = runsAtOnce;
         Interlocked.Increment(ref _publishing);
         _batch = Interlocked.Exchange(ref _spare, null) ?? new Batch(this);
-        if (runsAtOnce && !isAwaited && !Volatile.Read(ref _takeLong))
+        if (runsAtOnce && !isAwaited && !hasManyReads && !Volatile.Read(ref _takeLong))
         {
             batch.Begin();
         }

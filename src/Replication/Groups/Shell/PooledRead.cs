@@ -42,7 +42,7 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
         if (TryEnd())
         {
             _position = position;
-            _completions.Add(this);
+            _completions.AddRead(this);
         }
         else
         {
