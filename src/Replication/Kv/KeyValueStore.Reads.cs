@@ -31,6 +31,43 @@ public sealed partial class KeyValueStore
             : GetLinearizableAsync(key, mayUseLease, cancellationToken);
     }
 
+    /// <summary>Reads several keys, all from one state, for the wait of one read.</summary>
+    /// <param name="keys">The keys, in any order, also the same one twice; unchanged until the call ends. All their
+    /// values are held in memory.</param>
+    /// <param name="consistency">How fresh the answers must be; linearizable by default.</param>
+    /// <param name="cancellationToken">Stops the wait, nothing else.</param>
+    /// <returns>For each key, in the same order, the value and what was served.</returns>
+    /// <exception cref="ArgumentException">A key is empty or too long; none was read.</exception>
+    /// <exception cref="Errors.ReplicationException">The level can't be met now: QuorumUnavailableException. Safe to
+    /// retry.</exception>
+    public async ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> keys,
+        ReadConsistency consistency = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(keys);
+        for (int i = 0; i < keys.Count; i++)
+        {
+            KeyValueChecks.CheckKey(keys[i], _limits, position: i);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        if (consistency.Level == ReadLevel.ConsistentPrefix)
+        {
+            return Read(keys, consistency.Level, LogId.Zero);
+        }
+
+        bool mayUseLease = consistency.Level == ReadLevel.LeaseLinearizable;
+        if (mayUseLease && TryReadByLease(keys) is { } results)
+        {
+            return results;
+        }
+
+        _group.ThrowIfUnreadable();
+        ReadPosition position = await _group.ReadIndexAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
+        return Read(keys, LevelOf(position), position.AppliedId);
+    }
+
     /// <summary>Reads the keys of a range in order, all from one state.</summary>
     /// <param name="from">The first key, included; empty for the first of all.</param>
     /// <param name="to">The end, excluded; empty for no end.</param>
@@ -91,9 +128,11 @@ public sealed partial class KeyValueStore
     {
         _group.ThrowIfUnreadable();
         ReadPosition position = await _group.ReadIndexAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
-        ReadLevel level = position.IsByLease ? ReadLevel.LeaseLinearizable : ReadLevel.Linearizable;
-        return Read(key, level, position.AppliedId);
+        return Read(key, LevelOf(position), position.AppliedId);
     }
+
+    private static ReadLevel LevelOf(in ReadPosition position) =>
+        position.IsByLease ? ReadLevel.LeaseLinearizable : ReadLevel.Linearizable;
 
     private KeyValueReadResult? TryReadByLease(ReadOnlyMemory<byte> key)
     {
@@ -107,12 +146,43 @@ public sealed partial class KeyValueStore
         return _group.EndLeaseRead(published.Term) ? result : null;
     }
 
+    private KeyValueReadResult[]? TryReadByLease(IReadOnlyList<ReadOnlyMemory<byte>> keys)
+    {
+        LogId published = _group.BeginLeaseRead();
+        if (published == LogId.Zero)
+        {
+            return null;
+        }
+
+        KeyValueReadResult[] results = Read(keys, ReadLevel.LeaseLinearizable, published);
+        return _group.EndLeaseRead(published.Term) ? results : null;
+    }
+
     /// <summary>Reads from what is published now. Entries without a command don't reach the engine, hence the applied
     /// id beside it.</summary>
     private KeyValueReadResult Read(ReadOnlyMemory<byte> key, ReadLevel level, LogId applied)
     {
         _group.ThrowIfUnreadable();
         using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
+        return Read(snapshot, key, level, applied);
+    }
+
+    private KeyValueReadResult[] Read(IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadLevel level, LogId applied)
+    {
+        _group.ThrowIfUnreadable();
+        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
+        KeyValueReadResult[] results = new KeyValueReadResult[keys.Count];
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = Read(snapshot, keys[i], level, applied);
+        }
+
+        return results;
+    }
+
+    private KeyValueReadResult Read(
+        IKeyValueSnapshot snapshot, ReadOnlyMemory<byte> key, ReadLevel level, LogId applied)
+    {
         bool found;
         KeyValueRecord record;
         try

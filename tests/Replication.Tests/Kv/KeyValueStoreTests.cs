@@ -90,12 +90,64 @@ public sealed class KeyValueStoreTests : IDisposable
         Assert.Equal(2, _group.ReadIndexCalls);
     }
 
+    [Theory]
+    [InlineData("prefix", "old", ReadLevel.ConsistentPrefix, 0)]
+    [InlineData("linearizable", "new", ReadLevel.Linearizable, 1)]
+    [InlineData("lease", "old", ReadLevel.LeaseLinearizable, 0)]
+    [InlineData("lease that ends meanwhile", "new", ReadLevel.Linearizable, 1)]
+    public async Task Several_keys_are_read_in_their_order_for_one_wait(
+        string asked, string value, ReadLevel served, int waits)
+    {
+        await _store.WriteAsync(new KeyValueBatch().Put(Bytes("k"), Bytes("old")).Put(Bytes("a"), Bytes("other")));
+        _group.IsLagging = true;
+        await _store.PutAsync(Bytes("k"), Bytes("new"));
+        _group.Lease = () => asked != "lease that ends meanwhile";
+
+        IReadOnlyList<KeyValueReadResult> reads = await _store.MultiGetAsync(
+            [Bytes("k"), Bytes("absent"), Bytes("a"), Bytes("k")],
+            asked switch
+            {
+                "prefix" => ReadConsistency.ConsistentPrefix,
+                "linearizable" => ReadConsistency.Linearizable,
+                _ => ReadConsistency.LeaseLinearizable,
+            });
+
+        Assert.Equal([value, null, "other", value], reads.Select(read => read.Found ? Text(read.Value) : null));
+        Assert.All(reads, read => Assert.Equal((served, 1L + waits), (read.Level, read.AppliedId.Index.Value)));
+        Assert.Equal(waits, _group.ReadIndexCalls);
+    }
+
+    [Fact]
+    public async Task Several_keys_are_read_from_one_state()
+    {
+        await _store.PutAsync(Bytes("k"), Bytes("0"));
+        int writes = 0;
+        MeddlingKeys keys = new(() => _store.PutAsync(Bytes("k"), Bytes($"{++writes}")).AsTask());
+
+        IReadOnlyList<KeyValueReadResult> reads = await _store.MultiGetAsync(keys);
+
+        Assert.Equal(reads[0].Version, reads[1].Version);
+        Assert.True((await _store.GetAsync(Bytes("k"))).Version > reads[1].Version);
+    }
+
+    [Fact]
+    public async Task A_bad_key_among_several_is_named_by_its_place()
+    {
+        ArgumentException error =
+            await Assert.ThrowsAsync<ArgumentException>(async () => await _store.MultiGetAsync([Bytes("k"), default]));
+
+        Assert.Contains(" 1 is empty", error.Message, StringComparison.Ordinal);
+        Assert.Equal(0, _group.ReadIndexCalls);
+        Assert.Empty(await _store.MultiGetAsync([]));
+    }
+
     [Fact]
     public async Task A_read_that_no_quorum_confirms_fails_and_never_answers_with_less()
     {
         await _store.PutAsync(Bytes("k"), Bytes("v"));
         _group.ReadFailure = new QuorumUnavailableException("no quorum", RejectReason.NoQuorum, default);
         await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await _store.GetAsync(Bytes("k")));
+        await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await _store.MultiGetAsync([Bytes("k")]));
         await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await _store.ScanAsync(default, default, 1));
         Assert.True((await _store.GetAsync(Bytes("k"), ReadConsistency.ConsistentPrefix)).Found);
     }
@@ -285,4 +337,18 @@ public sealed class KeyValueStoreTests : IDisposable
 
     private KeyValueStore Open(KeyValueLimits limits) =>
         new(_group, _replica.Engine, limits, new NodeId(3), TimeSpan.FromHours(1));
+
+    /// <summary>The same key twice; whenever one is looked at, a write is done first.</summary>
+    private sealed class MeddlingKeys(Func<Task> write)
+        : List<ReadOnlyMemory<byte>>([Bytes("k"), Bytes("k")]), IReadOnlyList<ReadOnlyMemory<byte>>
+    {
+        ReadOnlyMemory<byte> IReadOnlyList<ReadOnlyMemory<byte>>.this[int index]
+        {
+            get
+            {
+                Assert.True(write().IsCompletedSuccessfully);
+                return this[index];
+            }
+        }
+    }
 }

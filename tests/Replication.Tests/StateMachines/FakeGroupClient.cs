@@ -34,6 +34,9 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
 
     public Exception? ReadFailure { get; set; }
 
+    /// <summary>Gets or sets what tells, after a read, whether the lease still holds; null for no lease.</summary>
+    public Func<bool>? Lease { get; set; }
+
     public int ReadIndexCalls { get; private set; }
 
     public byte[] LastPayload { get; private set; } = [];
@@ -78,9 +81,9 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
         };
     }
 
-    public override LogId BeginLeaseRead() => LogId.Zero;
+    public override LogId BeginLeaseRead() => Lease is null ? LogId.Zero : replica.AppliedId;
 
-    public override bool EndLeaseRead(Term term) => false;
+    public override bool EndLeaseRead(Term term) => Lease!();
 
     public override ValueTask<ReadPosition> ReadIndexAsync(bool mayUseLease, CancellationToken cancellationToken)
     {

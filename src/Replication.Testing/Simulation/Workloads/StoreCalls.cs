@@ -78,7 +78,9 @@ internal static class StoreCalls
         bool isCounter = record.Kind == OperationKind.ReadCounter;
         ReadOnlyMemory<byte> key = isCounter
             ? KeyValueForms.CounterKey(record.Key) : KeyValueForms.RegisterKey(record.Key);
-        KeyValueReadResult read = await store.GetAsync(key, consistency).ConfigureAwait(false);
+        KeyValueReadResult read = record.Key % 2 == 0
+            ? await store.GetAsync(key, consistency).ConfigureAwait(false)
+            : (await store.MultiGetAsync([KeyValueForms.RegisterKey(0), key], consistency).ConfigureAwait(false))[1];
         if (read.Level == ReadLevel.LeaseLinearizable)
         {
             cluster.Probes.Reached(Probe.ReadByLease);
