@@ -29,7 +29,8 @@ public sealed class ReplicationClientOptions
     /// <value>The default value is 1 s. From 10 ms to 60 s.</value>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>Gets or sets the connections to each node; calls take turns.</summary>
+    /// <summary>Gets or sets the connections to each node; calls take turns, up to 64 small ones that can
+    /// leave together at a time.</summary>
     /// <value>The default value is 1. From 1 to 64.</value>
     public int ConnectionsPerNode { get; set; } = 1;
 

@@ -37,6 +37,9 @@ internal interface IServedStore
     ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency,
         CancellationToken cancellationToken);
 
+    ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadConsistency consistency, CancellationToken cancellationToken);
+
     ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
             CancellationToken cancellationToken);

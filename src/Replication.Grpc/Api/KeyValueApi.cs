@@ -64,6 +64,49 @@ internal sealed class KeyValueApi(
         return new PipelinedAnswer { Write = await write.ConfigureAwait(false) };
     }
 
+    /// <summary>Answers gets of one group and level by one read.</summary>
+    /// <returns>Their answers, in order; null if the read failed for what may be the fault of one key.</returns>
+    /// <exception cref="RpcException">The status with which each call alone would have ended.</exception>
+    public async ValueTask<PipelinedAnswer[]?> AnswerGetsAsync(
+        PipelinedCall[] gets, CancellationToken cancellationToken)
+    {
+        string group = gets[0].Get.Group;
+        IServedStore store = StoreOf(group);
+        ReadConsistency consistency = ConsistencyOf(gets[0].Get.Level, group);
+        IReadOnlyList<KeyValueReadResult> results;
+        try
+        {
+            results = await store
+                .MultiGetAsync(Array.ConvertAll(gets, get => get.Get.Key.Memory), consistency, cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is ArgumentException or Errors.StorageCorruptedException)
+        {
+            return null;
+        }
+        catch (Exception e) when (errors.Explain(e, group, WriteOutcome.Unspecified) is { } explained)
+        {
+            throw explained;
+        }
+
+        ResponseHeader header = HeaderOf(group, results[0]);
+        PipelinedAnswer[] answers = new PipelinedAnswer[gets.Length];
+        for (int i = 0; i < answers.Length; i++)
+        {
+            answers[i] = new PipelinedAnswer { Id = gets[i].Id, Get = ResponseOf(results[i], header) };
+        }
+
+        return answers;
+    }
+
+    private static GetResponse ResponseOf(in KeyValueReadResult result, ResponseHeader header) => new()
+    {
+        Header = header,
+        Found = result.Found,
+        Value = ApiConversions.Wrap(result.Value),
+        Version = result.Version.Value,
+    };
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<GetResponse> GetAsync(GetRequest request, CancellationToken cancellationToken)
     {
@@ -73,13 +116,7 @@ internal sealed class KeyValueApi(
         {
             KeyValueReadResult result = await store.GetAsync(request.Key.Memory, consistency, cancellationToken)
                 .ConfigureAwait(false);
-            return new GetResponse
-            {
-                Header = HeaderOf(request.Group, result.AppliedId, (ReadLevel)result.Level, default),
-                Found = result.Found,
-                Value = ApiConversions.Wrap(result.Value),
-                Version = result.Version.Value,
-            };
+            return ResponseOf(result, HeaderOf(request.Group, result));
         }
         catch (Exception e) when (errors.Explain(e, request.Group, WriteOutcome.Unspecified) is { } explained)
         {
@@ -306,6 +343,9 @@ internal sealed class KeyValueApi(
     private ReadConsistency ConsistencyOf(ReadLevel level, string group) => level.ToStore() ?? throw errors.Of(
         group, RejectReason.InvalidArgument, WriteOutcome.Unspecified,
             $"Read level {(int)level} isn't known to this node.");
+
+    private ResponseHeader HeaderOf(string group, in KeyValueReadResult result) =>
+        HeaderOf(group, result.AppliedId, (ReadLevel)result.Level, default);
 
     private ResponseHeader HeaderOf(string group, LogId applied, ReadLevel level, NodeId leader) => new()
     {

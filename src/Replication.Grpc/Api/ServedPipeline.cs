@@ -1,4 +1,5 @@
 using System.IO.Pipelines;
+using System.Runtime.InteropServices;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
@@ -11,6 +12,9 @@ namespace Replication.Grpc.Api;
 internal sealed class ServedPipeline
 {
     private const int CallsMax = 4096;
+
+    // Gets that share a read are looked up by one thread, one after the other.
+    private const int SharedGetsMax = 64;
     private static readonly TimeSpan LingerMax = TimeSpan.FromMilliseconds(250);
     private readonly KeyValueApi _api;
     private readonly TimeProvider _time;
@@ -64,7 +68,7 @@ internal sealed class ServedPipeline
         {
             // What is under way ends now, and is answered if somebody is left to read it.
             await EndAllAsync().ConfigureAwait(false);
-            _answers.Add(new PipelinedAnswer { Begun = begun }, KeyValueMethods.Pipeline.ResponseMarshaller);
+            _answers.Add([new PipelinedAnswer { Begun = begun }], KeyValueMethods.Pipeline.ResponseMarshaller);
             await LingerAsync().ConfigureAwait(false);
         }
         finally
@@ -121,11 +125,30 @@ internal sealed class ServedPipeline
         }
 
         using HeldCalls held = ReplicaHost.HoldCalls();
-        foreach (PipelinedCall call in calls)
+        for (ReadOnlySpan<PipelinedCall> rest = CollectionsMarshal.AsSpan(calls); !rest.IsEmpty;)
         {
-            _ = AnswerAsync(call, _deadlines.After(call.TimeoutMs));
+            CancellationToken deadline = _deadlines.After(rest[0].TimeoutMs);
+            int count = CountAlike(rest);
+            _ = count == 1 ? AnswerAsync(rest[0], deadline) : AnswerGetsAsync([.. rest[..count]], deadline);
+            rest = rest[count..];
         }
     }
+
+    // All have arrived, so that a read that begins now is late enough for each.
+    private static int CountAlike(ReadOnlySpan<PipelinedCall> calls)
+    {
+        int count = 1;
+        while (count < Math.Min(calls.Length, SharedGetsMax) && AreAlikeGets(calls[0], calls[count]))
+        {
+            count++;
+        }
+
+        return count;
+    }
+
+    private static bool AreAlikeGets(PipelinedCall one, PipelinedCall other) =>
+        one.Get is { } first && other.Get is { } second
+        && first.Group == second.Group && first.Level == second.Level && one.TimeoutMs == other.TimeoutMs;
 
     private async Task AnswerAsync(PipelinedCall call, CancellationToken cancellationToken)
     {
@@ -134,37 +157,74 @@ internal sealed class ServedPipeline
         {
             answer = await _api.AnswerAsync(call, cancellationToken).ConfigureAwait(false);
         }
-        catch (RpcException e)
-        {
-            answer = new PipelinedAnswer { Failure = ErrorDetails.ToFailure(e) };
-        }
-        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
-        {
-            answer = _isEnding
-                ? FailureOf(StatusCode.Unavailable, "The server is stopping.")
-                : FailureOf(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
-        }
         catch (Exception e)
         {
-            // The top of the call: a handler's bug ends its call, not the stream.
-            _logger.HandlerFailed(KeyValueMethods.Pipeline.FullName, e);
-            answer = FailureOf(StatusCode.Unknown, "The handler failed.");
+            answer = new PipelinedAnswer { Failure = FailureOf(e, cancellationToken) };
         }
 
         answer.Id = call.Id;
-        call.Release();
-        _answers.Add(answer, KeyValueMethods.Pipeline.ResponseMarshaller, Volatile.Read(ref _underWay) == 1);
-        End();
+        Answer([call], [answer]);
     }
 
-    private static PipelinedAnswer FailureOf(StatusCode code, string message) =>
-        new() { Failure = new CallFailure { Code = (int)code, Message = message } };
-
-    private void End()
+    private async Task AnswerGetsAsync(PipelinedCall[] gets, CancellationToken cancellationToken)
     {
+        PipelinedAnswer[]? answers;
+        try
+        {
+            answers = await _api.AnswerGetsAsync(gets, cancellationToken).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            answers = Fail(gets, FailureOf(e, cancellationToken));
+        }
+
+        if (answers is not null)
+        {
+            Answer(gets, answers);
+            return;
+        }
+
+        foreach (PipelinedCall get in gets)
+        {
+            _ = AnswerAsync(get, cancellationToken);
+        }
+    }
+
+    private static PipelinedAnswer[] Fail(PipelinedCall[] calls, CallFailure failure) =>
+        Array.ConvertAll(calls, call => new PipelinedAnswer { Id = call.Id, Failure = failure });
+
+    private CallFailure FailureOf(Exception error, CancellationToken cancellationToken)
+    {
+        switch (error)
+        {
+            case RpcException known:
+                return ErrorDetails.ToFailure(known);
+            case OperationCanceledException when cancellationToken.IsCancellationRequested:
+                return _isEnding
+                    ? FailureOf(StatusCode.Unavailable, "The server is stopping.")
+                    : FailureOf(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
+            default:
+                // The top of the call: a handler's bug ends its call, not the stream.
+                _logger.HandlerFailed(KeyValueMethods.Pipeline.FullName, error);
+                return FailureOf(StatusCode.Unknown, "The handler failed.");
+        }
+    }
+
+    private static CallFailure FailureOf(StatusCode code, string message) =>
+        new() { Code = (int)code, Message = message };
+
+    private void Answer(ReadOnlySpan<PipelinedCall> calls, ReadOnlySpan<PipelinedAnswer> answers)
+    {
+        foreach (PipelinedCall call in calls)
+        {
+            call.Release();
+        }
+
+        _answers.Add(answers, KeyValueMethods.Pipeline.ResponseMarshaller, Volatile.Read(ref _underWay) == 1);
         lock (_lock)
         {
-            if (--_underWay <= _awaitedCount)
+            _underWay -= calls.Length;
+            if (_underWay <= _awaitedCount)
             {
                 _awaited?.TrySetResult();
             }

@@ -49,6 +49,11 @@ internal sealed class ServedReplicaHost(ReplicaHost host) : IServedHost
             ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
             store.GetAsync(key, consistency, cancellationToken);
 
+        public ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetAsync(
+            IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadConsistency consistency,
+            CancellationToken cancellationToken) =>
+            store.MultiGetAsync(keys, consistency, cancellationToken);
+
         public ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(
             ReadOnlyMemory<byte> from,
             ReadOnlyMemory<byte> to,

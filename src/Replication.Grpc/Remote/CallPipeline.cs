@@ -35,6 +35,9 @@ internal sealed class CallPipeline : IDisposable
         _outlet = new FrameOutlet(frames => _stream!.WriteFramesAsync(frames), Refuse);
     }
 
+    /// <summary>Gets <see cref="FrameOutlet.HasRoomInNextWrite"/>.</summary>
+    public bool HasRoomInNextWrite => _outlet.HasRoomInNextWrite;
+
     /// <summary>Makes a call.</summary>
     /// <param name="call">The call; number and time are set here. Free when this method returns.</param>
     /// <param name="options">Its time and token.</param>
@@ -58,7 +61,7 @@ internal sealed class CallPipeline : IDisposable
             call.Id = pending.Id = ++_sent;
             _calls.Add(pending.Id, pending);
             SetAlarm(pending.Due);
-            _outlet.Add(call, KeyValueMethods.Pipeline.RequestMarshaller, _calls.Count == 1);
+            _outlet.Add([call], KeyValueMethods.Pipeline.RequestMarshaller, _calls.Count == 1);
         }
 
         if (pending.Id == 1)
@@ -259,7 +262,8 @@ internal sealed class CallPipeline : IDisposable
             }
         }
 
-        public void Queue() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: true);
+        // In one line with the outlet's next write: what those who are answered together call next leaves together.
+        public void Queue() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
 
         public void Execute()
         {

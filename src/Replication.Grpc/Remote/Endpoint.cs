@@ -38,10 +38,11 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     public long AvoidedUntil { get; set; }
 
-    /// <summary>Gets the connection whose turn it is.</summary>
-    public NodeConnection Connection => _connections.Length == 1
-        ? _connections[0]
-        : _connections[Interlocked.Increment(ref _turn) % (uint)_connections.Length];
+    /// <summary>Gets the connection whose turn it is. A turn lasts while its calls can leave in one write.</summary>
+    public NodeConnection Connection =>
+        At(Volatile.Read(ref _turn)) is var current && (_connections.Length == 1 || current.HasRoomInNextWrite)
+            ? current
+            : At(Interlocked.Increment(ref _turn));
 
     public void Dispose()
     {
@@ -50,6 +51,8 @@ internal sealed class Endpoint : IDisposable
             connection.Dispose();
         }
     }
+
+    private NodeConnection At(uint turn) => _connections[turn % (uint)_connections.Length];
 
     private static SslClientAuthenticationOptions? TlsOf(
         Uri address, ReplicationClientOptions options, TimeProvider time, ILogger logger)

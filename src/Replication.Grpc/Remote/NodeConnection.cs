@@ -14,6 +14,9 @@ internal sealed class NodeConnection(GrpcChannel channel, TimeProvider time) : I
     /// <summary>Gets the way for calls that take no part in the stream.</summary>
     public GrpcChannel Channel { get; } = channel;
 
+    /// <summary>Gets <see cref="FrameOutlet.HasRoomInNextWrite"/> of the stream.</summary>
+    public bool HasRoomInNextWrite => Volatile.Read(ref _pipeline)?.HasRoomInNextWrite == true;
+
     /// <summary>Makes a call on the stream; opens a new one if the last has ended.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
     /// <exception cref="OperationCanceledException">The caller's token fired; the server may have done the

@@ -10,6 +10,8 @@ namespace Replication.Grpc.Wire;
 internal sealed class FrameOutlet(Func<ReadOnlyMemory<byte>, ValueTask> write, Action failed) : IThreadPoolWorkItem
 {
     private const int WaitingBytesMax = 1 << 20;
+    private const int SharedWriteMessages = 64;
+    private const int SharedWriteBytes = 8 << 10;
     private readonly Lock _lock = new();
     private PooledWriter _waiting = new();
     private PooledWriter _leaving = new();
@@ -20,12 +22,17 @@ internal sealed class FrameOutlet(Func<ReadOnlyMemory<byte>, ValueTask> write, A
     private bool _isClosed;
     private bool _isWriting;
 
-    /// <summary>Adds a message; it waits until the outlet opens.</summary>
-    /// <param name="message">The message; free when the call returns.</param>
-    /// <param name="marshaller">Writes it.</param>
-    /// <param name="isLone">Whether no other is expected soon: it leaves within this call. Otherwise threads that have
+    /// <summary>Gets whether a few small messages are about to leave, so that one more would cost no write of its own.
+    /// A hint: it may be wrong at once.</summary>
+    public bool HasRoomInNextWrite =>
+        _isWriting && _added - _taken is > 0 and < SharedWriteMessages && _waiting.Count < SharedWriteBytes;
+
+    /// <summary>Adds messages; they wait until the outlet opens.</summary>
+    /// <param name="messages">The messages; free when the call returns.</param>
+    /// <param name="marshaller">Writes them.</param>
+    /// <param name="isLone">Whether no other is expected soon: they leave within this call. Otherwise threads that have
     /// work now get their turn to add theirs.</param>
-    public void Add<T>(T message, Marshaller<T> marshaller, bool isLone = false)
+    public void Add<T>(ReadOnlySpan<T> messages, Marshaller<T> marshaller, bool isLone = false)
     {
         lock (_lock)
         {
@@ -34,8 +41,12 @@ internal sealed class FrameOutlet(Func<ReadOnlyMemory<byte>, ValueTask> write, A
                 return;
             }
 
-            MessageFrame.Write(message, marshaller, _waiting);
-            _added++;
+            foreach (T message in messages)
+            {
+                MessageFrame.Write(message, marshaller, _waiting);
+                _added++;
+            }
+
             if (!_isOpen || _isWriting)
             {
                 return;

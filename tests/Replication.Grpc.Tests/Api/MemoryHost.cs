@@ -41,6 +41,9 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
     /// <summary>Gets or sets what the next reads throw.</summary>
     public Func<Exception?> OnRead { get; set; } = () => null;
 
+    /// <summary>Gets or sets what runs before so many keys are read together.</summary>
+    public Func<int, CancellationToken, Task> BeforeMultiGet { get; set; } = (_, _) => Task.CompletedTask;
+
     /// <summary>Gets or sets what runs after a write was executed and before it is answered.</summary>
     public Func<CancellationToken, Task> AfterWrite { get; set; } = _ => Task.CompletedTask;
 
@@ -115,6 +118,13 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
                 Node = NodeId,
             });
         }
+    }
+
+    public async ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetAsync(
+        IReadOnlyList<ReadOnlyMemory<byte>> keys, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        await BeforeMultiGet(keys.Count, cancellationToken);
+        return await Task.WhenAll(keys.Select(key => GetAsync(key, consistency, cancellationToken).AsTask()));
     }
 
     public ValueTask<IReadOnlyList<KeyValueItem>> ScanAsync(

@@ -83,11 +83,26 @@ public class FrameOutletTests
         _outlet.Open();
         Add(1);
         Assert.True(_outlet.WaitForRoomAsync().IsCompleted);
-        _outlet.Add(new byte[2 << 20], RawMarshaller.Instance, isLone: true);
+        _outlet.Add([new byte[2 << 20]], RawMarshaller.Instance, isLone: true);
         Task room = _outlet.WaitForRoomAsync();
         Assert.False(room.IsCompleted);
         _running.Dequeue().SetResult();
         await room.WaitAsync(TimeSpan.FromSeconds(60));
+    }
+
+    [Theory]
+    [InlineData(1, 64)]
+    [InlineData(3000, 3)]
+    public void The_next_write_has_room_while_a_few_small_messages_wait_for_it(int bytes, int enough)
+    {
+        Add(1);
+        Assert.False(_outlet.HasRoomInNextWrite);
+        _outlet.Open();
+        for (int waiting = 0; waiting <= enough; waiting++)
+        {
+            Assert.Equal(waiting > 0 && waiting < enough, _outlet.HasRoomInNextWrite);
+            _outlet.Add([new byte[bytes]], RawMarshaller.Instance);
+        }
     }
 
     // The first of them leaves within the call, so that the test needs no other thread.
@@ -95,7 +110,7 @@ public class FrameOutletTests
     {
         for (int i = 0; i < count; i++)
         {
-            _outlet.Add(new byte[] { 1 }, RawMarshaller.Instance, isLone: true);
+            _outlet.Add([new byte[] { 1 }], RawMarshaller.Instance, isLone: true);
         }
     }
 

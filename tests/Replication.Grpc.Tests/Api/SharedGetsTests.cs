@@ -1,0 +1,131 @@
+using System.Collections.Concurrent;
+using System.IO.Pipelines;
+using Google.Protobuf;
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Errors;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Wire;
+using Replication.Raft.Primitives;
+
+namespace Replication.Grpc.Tests.Api;
+
+/// <summary>Gets of a stream that arrive together.</summary>
+public sealed class SharedGetsTests
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private readonly MemoryHost _host = new(1, leader: 1);
+    private readonly ConcurrentQueue<int> _shared = new();
+
+    public SharedGetsTests() => _host.BeforeMultiGet = (keys, _) =>
+    {
+        _shared.Enqueue(keys);
+        return Task.CompletedTask;
+    };
+
+    [Fact]
+    public async Task They_share_reads_of_up_to_64_and_each_has_its_own_answer()
+    {
+        string[] keys = [.. Enumerable.Range(0, 100).Select(number => $"key{number}")];
+
+        PipelinedAnswer[] answers = await AnswersAsync([.. keys[1..].Select(Put), .. keys.Select(key => Get(key))]);
+
+        Assert.Equal([64, 36], _shared);
+        Assert.Equal(["", .. keys[1..]], answers[^100..].Select(answer => answer.Get.Value.ToStringUtf8()));
+        Assert.Equal(keys.Select(key => key != "key0"), answers[^100..].Select(answer => answer.Get.Found));
+    }
+
+    [Fact]
+    public async Task None_gets_the_level_the_group_or_the_time_of_another()
+    {
+        PipelinedAnswer[] answers = await AnswersAsync(
+        [
+            Get("a", ReadLevel.ConsistentPrefix), Get("a"), Get("a", group: "nope"), Get("a"),
+            Get("a", timeoutMs: 60_000), Put("a"), Get("a", timeoutMs: 60_000),
+        ]);
+
+        Assert.Empty(_shared);
+        Assert.Equal(
+            [ReadLevel.ConsistentPrefix, ReadLevel.Linearizable], answers[..2].Select(a => a.Get.Header.Level));
+        Assert.Equal(RejectReason.UnknownGroup, answers[2].Failure.Error.Reason);
+    }
+
+    [Fact]
+    public async Task A_bad_key_fails_its_own_call_alone()
+    {
+        PipelinedAnswer[] answers = await AnswersAsync([Get("a"), Get(""), Get("b")]);
+
+        Assert.Equal([3], _shared);
+        Assert.Equal([null, RejectReason.InvalidArgument, null], answers.Select(a => a.Failure?.Error.Reason));
+    }
+
+    [Fact]
+    public async Task A_damaged_value_fails_no_call_for_another()
+    {
+        _host.BeforeMultiGet = (_, _) => throw new StorageCorruptedException("values", 0, "it is damaged.");
+
+        Assert.All(await AnswersAsync([Get("a"), Get("b")]), answer => Assert.NotNull(answer.Get));
+    }
+
+    [Theory]
+    [InlineData("no quorum", (int)StatusCode.Unavailable)]
+    [InlineData("no time", (int)StatusCode.DeadlineExceeded)]
+    [InlineData("a bug", (int)StatusCode.Unknown)]
+    public async Task What_fails_the_read_fails_each_call(string cause, int code)
+    {
+        _host.BeforeMultiGet = (_, token) => cause switch
+        {
+            "no quorum" => throw new QuorumUnavailableException(cause, Primitives.RejectReason.NoQuorum, default),
+            "no time" => Task.Delay(Timeout.Infinite, token),
+            _ => throw new InvalidOperationException(cause),
+        };
+
+        PipelinedAnswer[] answers = await AnswersAsync([Get("a", timeoutMs: 1), Get("b", timeoutMs: 1)]);
+
+        Assert.Equal([code, code], answers.Select(answer => answer.Failure.Code));
+    }
+
+    private static PipelinedCall Get(
+        string key, ReadLevel level = default, string group = MemoryHost.Group, uint timeoutMs = 0) => new()
+        {
+            TimeoutMs = timeoutMs,
+            Get = new GetRequest { Group = group, Key = ByteString.CopyFromUtf8(key), Level = level },
+        };
+
+    private static PipelinedCall Put(string key) => new()
+    {
+        Put = new PutRequest
+        {
+            Group = MemoryHost.Group, Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFromUtf8(key),
+        },
+    };
+
+    // One read of the stream finds all calls; the answers are in their order.
+    private async Task<PipelinedAnswer[]> AnswersAsync(PipelinedCall[] calls)
+    {
+        Method<PipelinedCall, PipelinedAnswer> method = KeyValueMethods.Pipeline;
+        (Pipe input, Pipe output) = (new(), new());
+        foreach ((int index, PipelinedCall call) in calls.Index())
+        {
+            call.Id = (ulong)index + 1;
+            MessageFrame.Write(call, method.RequestMarshaller, input.Writer);
+        }
+
+        await input.Writer.CompleteAsync();
+        (NodeId self, NodeAddresses addresses) = (new(1), new());
+        KeyValueApi api = new(self, addresses, new ApiErrors(self, addresses), TimeProvider.System, NullLogger.Instance)
+        {
+            Host = _host,
+        };
+        ServedPipeline pipeline = new(api, TimeProvider.System, NullLogger.Instance,
+            new(input.Reader, method.RequestMarshaller, 1000), new(output.Writer, method.ResponseMarshaller));
+        await pipeline.ServeAsync(CancellationToken.None).WaitAsync(Patience);
+        await output.Writer.CompleteAsync();
+
+        List<PipelinedAnswer> answers = [];
+        await new MessageReader<PipelinedAnswer>(output.Reader, method.ResponseMarshaller, 1000)
+            .ReadAllAsync(answers, CancellationToken.None);
+        Assert.Equal(Enumerable.Range(1, calls.Length), answers.Select(answer => (int)answer.Id).Order());
+        return [.. answers.OrderBy(answer => answer.Id)];
+    }
+}
