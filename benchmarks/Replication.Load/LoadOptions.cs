@@ -28,8 +28,9 @@ internal sealed record LoadOptions
           --warm-up SECONDS    load of each system before the first pass, from 0 to 600,
                                so that just-in-time compilers are done (default: 30)
           --value-size BYTES   from 8 to 1000000, with commas between (default: 256)
-          --stored-keys NUMBER keys that are written into each store before gets ask for them, from 0 to 10000000;
-                               0: none, gets find only what a load of puts has left (default: 100000)
+          --stored-keys NUMBER keys that are written first, for gets to find, from 0 to 1000000: for each value
+                               size, 128 MiB at most, shared among the groups; 0: gets ask for the keys of
+                               puts, which are absent without such a load (default: 100000)
           --groups NUMBER      stores of Replication that share the clients, from 1 to 1000; each has its leader
                                (default: 1)
           --lease-duration MILLISECONDS
@@ -101,7 +102,7 @@ internal sealed record LoadOptions
                 {
                     ValueBytes = [.. value.Split(',').Select(size => Number(option, size, 8, 1_000_000))],
                 },
-                "--stored-keys" => options with { StoredKeys = Number(option, value, 0, 10_000_000) },
+                "--stored-keys" => options with { StoredKeys = Number(option, value, 0, 1_000_000) },
                 "--groups" => options with { Groups = Number(option, value, 1, 1000) },
                 "--lease-duration" => options with { LeaseMilliseconds = Number(option, value, 0, 1000) },
                 "--flush-time" => options with { FlushTimeMicroseconds = Number(option, value, 0, 100_000) },

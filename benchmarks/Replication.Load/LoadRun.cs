@@ -12,7 +12,6 @@ namespace Replication.Load;
 internal sealed class LoadRun(LoadOptions options, LoadReport report)
 {
     private readonly List<(ILoadedSystem System, SystemReport Report)> _systems = [];
-    private readonly Dictionary<ILoadedSystem, StoredKeys> _keys = [];
 
     /// <summary>Measures into the report.</summary>
     public async Task RunAsync()
@@ -69,11 +68,14 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
         report.Systems.Add(system.Name, measured);
         await system.StartAsync(directory);
         measured.Description = system.Description;
-        _keys.Add(system, new StoredKeys(system, options));
         Workload[] loads = [.. LoadsOf(system)];
+        foreach (Workload load in loads.Where(l => l.Operation != StoreCall.Put).DistinctBy(l => l.ValueBytes))
+        {
+            await new LoadKeys(load, options).StoreAsync(system);
+        }
+
         foreach (Workload load in loads)
         {
-            await _keys[system].PrepareAsync(load);
             await new ThroughputMeasurement(system, load, options).WarmUpAsync(options.SystemWarmUp / loads.Length);
         }
     }
@@ -98,7 +100,6 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
                     continue;
                 }
 
-                await _keys[system].PrepareAsync(load);
                 ThroughputResult result = await new ThroughputMeasurement(system, load, options).RunAsync(pass);
                 measured.Throughput.Add(result);
                 Console.WriteLine(string.Create(

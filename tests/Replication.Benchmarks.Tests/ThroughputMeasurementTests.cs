@@ -80,34 +80,37 @@ public class ThroughputMeasurementTests
         Assert.Equal(batches.Count, batches.Distinct().Count());
     }
 
-    [Fact]
-    public async Task Before_gets_each_store_has_each_key_written_once_with_the_length_of_the_load()
+    [Theory]
+    [InlineData(256, 1, 150)]
+    [InlineData(16, 4, 148)]
+    [InlineData(1_000_000, 1, 134)]
+    public async Task Gets_ask_each_store_for_the_keys_that_were_written_into_it(int valueBytes, int groups, int keys)
     {
+        LoadOptions options = LoadOptions.Parse(["--groups", $"{groups}", "--stored-keys", "150"]);
+        Workload gets = new(StoreCall.Get, new ClientShape(groups, 0), valueBytes);
         ConcurrentQueue<string> written = new();
-        AnsweringSystem system = new((client, keys) =>
+        ConcurrentDictionary<string, bool> asked = new();
+        AnsweringSystem system = new((client, key) =>
         {
-            written.Enqueue($"{client % 3} {keys[0]}");
+            written.Enqueue($"{client % groups} {key[0]}");
             return Task.FromResult(true);
-        });
-        StoredKeys stored = new(system, LoadOptions.Parse(["--groups", "3", "--stored-keys", "1000"]));
-        Workload gets = new(StoreCall.Get, new ClientShape(1, 0), 256);
+        })
+        {
+            Asked = (client, key) => asked[$"{client % groups} {key}"] = true,
+        };
 
-        await stored.PrepareAsync(gets with { Operation = StoreCall.Put });
-        Assert.Empty(written);
-        await stored.PrepareAsync(gets);
-        await stored.PrepareAsync(gets with { Operation = StoreCall.Put });
-        await stored.PrepareAsync(gets);
-        Assert.Equal(Enumerable.Range(0, 3000).Select(i => $"{i / 1000} key{i % 1000:d8}"), written.Order());
+        await new LoadKeys(gets, options).StoreAsync(system);
+        await new ThroughputMeasurement(system, gets, options).WarmUpAsync(TimeSpan.FromMilliseconds(600));
 
-        await stored.PrepareAsync(gets with { Operation = StoreCall.Put, ValueBytes = 16 });
-        await stored.PrepareAsync(gets);
-        Assert.Equal(6000, written.Count);
+        Assert.Equal((keys, keys), (written.Count, written.Distinct().Count()));
+        Assert.NotEmpty(asked);
+        Assert.Empty(asked.Keys.Except(written));
     }
 
     [Fact]
     public Task Gets_are_not_measured_if_a_key_could_not_be_written() => Assert.ThrowsAsync<InvalidOperationException>(
-        () => new StoredKeys(new AnsweringSystem((_, _) => Task.FromResult(false)), LoadOptions.Parse([]))
-            .PrepareAsync(new Workload(StoreCall.Get, new ClientShape(1, 0), 256)));
+        () => new LoadKeys(new Workload(StoreCall.Get, new ClientShape(1, 0), 256), LoadOptions.Parse([]))
+            .StoreAsync(new AnsweringSystem((_, _) => Task.FromResult(false))));
 
     private static ThroughputMeasurement Measurement(AnsweringSystem system, string shape)
     {
@@ -118,6 +121,8 @@ public class ThroughputMeasurementTests
     /// <summary>Clients whose puts a test answers, knowing the client and the keys.</summary>
     private sealed class AnsweringSystem(Func<int, string[], Task<bool>> put) : ILoadedSystem, IClients
     {
+        public Action<int, string> Asked { get; init; } = (_, _) => { };
+
         public string Name => "answering";
 
         public string Description => "";
@@ -136,7 +141,12 @@ public class ThroughputMeasurementTests
         public Task<bool> PutAsync(int client, IReadOnlyList<KeyValuePair<byte[], byte[]>> puts) =>
             put(client, [.. puts.Select(pair => Encoding.ASCII.GetString(pair.Key))]);
 
-        public Task<bool> GetAsync(int client, ReadOnlyMemory<byte> key) => Task.FromResult(true);
+        public async Task<bool> GetAsync(int client, ReadOnlyMemory<byte> key)
+        {
+            Asked(client, Encoding.ASCII.GetString(key.Span));
+            await Task.Yield();
+            return true;
+        }
 
         public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 

@@ -36,9 +36,8 @@ internal sealed record ThroughputResult
 /// <summary>Calls of many clients: a warm-up that doesn't count, then the measurement.</summary>
 internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load, LoadOptions options)
 {
-    private const int Keys = 100_000;
     private static readonly TimeSpan Rehearsal = TimeSpan.FromMilliseconds(300);
-    private readonly int _keys = load.Operation != StoreCall.Put && options.StoredKeys > 0 ? options.StoredKeys : Keys;
+    private readonly LoadKeys _keys = new(load, options);
     private volatile LatencyHistogram? _histogram;
     private long _failed;
     private ulong _seed;
@@ -172,14 +171,15 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     }
 
     private KeyValuePair<byte[], byte[]>[] NewPuts() => [.. Enumerable.Range(0, load.Clients.BatchSize).Select(_ =>
-        KeyValuePair.Create(StoredKeys.NewKey(), new byte[load.ValueBytes]))];
+        KeyValuePair.Create(_keys.NewKey(), new byte[load.ValueBytes]))];
 
     // Each put of a batch has its own range of keys: etcd refuses a batch that sets one twice.
     private void Fill(KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
     {
+        int keys = _keys.Count;
         for (int i = 0; i < puts.Length; i++)
         {
-            StoredKeys.Number(puts[i].Key, random.Next(_keys * i / puts.Length, _keys * (i + 1) / puts.Length));
+            LoadKeys.Number(puts[i].Key, random.Next(keys * i / puts.Length, keys * (i + 1) / puts.Length));
             BitConverter.TryWriteBytes(puts[i].Value, random.Next());
         }
     }

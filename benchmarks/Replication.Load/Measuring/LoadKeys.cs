@@ -1,0 +1,54 @@
+using System.Text;
+using Replication.Load.Systems;
+
+namespace Replication.Load.Measuring;
+
+/// <summary>The keys that a load asks for, 11 bytes each. Gets have their own for each length of values, so that they
+/// find the same whatever else has run.</summary>
+internal sealed class LoadKeys(Workload load, LoadOptions options)
+{
+    private const int PutKeys = 100_000;
+    private const int StoredBytesMax = 128 << 20;
+    private const int WritersMin = 256;
+    private const int PrefixBytes = 5;
+
+    /// <summary>Gets how many there are in each store.</summary>
+    public int Count => !AreStored ? PutKeys
+        : Math.Max(1, Math.Min(options.StoredKeys, StoredBytesMax / load.ValueBytes) / options.Groups);
+
+    private bool AreStored => load.Operation != StoreCall.Put && options.StoredKeys > 0;
+
+    /// <summary>Makes a key that of a number below <see cref="Count"/>.</summary>
+    public static void Number(byte[] key, int number) => number.TryFormat(key.AsSpan(PrefixBytes), out _, "d6");
+
+    /// <summary>Gets a key, whose number <see cref="Number"/> changes.</summary>
+    public byte[] NewKey() => Encoding.ASCII.GetBytes(AreStored ? $"{load.ValueBytes:x5}000000" : "key00000000");
+
+    /// <summary>Writes the keys that gets are to find into each store.</summary>
+    /// <exception cref="InvalidOperationException">A put failed.</exception>
+    public async Task StoreAsync(ILoadedSystem system)
+    {
+        if (!AreStored)
+        {
+            return;
+        }
+
+        // Clients take turns at the stores.
+        int writersOfStore = (WritersMin + options.Groups - 1) / options.Groups;
+        ClientShape writers = new(writersOfStore * options.Groups, 0);
+        using IClients clients = await system.ConnectAsync(new Workload(StoreCall.Put, writers, load.ValueBytes));
+        byte[] value = new byte[load.ValueBytes];
+        await Task.WhenAll(Enumerable.Range(0, writers.Clients).Select(async client =>
+        {
+            byte[] key = NewKey();
+            for (int number = client / options.Groups; number < Count; number += writersOfStore)
+            {
+                Number(key, number);
+                if (!await clients.PutAsync(client, key, value))
+                {
+                    throw new InvalidOperationException($"{system.Name} didn't store key {number} for the gets.");
+                }
+            }
+        }));
+    }
+}
