@@ -38,11 +38,16 @@ internal sealed class Endpoint : IDisposable
     /// </summary>
     public long AvoidedUntil { get; set; }
 
-    /// <summary>Gets the connection whose turn it is. A turn lasts while its calls can leave in one write.</summary>
-    public NodeConnection Connection =>
-        At(Volatile.Read(ref _turn)) is var current && (_connections.Length == 1 || current.HasRoomInNextWrite)
+    /// <summary>Chooses the connection whose turn it is.</summary>
+    /// <param name="isPipelined">Whether the call goes on the stream: a turn lasts while such calls can leave in one
+    /// write.</param>
+    public NodeConnection NextConnection(bool isPipelined)
+    {
+        NodeConnection current = At(Volatile.Read(ref _turn));
+        return _connections.Length == 1 || (isPipelined && current.HasRoomInNextWrite)
             ? current
             : At(Interlocked.Increment(ref _turn));
+    }
 
     public void Dispose()
     {

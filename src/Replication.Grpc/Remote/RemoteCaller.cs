@@ -47,8 +47,9 @@ internal sealed class RemoteCaller(EndpointSet endpoints, TimeSpan callTimeout, 
             try
             {
                 CallOptions options = new(limit, null, cancellationToken);
-                TResponse response = await Watch(
-                    probed, method.CallAsync(endpoint.Connection, request, wrapped, options)).ConfigureAwait(false);
+                NodeConnection connection = endpoint.NextConnection(isPipelined: wrapped is not null);
+                TResponse response =
+                    await Watch(probed, method.CallAsync(connection, request, wrapped, options)).ConfigureAwait(false);
                 if (method.LeaderOf(response) is { Address.Length: > 0 } leader)
                 {
                     endpoints.ForwardedTo(leader.Address);

@@ -62,9 +62,14 @@ public sealed class SharedGetsTests
     [Fact]
     public async Task A_damaged_value_fails_no_call_for_another()
     {
-        _host.BeforeMultiGet = (_, _) => throw new StorageCorruptedException("values", 0, "it is damaged.");
+        // The shared read meets it first, then one of the calls alone.
+        int reads = 0;
+        _host.OnRead = () => ++reads is 1 or 3 ? new StorageCorruptedException("values", 0, "it is damaged.") : null;
 
-        Assert.All(await AnswersAsync([Get("a"), Get("b")]), answer => Assert.NotNull(answer.Get));
+        PipelinedAnswer[] answers = await AnswersAsync([Get("a"), Get("b")]);
+
+        Assert.Equal([2], _shared);
+        Assert.Equal([null, RejectReason.NodeFailed], answers.Select(a => a.Failure?.Error.Reason));
     }
 
     [Theory]
