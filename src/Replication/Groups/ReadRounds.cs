@@ -22,6 +22,9 @@ internal sealed class ReadRounds
     private const int ExpectedMin = 8;
     private const int ExpectedMax = 128;
 
+    // Who comes so much later is not one of the last round's callers.
+    private static readonly TimeSpan ExpectedFor = TimeSpan.FromMilliseconds(100);
+
     private readonly Round[] _asked = new Round[RoundsMax];
     private readonly Queue<Round> _confirmed = new();
     private ItemList<ReadRequest> _waiting;
@@ -29,6 +32,7 @@ internal sealed class ReadRounds
     private Instant _expiryAt = Instant.Never;
     private long _lastReadId;
     private int _expected;
+    private Instant _expectedUntil;
 
     public bool IsEmpty => _waiting.IsEmpty && _confirmed.Count == 0 && !IsAsking;
 
@@ -41,7 +45,8 @@ internal sealed class ReadRounds
 
     private Instant AskAt => IsFewOfExpected && GatherEnd > _askAgainAt ? GatherEnd : _askAgainAt;
 
-    private bool IsFewOfExpected => _expected >= ExpectedMin && _waiting.Count * 8 < _expected * 7;
+    private bool IsFewOfExpected =>
+        _expected >= ExpectedMin && _waiting.Count * 8 < _expected * 7 && _waiting.First!.ArrivedAt < _expectedUntil;
 
     private Instant GatherEnd => _waiting.First!.ArrivedAt + GroupSettings.GatherTime(_expected, firstBytes: 0);
 
@@ -85,6 +90,7 @@ internal sealed class ReadRounds
         ref Round round = ref _asked[0].Reads.IsEmpty ? ref _asked[0] : ref _asked[1];
         round = new Round { ReadId = ++_lastReadId, Reads = _waiting };
         _expected = Math.Min(_waiting.Count, ExpectedMax);
+        _expectedUntil = now + ExpectedFor;
         _waiting = default;
         readId = round.ReadId;
         return true;
@@ -119,7 +125,7 @@ internal sealed class ReadRounds
         }
     }
 
-    /// <summary>Another leader is known: reads may ask again at once.</summary>
+    /// <summary>Another leader is known: an unconfirmed round is no reason to wait any more.</summary>
     public void LeaderChanged() => _askAgainAt = default;
 
     /// <summary>Answers the reads whose index is applied.</summary>

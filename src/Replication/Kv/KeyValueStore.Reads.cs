@@ -64,7 +64,8 @@ public sealed partial class KeyValueStore
         }
 
         _group.ThrowIfUnreadable();
-        ReadPosition position = await _group.ReadIndexAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
+        ReadPosition position =
+            await _group.ReadIndexForManyAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
         return Read(keys, LevelOf(position), position.AppliedId);
     }
 

@@ -218,7 +218,6 @@ public class CompletionQueueTests
     private static bool IsWithinBatch() => new StackTrace().GetFrames()
         .Any(f => f.GetMethod()?.DeclaringType?.DeclaringType == typeof(CompletionQueue));
 
-    // A pool thread could be the one that the continuation takes by chance; so could the number of one that has ended.
     [Fact]
     public async Task Many_readers_go_on_outside_of_the_step_and_a_few_within_it()
     {
@@ -227,11 +226,19 @@ public class CompletionQueueTests
         Assert.Equal(15, await ReadersWithinStepAsync(15));
     }
 
-    private async Task<int> ReadersWithinStepAsync(int count)
+    [Fact]
+    public async Task A_lone_reader_of_many_keys_goes_on_outside_of_the_step()
+    {
+        Assert.Equal(0, await ReadersWithinStepAsync(1, isForMany: true));
+        Assert.Equal(1, await ReadersWithinStepAsync(1));
+    }
+
+    private async Task<int> ReadersWithinStepAsync(int count, bool isForMany = false)
     {
         Task<Thread>[] readers = [.. Enumerable.Range(0, count).Select(async _ =>
         {
             PooledRead read = ObjectPool<PooledRead>.Rent();
+            read.IsForMany = isForMany;
             ValueTask<ReadPosition> confirmed = read.Begin(_queue, CancellationToken.None);
             read.Complete(default);
             await confirmed.ConfigureAwait(false);
@@ -241,6 +248,7 @@ public class CompletionQueueTests
         return (await Task.WhenAll(readers).WaitAsync(TimeSpan.FromSeconds(60))).Count(thread => thread == self);
     }
 
+    // A pool thread could be the one that the continuation takes by chance; so could the number of one that has ended.
     private static Thread OnThreadOfItsOwn(Action action)
     {
         Thread thread = new(() => action());

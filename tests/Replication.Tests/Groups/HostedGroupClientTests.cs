@@ -1,6 +1,8 @@
 using Replication.Groups;
 using Replication.Groups.Shell;
+using Replication.Kv;
 using Replication.Primitives;
+using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Groups;
 
@@ -60,6 +62,19 @@ public sealed class HostedGroupClientTests
 
         Assert.Same(taken[0].Call, taken[1].Call);
         Assert.Equal([1, 2], taken.SelectMany(call => call.Payload.ToArray()));
+    }
+
+    [Fact]
+    public void A_read_of_several_keys_is_known_as_one_for_many()
+    {
+        using TestReplica replica = new();
+        LoopInbox inbox = new(Clock);
+        KeyValueStore store = new(ClientOf(NewGroup(), inbox), replica.Engine, new(), new(1), TimeSpan.FromHours(1));
+
+        Assert.False(store.MultiGetAsync([new byte[1]]).AsTask().IsCompleted);
+        Assert.True(((PooledRead)inbox.TakeAll()!).IsForMany);
+        Assert.False(store.GetAsync(new byte[1]).AsTask().IsCompleted);
+        Assert.False(((PooledRead)inbox.TakeAll()!).IsForMany);
     }
 
     private static ReplicaGroup NewGroup() => new SteppedCluster(nodes: 1).Nodes[0].Group;

@@ -114,6 +114,16 @@ public sealed class ReadTests
         Assert.True(BeginsRound(cluster, leader, 1, 0.0001));
     }
 
+    [Fact]
+    public void A_read_long_after_a_round_of_many_waits_for_nobody()
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = LeaderAfterRound(cluster, 100);
+        cluster.RunFor(0.11);
+
+        Assert.True(BeginsRound(cluster, leader, 1, 0.0001));
+    }
+
     private static SteppedNode LeaderAfterRound(SteppedCluster cluster, int count)
     {
         SteppedNode leader = cluster.ElectLeader();

@@ -37,9 +37,11 @@ internal sealed class CompletionQueue
     public void Add(IEndedCall call) => _batch.Calls.Add(call);
 
     /// <summary>Adds a read that may now be answered.</summary>
-    public void AddRead(IEndedCall read)
+    /// <param name="read">The read.</param>
+    /// <param name="isForMany">Whether its caller alone reads as much as many.</param>
+    public void AddRead(IEndedCall read, bool isForMany)
     {
-        _reads++;
+        _reads += isForMany ? ReadsAtOnceMax + 1 : 1;
         Add(read);
     }
 
@@ -58,7 +60,7 @@ internal sealed class CompletionQueue
             return;
         }
 
-        if (count == 1)
+        if (count == 1 && !hasManyReads)
         {
             // A lone call saves the hop of the batch: its continuation runs here, or is queued to the pool from here.
             batch.PublishLone(runsAtOnce);

@@ -82,6 +82,11 @@ internal abstract class GroupClient
     /// time.</exception>
     public abstract ValueTask<ReadPosition> ReadIndexAsync(bool mayUseLease, CancellationToken cancellationToken);
 
+    /// <summary>As <see cref="ReadIndexAsync"/>, for a caller who reads many keys afterwards: it never goes on within a
+    /// step of the executor.</summary>
+    public virtual ValueTask<ReadPosition> ReadIndexForManyAsync(
+        bool mayUseLease, CancellationToken cancellationToken) => ReadIndexAsync(mayUseLease, cancellationToken);
+
     /// <summary>Runs a query on the group's applier, between two applies, after a <see cref="ReadIndexAsync"/> if the
     /// caller wants that.</summary>
     public abstract ValueTask<T> QueryAsync<T>(Func<T> query, CancellationToken cancellationToken);

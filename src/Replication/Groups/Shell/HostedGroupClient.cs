@@ -72,21 +72,12 @@ internal sealed class HostedGroupClient : GroupClient
         return _group.Lease.Covers(term, _clock.Now);
     }
 
-    public override ValueTask<ReadPosition> ReadIndexAsync(bool mayUseLease, CancellationToken cancellationToken)
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        if (Refusal is { } refusal)
-        {
-            return ValueTask.FromException<ReadPosition>(refusal);
-        }
+    public override ValueTask<ReadPosition> ReadIndexAsync(bool mayUseLease, CancellationToken cancellationToken) =>
+        BeginReadAsync(mayUseLease, isForMany: false, cancellationToken);
 
-        PooledRead read = ObjectPool<PooledRead>.Rent();
-        read.Group = _group;
-        read.MayUseLease = mayUseLease;
-        ValueTask<ReadPosition> task = read.Begin(_completions, cancellationToken);
-        Post(read);
-        return task;
-    }
+    public override ValueTask<ReadPosition> ReadIndexForManyAsync(
+        bool mayUseLease, CancellationToken cancellationToken) =>
+        BeginReadAsync(mayUseLease, isForMany: true, cancellationToken);
 
     public override ValueTask<T> QueryAsync<T>(Func<T> query, CancellationToken cancellationToken)
     {
@@ -124,6 +115,24 @@ internal sealed class HostedGroupClient : GroupClient
         proposal.Acknowledgement = acknowledgement;
         ValueTask<TResult> task = proposal.Begin(_completions, reader, cancellationToken);
         Post(proposal);
+        return task;
+    }
+
+    private ValueTask<ReadPosition> BeginReadAsync(
+        bool mayUseLease, bool isForMany, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        if (Refusal is { } refusal)
+        {
+            return ValueTask.FromException<ReadPosition>(refusal);
+        }
+
+        PooledRead read = ObjectPool<PooledRead>.Rent();
+        read.Group = _group;
+        read.MayUseLease = mayUseLease;
+        read.IsForMany = isForMany;
+        ValueTask<ReadPosition> task = read.Begin(_completions, cancellationToken);
+        Post(read);
         return task;
     }
 

@@ -18,6 +18,9 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
     private int _isEnded;
     private int _users;
 
+    /// <summary>Gets or sets whether its caller reads many keys when it goes on.</summary>
+    public bool IsForMany { get; set; }
+
     /// <summary>Begins a call.</summary>
     /// <param name="completions">Where it goes when it has ended.</param>
     /// <param name="cancellationToken">The call's token.</param>
@@ -42,7 +45,7 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
         if (TryEnd())
         {
             _position = position;
-            _completions.AddRead(this);
+            _completions.AddRead(this, IsForMany);
         }
         else
         {
@@ -125,6 +128,7 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
         Group = null!;
         _completions = null!;
         _position = default;
+        IsForMany = false;
         _source.Reset();
         _cancellation = default;
         _error = null;
