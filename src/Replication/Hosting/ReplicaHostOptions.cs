@@ -126,7 +126,7 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets or sets whether what callers do after their calls may run on a thread of the host, or within
     /// another caller's call, one after the other, which spares waking others. Those that take long run on pool threads
-    /// the next time; readers of several keys, and 16 or more readers together, always.</summary>
+    /// the next time; so, once confirmed, do reads of several keys or records, and 16 or more reads together.</summary>
     /// <value>The default value is false. If true, code after an awaited call must not block: the host and other
     /// callers wait for it.</value>
     public bool AllowSynchronousContinuations { get; set; }

@@ -88,7 +88,7 @@ public sealed partial class KeyValueStore
         _group.ThrowIfUnreadable();
         if (consistency.Level != ReadLevel.ConsistentPrefix)
         {
-            await _group.ReadIndexAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
+            await _group.ReadIndexForManyAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
                 .ConfigureAwait(false);
         }
 

@@ -174,7 +174,7 @@ public sealed class ReplicatedLog
         _group.ThrowIfUnreadable();
         if (consistency.Level != ReadLevel.ConsistentPrefix)
         {
-            await _group.ReadIndexAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
+            await _group.ReadIndexForManyAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
                 .ConfigureAwait(false);
         }
 

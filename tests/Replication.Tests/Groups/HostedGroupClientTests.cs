@@ -73,6 +73,8 @@ public sealed class HostedGroupClientTests
 
         Assert.False(store.MultiGetAsync([new byte[1]]).AsTask().IsCompleted);
         Assert.True(((PooledRead)inbox.TakeAll()!).IsForMany);
+        Assert.False(store.ScanAsync(default, default, 1).AsTask().IsCompleted);
+        Assert.True(((PooledRead)inbox.TakeAll()!).IsForMany);
         Assert.False(store.GetAsync(new byte[1]).AsTask().IsCompleted);
         Assert.False(((PooledRead)inbox.TakeAll()!).IsForMany);
     }

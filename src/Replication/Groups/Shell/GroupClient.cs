@@ -82,7 +82,7 @@ internal abstract class GroupClient
     /// time.</exception>
     public abstract ValueTask<ReadPosition> ReadIndexAsync(bool mayUseLease, CancellationToken cancellationToken);
 
-    /// <summary>As <see cref="ReadIndexAsync"/>, for a caller who reads many keys afterwards: it never goes on within a
+    /// <summary>As <see cref="ReadIndexAsync"/>, for a caller who reads much afterwards: that is never done within a
     /// step of the executor.</summary>
     public virtual ValueTask<ReadPosition> ReadIndexForManyAsync(
         bool mayUseLease, CancellationToken cancellationToken) => ReadIndexAsync(mayUseLease, cancellationToken);
