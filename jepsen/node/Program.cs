@@ -63,6 +63,7 @@ static async Task<ExitCode> RunAsync(NodeOptions options)
                 CheckpointLogBytes = options.CheckpointLogBytes,
                 DirectLogWrites = options.DirectLogWrites,
                 LogFlushesMax = 4,
+                LogBusyPolling = true,
             },
             Directory = directory,
             Records = new FasterRecordLogFactory(),

@@ -73,7 +73,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
             parts.RefuseUnknownGroups(_log.Recovered);
             parts.Directory.Begin(new Boot(_log.Report.BootCount, _bootId));
-            _logLoop = new WalLoop(_log, parts.LogOptions, _clock, Failed);
+            _logLoop = new WalLoop(_log, parts.LogOptions, _clock, parts.Options.LogBusyPolling, Failed);
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();

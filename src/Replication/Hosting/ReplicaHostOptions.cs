@@ -97,6 +97,14 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 1. From 1 to 8.</value>
     public int LogFlushesMax { get; set; } = 1;
 
+    /// <summary>Gets or sets whether the write-ahead log's writer stays awake for up to 0.8 ms after a flush of at most
+    /// 2 KiB that came as soon after the one before: a few callers who write one after the other are answered
+    /// sooner.</summary>
+    /// <remarks>While such writes come it takes up to one processor, which it offers to other threads all the time,
+    /// and it pauses where they keep it for long. That time counts against a container's CPU limit.</remarks>
+    /// <value>The default value is false.</value>
+    public bool LogBusyPolling { get; set; }
+
     /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Of several
     /// each gets, when it is opened, this divided by how many the host has had since its start, but at least a quarter.
     /// While four times its share is applied and not yet written, a leader's callers wait for the disk.</summary>

@@ -23,12 +23,18 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     public IReadOnlyCollection<ReplicaHost> Hosts => _hosts.Values;
 
     public static async Task<HostCluster> StartAsync(
-        Action<ReplicaHostOptions>? configure = null, Action<ReplicaHostDefinition>? define = null)
+        Action<ReplicaHostOptions>? configure = null, Action<ReplicaHostDefinition>? define = null,
+        TimeProvider? time = null)
     {
-        HostCluster cluster = new() { Configure = configure ?? (_ => { }), Define = define ?? (_ => { }) };
+        HostCluster cluster = new()
+        {
+            Configure = configure ?? (_ => { }), Define = define ?? (_ => { }), Time = time ?? TimeProvider.System,
+        };
         ClusterMember[] members = [.. Enumerable.Range(1, 3).Select(Member)];
         foreach (ClusterMember member in members)
         {
@@ -71,6 +77,7 @@ internal sealed class HostCluster : IAsyncDisposable
             Directory = DataDirectory.Open(disk ?? _disks[id], ClusterId, new NodeId(id)),
             Records = new SegmentRecordLogFactory(),
             Transport = Network.CreateTransport(new NodeId(id)),
+            TimeProvider = Time,
         };
         definition.KeyValueStores.Add(Store);
         definition.ReplicatedLogs.Add("audit");

@@ -8,13 +8,14 @@ namespace Replication.Groups.Shell;
 /// <param name="yield">Gives the processor to whoever waits for it.</param>
 internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
 {
+    /// <summary>An offer that takes longer was taken by a stranger.</summary>
+    public static readonly TimeSpan LongWait = TimeSpan.FromMilliseconds(1);
+
     // Where long waits are the rule, they take about one part in so many of all time.
     private const int PauseFactor = 50;
 
     // The three offers before the last: one long wait among many short ones is a checkpoint or a collection.
     private const int Recent = 0b1110;
-
-    private static readonly TimeSpan LongWait = TimeSpan.FromMilliseconds(1);
 
     // The process itself may have stood still.
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(1);

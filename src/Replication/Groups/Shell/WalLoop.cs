@@ -15,10 +15,12 @@ internal sealed class WalLoop
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
     private readonly StepLoop[] _syncers;
+    private readonly BusyPoll? _poll;
     private Instant _hintAt = Instant.Never;
     private IReadOnlyList<LoopInbox> _executors = [];
 
-    public WalLoop(WriteAheadLog log, RecordLogOptions options, MonotonicClock clock, Action<Exception> failed)
+    public WalLoop(
+        WriteAheadLog log, RecordLogOptions options, MonotonicClock clock, bool polls, Action<Exception> failed)
     {
         _log = log;
         _hintInterval = options.HintInterval;
@@ -29,6 +31,7 @@ internal sealed class WalLoop
         _writer = new WalWriter(log, Inbox, syncers);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);
         Batches = new BatchInbox(_loop, Inbox, new ProcessorOffer(clock, static () => Thread.Yield()));
+        _poll = polls ? new BusyPoll(clock, () => !Inbox.IsEmpty, static () => Thread.Yield()) : null;
     }
 
     public LoopInbox Inbox { get; }
@@ -67,8 +70,9 @@ internal sealed class WalLoop
     {
         if (items is not null)
         {
+            _poll?.Begin();
             int underWay = _writer.FlushesUnderWay;
-            _writer.Append(items);
+            long bytes = _writer.Append(items);
             if (underWay > 0 && _log.NeedsFlush)
             {
                 // What has just been completed doesn't wait for the disk again.
@@ -78,6 +82,10 @@ internal sealed class WalLoop
             _writer.Flush();
             _hintAt = _writer.FlushesUnderWay == 0 ? _clock.Now + _hintInterval : Instant.Never;
             RunExecutors(mayRun: true);
+            if (underWay == 0 && _writer.FlushesUnderWay == 0)
+            {
+                _poll?.End(bytes);
+            }
         }
         else if (_clock.Now >= _hintAt)
         {
