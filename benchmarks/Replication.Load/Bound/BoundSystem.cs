@@ -60,8 +60,10 @@ internal sealed class BoundSystem(LoadOptions options) : ILoadedSystem
         {
             (start.RedirectStandardInput, start.RedirectStandardOutput) = (true, true);
 
-            // What arrives is handled by the thread that read it, as in KvNode.
+            // As in KvNode: what arrives is handled by the thread that read it, and there are as many of those.
             start.Environment["DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS"] = "1";
+            start.Environment["DOTNET_SYSTEM_NET_SOCKETS_THREAD_COUNT"] =
+                Math.Max(1, Environment.ProcessorCount - 1).ToString(CultureInfo.InvariantCulture);
         });
         _nodes.Add(node);
         if (await node.StandardOutput.ReadLineAsync() != "ready")

@@ -24,6 +24,11 @@ internal static partial class RunCommand
             InputWatch.Start();
         }
 
+        if (settings.HugePages)
+        {
+            HugePages.Start();
+        }
+
         using StopSignals signals = new();
         using ILoggerFactory loggers = LoggerFactory.Create(logging => logging
             .SetMinimumLevel(settings.LogLevel)

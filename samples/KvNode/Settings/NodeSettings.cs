@@ -29,6 +29,9 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets whether the log is written past the page cache; null for only with one store.</summary>
     public bool? DirectLogWrites { get; set; }
 
+    /// <summary>Gets or sets whether the managed heap is moved into huge pages, where the system has them.</summary>
+    public bool HugePages { get; set; } = true;
+
     /// <summary>Gets or sets the PEM file of the node's certificate; empty for plain text.</summary>
     public string Certificate { get; set; } = "";
 
@@ -52,6 +55,7 @@ internal sealed class NodeSettings
     public ReplicaHostOptions Host { get; } = new()
     {
         AllowSynchronousContinuations = true, LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
+        LogBusyPolling = OperatingSystem.IsLinux() && Environment.ProcessorCount > 1,
     };
 
     /// <summary>Gets the settings of the network.</summary>

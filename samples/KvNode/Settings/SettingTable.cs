@@ -80,6 +80,10 @@ internal static class SettingTable
             (s, t) => s.DirectLogWrites = Flag(t)),
         new("LogFlushesMax", "NUMBER", "flushes of the log at once, on a slow disk (4 on Linux, else 1)", (s, t) =>
             s.Host.LogFlushesMax = Count(t)),
+        new("LogBusyPolling", "BOOL", "the log's writer stays awake between small writes (true on Linux, from 2 cores)",
+            (s, t) => s.Host.LogBusyPolling = Flag(t)),
+        new("HugePages", "BOOL", "move the heap into huge pages, where the system can (true)", (s, t) => s.HugePages =
+            Flag(t)),
         new("CheckpointLogBytes", "SIZE", "applied log between checkpoints, which groups share (64MiB)", (s, t) =>
             s.Host.CheckpointLogBytes = Size(t)),
         new("LogBytesMax", "SIZE", "retained log from which writes are refused (8GiB)", (s, t) => s.Host.LogBytesMax =

@@ -1,0 +1,63 @@
+using System.Globalization;
+
+namespace Replication.SystemTests.Nodes;
+
+/// <summary>What a real node makes of its process; needs Linux 6.1 with transparent huge pages.</summary>
+public sealed class NodeTuningTests
+{
+    private const int Node = 1;
+
+    // The log's direct writes have one of their own.
+    private const long SeveralPagesKibibytes = 8 << 10;
+
+    [Fact]
+    public async Task The_heap_moves_into_huge_pages_under_load_and_nothing_is_lost()
+    {
+        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync();
+        await cluster.Nodes.StartAllAsync();
+        cluster.StartLoad();
+        int process = cluster.Nodes[Node].ProcessId;
+
+        await LoadedCluster.EventuallyAsync(
+            "the node has huge pages", () => Task.FromResult(HugeKibibytesOf(process) >= SeveralPagesKibibytes));
+
+        Assert.Contains("huge pages", ThreadsOf(process));
+        await cluster.StopLoadAsync();
+        await cluster.AssertNothingLostAsync(compareReplicas: true);
+    }
+
+    [Fact]
+    public async Task Huge_pages_can_be_left_alone_and_sockets_take_a_thread_less_than_there_are_processors()
+    {
+        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync("--huge-pages", "false");
+        await cluster.Nodes.StartAllAsync();
+        await cluster.LeaderAsync();
+
+        string[] threads = ThreadsOf(cluster.Nodes[Node].ProcessId);
+
+        Assert.DoesNotContain("huge pages", threads);
+        Assert.Equal(Math.Max(1, Environment.ProcessorCount - 1), threads.Count(name => name == ".NET Sockets"));
+    }
+
+    private static long HugeKibibytesOf(int process) => long.Parse(
+        File.ReadLines($"/proc/{process}/smaps_rollup")
+            .Single(line => line.StartsWith("AnonHugePages:", StringComparison.Ordinal))
+            .Split(' ', StringSplitOptions.RemoveEmptyEntries)[1],
+        CultureInfo.InvariantCulture);
+
+    private static string[] ThreadsOf(int process) =>
+        [.. Directory.GetDirectories($"/proc/{process}/task").Select(NameOf)];
+
+    private static string NameOf(string thread)
+    {
+        try
+        {
+            return File.ReadAllText(Path.Combine(thread, "comm")).TrimEnd();
+        }
+        catch (IOException)
+        {
+            // It has ended meanwhile.
+            return "";
+        }
+    }
+}
