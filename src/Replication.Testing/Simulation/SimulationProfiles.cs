@@ -118,6 +118,7 @@ internal static class SimulationProfiles
             IsMostlyPuts = random.Chance(0.1),
             LogFlushesMax = random.Chance(0.6) ? (int)random.Between(2, 4) : 1,
         };
+        config = HasNoVersionWindow(seed) ? config with { VersionWindowMilliseconds = 0 } : config;
         return HasVerySlowDisks(seed) ? WithFlushesThatOverlap(config) : config;
     }
 
@@ -281,6 +282,9 @@ internal static class SimulationProfiles
         7 => seed % 16 == 7 ? Members(seed) : Witnesses(seed),
         _ => Sparse(seed),
     };
+
+    // As by default. None of the seeds that are kept is among them.
+    private static bool HasNoVersionWindow(ulong seed) => seed % 13 == 11;
 
     private static bool HasVerySlowDisks(ulong seed) => seed % 64 == 16;
 
