@@ -98,8 +98,8 @@ public sealed class ReplicaHostOptions
     public int LogFlushesMax { get; set; } = 1;
 
     /// <summary>Gets or sets whether the write-ahead log's writer stays awake for up to 0.8 ms after a flush of at most
-    /// 2 KiB that came as soon after the one before: a few callers who write one after the other are answered
-    /// sooner.</summary>
+    /// 2 KiB of new entries that came as soon after the one before: a few callers who write one after the other are
+    /// answered sooner.</summary>
     /// <remarks>While such writes come it takes up to one processor, which it offers to other threads all the time,
     /// and it pauses where they keep it for long. That time counts against a container's CPU limit.</remarks>
     /// <value>The default value is false.</value>
@@ -134,7 +134,8 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets or sets whether what callers do after their calls may run on a thread of the host, or within
     /// another caller's call, one after the other, which spares waking others. Those that take long run on pool threads
-    /// the next time; so, once confirmed, do reads of several keys or records, and 16 or more reads together.</summary>
+    /// the next time; so, once confirmed, do reads of several keys or records, a get of a value that only the disk has,
+    /// and 16 or more reads together.</summary>
     /// <value>The default value is false. If true, code after an awaited call must not block: the host and other
     /// callers wait for it.</value>
     public bool AllowSynchronousContinuations { get; set; }

@@ -129,7 +129,20 @@ public sealed partial class KeyValueStore
     {
         _group.ThrowIfUnreadable();
         ReadPosition position = await _group.ReadIndexAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
+        if (TryReadFromMemory(key, position) is { } result)
+        {
+            return result;
+        }
+
+        await _group.LeaveStepAsync();
         return Read(key, LevelOf(position), position.AppliedId);
+    }
+
+    private KeyValueReadResult? TryReadFromMemory(ReadOnlyMemory<byte> key, in ReadPosition position)
+    {
+        _group.ThrowIfUnreadable();
+        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
+        return snapshot.NeedsDisk(key.Span) ? null : Read(snapshot, key, LevelOf(position), position.AppliedId);
     }
 
     private static ReadLevel LevelOf(in ReadPosition position) =>

@@ -3,7 +3,7 @@ using Replication.Storage.Files;
 
 namespace Replication.Tests.Groups;
 
-/// <summary>A disk whose syncs fail when a test says so.</summary>
+/// <summary>A disk whose syncs fail, and whose syncs and reads hang, when a test says so.</summary>
 internal sealed class FaultyDisk(IFileSystem inner) : IFileSystem
 {
     public bool FailsSyncs { get; set; }
@@ -18,6 +18,9 @@ internal sealed class FaultyDisk(IFileSystem inner) : IFileSystem
 
     /// <summary>Gets what ends when a sync begins to wait.</summary>
     public TaskCompletionSource SyncHangs { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Gets what reads wait for.</summary>
+    public ManualResetEventSlim ReadsGoOn { get; } = new(initialState: true);
 
     public IFile Open(string path, FileOpenMode mode) => new FaultyFile(this, path, inner.Open(path, mode));
 
@@ -41,7 +44,11 @@ internal sealed class FaultyDisk(IFileSystem inner) : IFileSystem
     {
         public long Length => file.Length;
 
-        public int Read(long offset, Span<byte> destination) => file.Read(offset, destination);
+        public int Read(long offset, Span<byte> destination)
+        {
+            disk.ReadsGoOn.Wait();
+            return file.Read(offset, destination);
+        }
 
         public void Write(long offset, ReadOnlySpan<byte> source) => file.Write(offset, source);
 

@@ -1,7 +1,9 @@
 using Replication.Groups;
 using Replication.Groups.Shell;
 using Replication.Kv;
+using Replication.Log;
 using Replication.Primitives;
+using Replication.Storage.Files;
 using Replication.Tests.StateMachines;
 
 namespace Replication.Tests.Groups;
@@ -77,6 +79,57 @@ public sealed class HostedGroupClientTests
         Assert.True(((PooledRead)inbox.TakeAll()!).IsForMany);
         Assert.False(store.GetAsync(new byte[1]).AsTask().IsCompleted);
         Assert.False(((PooledRead)inbox.TakeAll()!).IsForMany);
+    }
+
+    [Fact]
+    public void A_read_of_a_log_is_known_as_one_for_many()
+    {
+        using TestReplica replica = new(isLog: true);
+        LoopInbox inbox = new(Clock);
+        ReplicatedLog log = new(ClientOf(NewGroup(), inbox), replica.Log!, 1 << 20, TimeSpan.FromHours(1));
+
+        Assert.False(log.ReadAsync(from: 1).GetAsyncEnumerator().MoveNextAsync().AsTask().IsCompleted);
+
+        Assert.True(((PooledRead)inbox.TakeAll()!).IsForMany);
+    }
+
+    [Fact]
+    public async Task A_get_waits_for_the_disk_outside_the_step_and_reads_memory_within_it()
+    {
+        FaultyDisk disk = new(new InMemoryFileSystem());
+        using TestReplica replica = new(files: disk);
+        replica.Apply(1, TestReplica.Command(TestReplica.Put("key", "value")));
+        replica.Checkpoint();
+        replica.Restart();
+        LoopInbox inbox = new(Clock);
+        KeyValueStore store = new(ClientOf(NewGroup(), inbox), replica.Engine, new(), new(1), TimeSpan.FromHours(1));
+        disk.ReadsGoOn.Reset();
+
+        (bool isDone, Task<KeyValueReadResult> cold) = await GetInStepAsync(store, inbox, disk.ReadsGoOn.Set);
+
+        Assert.False(isDone);
+        Assert.Equal("value", TestReplica.Text((await cold).Value));
+        Assert.True((await GetInStepAsync(store, inbox, () => { })).IsDone);
+    }
+
+    // On a pool thread: on the test's own, which has a context, no continuation runs at once.
+    private async Task<(bool IsDone, Task<KeyValueReadResult> Get)> GetInStepAsync(
+        KeyValueStore store, LoopInbox inbox, Action afterwards)
+    {
+        try
+        {
+            return await Task.Run(() =>
+            {
+                Task<KeyValueReadResult> get = store.GetAsync(TestReplica.Bytes("key")).AsTask();
+                ((PooledRead)inbox.TakeAll()!).Complete(default);
+                _completions.Send(runsAtOnce: true);
+                return (get.IsCompleted, get);
+            }).WaitAsync(TimeSpan.FromSeconds(30));
+        }
+        finally
+        {
+            afterwards();
+        }
     }
 
     private static ReplicaGroup NewGroup() => new SteppedCluster(nodes: 1).Nodes[0].Group;

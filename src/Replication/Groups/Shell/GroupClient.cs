@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -86,6 +87,9 @@ internal abstract class GroupClient
     /// step of the executor.</summary>
     public virtual ValueTask<ReadPosition> ReadIndexForManyAsync(
         bool mayUseLease, CancellationToken cancellationToken) => ReadIndexAsync(mayUseLease, cancellationToken);
+
+    /// <summary>Goes on where the caller may wait for the disk: not within a step of the executor.</summary>
+    public virtual ConfiguredTaskAwaitable LeaveStepAsync() => Task.CompletedTask.ConfigureAwait(false);
 
     /// <summary>Runs a query on the group's applier, between two applies, after a <see cref="ReadIndexAsync"/> if the
     /// caller wants that.</summary>

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
@@ -78,6 +79,9 @@ internal sealed class HostedGroupClient : GroupClient
     public override ValueTask<ReadPosition> ReadIndexForManyAsync(
         bool mayUseLease, CancellationToken cancellationToken) =>
         BeginReadAsync(mayUseLease, isForMany: true, cancellationToken);
+
+    public override ConfiguredTaskAwaitable LeaveStepAsync() =>
+        Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
 
     public override ValueTask<T> QueryAsync<T>(Func<T> query, CancellationToken cancellationToken)
     {

@@ -113,6 +113,9 @@ public interface IKeyValueSnapshot : IDisposable
     /// <exception cref="StorageCorruptedException">The value can't be read back from disk.</exception>
     bool TryGet(ReadOnlySpan<byte> key, out KeyValueRecord record);
 
+    /// <summary>Tells whether <see cref="TryGet"/> would have to read the disk, as far as that is known.</summary>
+    internal bool NeedsDisk(ReadOnlySpan<byte> key) => false;
+
     /// <summary>Reads keys in order, one after the other as they are asked for.</summary>
     /// <param name="from">The first key, included; empty for the first of all.</param>
     /// <param name="before">The end, excluded; empty for no end.</param>

@@ -47,6 +47,10 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
     }
 
     /// <inheritdoc/>
+    bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key) =>
+        Visible(VersionTree.Find(_root, key)) is { IsTombstone: false, IsCached: false };
+
+    /// <inheritdoc/>
     public IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before)
     {
         TreeCursor cursor = new(_root, from.Span);
