@@ -60,7 +60,7 @@ internal sealed class BoundSystem(LoadOptions options) : ILoadedSystem
         {
             (start.RedirectStandardInput, start.RedirectStandardOutput) = (true, true);
 
-            // As in KvNode: what arrives is handled by the thread that read it, and there are as many of those.
+            // What arrives is handled by the thread that read it, as in KvNode. With fewer of those it is quicker.
             start.Environment["DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS"] = "1";
             start.Environment["DOTNET_SYSTEM_NET_SOCKETS_THREAD_COUNT"] =
                 Math.Max(1, Environment.ProcessorCount - 1).ToString(CultureInfo.InvariantCulture);

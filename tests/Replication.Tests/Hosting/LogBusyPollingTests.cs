@@ -21,7 +21,7 @@ public sealed class LogBusyPollingTests
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         await PutAsync(store, 3000);
 
-        time.Stop();
+        time.SetStopped(true);
         try
         {
             for (int put = 0; put < 3; put++)
@@ -33,7 +33,7 @@ public sealed class LogBusyPollingTests
         }
         finally
         {
-            time.GoOn();
+            time.SetStopped(false);
         }
     }
 
@@ -41,31 +41,30 @@ public sealed class LogBusyPollingTests
         WriteOutcome.Committed,
         (await store.PutAsync(Bytes("key"), new byte[valueBytes]).AsTask().WaitAsync(Patience)).Outcome);
 
+    // Never runs backwards.
     private sealed class StoppableTime : TimeProvider
     {
-        private long _stoppedAt;
+        private readonly Lock _lock = new();
+        private long? _stoppedAt;
         private int _looks;
 
         public int Looks => Volatile.Read(ref _looks);
 
-        public void Stop() => Volatile.Write(ref _stoppedAt, base.GetTimestamp());
-
-        public void GoOn() => Volatile.Write(ref _stoppedAt, 0);
+        public void SetStopped(bool isStopped)
+        {
+            lock (_lock)
+            {
+                _stoppedAt = isStopped ? base.GetTimestamp() : null;
+            }
+        }
 
         public override long GetTimestamp()
         {
-            long now = base.GetTimestamp();
-            if (Volatile.Read(ref _stoppedAt) is not (> 0 and long stoppedAt))
+            lock (_lock)
             {
-                return now;
+                _looks += _stoppedAt is not null && Thread.CurrentThread.Name == "replication log writer" ? 1 : 0;
+                return _stoppedAt ?? base.GetTimestamp();
             }
-
-            if (Thread.CurrentThread.Name == "replication log writer")
-            {
-                Interlocked.Increment(ref _looks);
-            }
-
-            return stoppedAt;
         }
     }
 }

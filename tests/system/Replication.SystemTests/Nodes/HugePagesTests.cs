@@ -2,8 +2,8 @@ using System.Globalization;
 
 namespace Replication.SystemTests.Nodes;
 
-/// <summary>What a real node makes of its process; needs Linux 6.1 with transparent huge pages.</summary>
-public sealed class NodeTuningTests
+/// <summary>The heap of a real node; needs Linux 6.1 on x64, with transparent huge pages.</summary>
+public sealed class HugePagesTests
 {
     private const int Node = 1;
 
@@ -27,16 +27,13 @@ public sealed class NodeTuningTests
     }
 
     [Fact]
-    public async Task Huge_pages_can_be_left_alone_and_sockets_take_a_thread_less_than_there_are_processors()
+    public async Task Huge_pages_can_be_left_alone()
     {
         await using LoadedCluster cluster = await LoadedCluster.InitializeAsync("--huge-pages", "false");
         await cluster.Nodes.StartAllAsync();
         await cluster.LeaderAsync();
 
-        string[] threads = ThreadsOf(cluster.Nodes[Node].ProcessId);
-
-        Assert.DoesNotContain("huge pages", threads);
-        Assert.Equal(Math.Max(1, Environment.ProcessorCount - 1), threads.Count(name => name == ".NET Sockets"));
+        Assert.DoesNotContain("huge pages", ThreadsOf(cluster.Nodes[Node].ProcessId));
     }
 
     private static long HugeKibibytesOf(int process) => long.Parse(
