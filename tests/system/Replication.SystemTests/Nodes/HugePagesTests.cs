@@ -11,17 +11,19 @@ public sealed class HugePagesTests
     private const long SeveralPagesKibibytes = 8 << 10;
 
     [Fact]
-    public async Task The_heap_moves_into_huge_pages_under_load_and_nothing_is_lost()
+    public async Task The_heap_moves_into_huge_pages_and_writes_go_on()
     {
         await using LoadedCluster cluster = await LoadedCluster.InitializeAsync();
         await cluster.Nodes.StartAllAsync();
         cluster.StartLoad();
+        await cluster.MoreWritesAsync(20);
         int process = cluster.Nodes[Node].ProcessId;
 
         await LoadedCluster.EventuallyAsync(
             "the node has huge pages", () => Task.FromResult(HugeKibibytesOf(process) >= SeveralPagesKibibytes));
 
         Assert.Contains("huge pages", ThreadsOf(process));
+        await cluster.MoreWritesAsync(20);
         await cluster.StopLoadAsync();
         await cluster.AssertNothingLostAsync(compareReplicas: true);
     }
