@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 using Microsoft.Win32.SafeHandles;
 
 namespace Replication.Storage.Files;
@@ -29,7 +30,7 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
     /// for ext4 and XFS.</returns>
     public static DirectWriter? TryOpen(SafeFileHandle file)
     {
-        if (!OperatingSystem.IsLinux() || RuntimeInformation.ProcessArchitecture != Architecture.X64
+        if (!OperatingSystem.IsLinux() || !Sse2.X64.IsSupported
             || Describe(Statx, file, "", EmptyPath, DirectAlignments, out FileStatus status) != 0
             || (status.Mask & DirectAlignments) == 0
             || status.OffsetAlignment is 0 or > PageBytes || status.MemoryAlignment > PageBytes)
@@ -49,12 +50,29 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
         for (int at = 0; at < source.Length; at += staging.Length)
         {
             int count = Math.Min(staging.Length, source.Length - at);
-            source.Slice(at, count).CopyTo(staging);
+            CopyPastCaches(source.Slice(at, count), staging[..count]);
             RandomAccess.Write(handle, staging[..count], offset + at);
         }
     }
 
     public void Dispose() => handle.Dispose();
+
+    // Only the disk reads these bytes, and it read this memory last: an ordinary store would first have to get each
+    // line back. Whole lines, to an aligned place.
+    private static unsafe void CopyPastCaches(ReadOnlySpan<byte> source, Span<byte> destination)
+    {
+        const int VectorBytes = 16;
+        fixed (byte* from = source, to = destination)
+        {
+            for (int at = 0; at < source.Length; at += VectorBytes)
+            {
+                Sse2.StoreAlignedNonTemporal(to + at, Sse2.LoadVector128(from + at));
+            }
+        }
+
+        // Such stores keep no order: they are in memory before the disk is told.
+        Sse.StoreFence();
+    }
 
     // In one huge page, if the system has one: the disk gets one piece of memory instead of one for every 4 KiB.
     private static Memory<byte> NewStaging()

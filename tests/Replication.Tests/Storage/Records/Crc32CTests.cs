@@ -24,7 +24,7 @@ public class Crc32CTests
     [Fact]
     public void The_sum_equals_that_of_the_definition_for_every_length_and_split()
     {
-        byte[] bytes = new byte[67];
+        byte[] bytes = new byte[2500];
         new Random(1).NextBytes(bytes);
         for (int length = 0; length <= bytes.Length; length++)
         {
