@@ -10,7 +10,7 @@ namespace Replication.Storage.Engine;
 /// and 64 MiB segments.</param>
 /// <param name="beside">Does an act on another thread and gives what waits for its end; null where there is
 /// none.</param>
-/// <param name="yield">Lets other threads run between the pieces of a checkpoint; null where there are none.</param>
+/// <param name="yield">Lets other threads run again and again during a checkpoint; null where there are none.</param>
 internal sealed class CopyOnWriteEngineFactory(
     Func<string, RecordLogOptions>? sizes = null, Func<Action, Action>? beside = null, Action? yield = null)
     : IKeyValueEngineFactory

@@ -14,11 +14,15 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
     private const long PieceBytesMin = 256 << 10;
     private const long PieceBytesMax = 2 << 20;
 
+    // About a tenth of a millisecond of work: so long a thread that clients wait for may have to wait for this one.
+    private const long YieldBytes = 64 << 10;
+
     private const int ValuesAhead = 4;
 
     private byte[] _head = [];
     private long _pieceBytes;
     private long _unflushedBytes;
+    private long _unyieldedBytes;
 
     /// <summary>Writes what was handed over, durably: copies first, then what was applied since they were
     /// selected.</summary>
@@ -156,12 +160,17 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
     {
         long address = log.Append(head, body);
         _unflushedBytes += head.Length + body.Length;
+        _unyieldedBytes += head.Length + body.Length;
         if (_unflushedBytes >= _pieceBytes)
         {
             log.Flush();
             _unflushedBytes = 0;
+        }
 
-            // Woken by the disk, this thread may have taken the processor from one that clients wait for.
+        // Also behind a flush: woken by the disk, this thread may have taken the processor from another.
+        if (_unyieldedBytes >= YieldBytes || _unflushedBytes == 0)
+        {
+            _unyieldedBytes = 0;
             yield?.Invoke();
         }
 
