@@ -12,6 +12,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
 {
     private readonly PipeWriter _socket;
     private readonly Pipe _answers;
+    private readonly TrampolinedInput _input;
     private int _calls;
 
     private GatheredOutput(IDuplexPipe transport, MemoryPool<byte> memory, TimeProvider time, CancellationToken ended)
@@ -19,12 +20,12 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
         _socket = transport.Output;
         Ended = ended;
         _answers = new Pipe(new PipeOptions(memory, readerScheduler: this, useSynchronizationContext: false));
-        Input = new TrampolinedInput(transport.Input, HasLoneCall, time);
+        _input = new TrampolinedInput(transport.Input, HasLoneCall, time);
         Output = new TrampolinedOutput(_answers.Writer, HasLoneCall);
     }
 
     /// <inheritdoc/>
-    public PipeReader Input { get; }
+    public PipeReader Input => _input;
 
     /// <inheritdoc/>
     public PipeWriter Output { get; }
@@ -45,7 +46,8 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
             CancellationTokenSource.CreateLinkedTokenSource(connection.ConnectionClosed, stopping);
         IDuplexPipe transport = connection.Transport;
         GatheredOutput output = new(transport, memory, time, ended.Token);
-        connection.Features.Set<IMemoryPoolFeature>(new ServerMemory(memory));
+        using ConnectionMemory pool = new(memory, () => output._input.BytesInHand);
+        connection.Features.Set<IMemoryPoolFeature>(pool);
         Task sending = output.SendAllAsync();
         connection.Features.Set(output);
         connection.Transport = output;
@@ -111,6 +113,4 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
             await answers.CompleteAsync().ConfigureAwait(false);
         }
     }
-
-    private sealed record ServerMemory(MemoryPool<byte> MemoryPool) : IMemoryPoolFeature;
 }

@@ -18,6 +18,9 @@ internal sealed class TrampolinedInput(PipeReader input, Func<bool> hasLoneCall,
     // answered would otherwise never let it go back to the other sockets.
     private long _restsUntil = long.MinValue;
 
+    /// <summary>Gets how many bytes are being handled by the thread that read them; 0 if none are.</summary>
+    public int BytesInHand { get; private set; }
+
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
@@ -74,11 +77,13 @@ internal sealed class TrampolinedInput(PipeReader input, Func<bool> hasLoneCall,
         if (result is { IsCanceled: false, IsCompleted: false, Buffer.Length: <= Trampoline.BytesMax } && hasLoneCall()
             && time.GetTimestamp() is long begun && begun >= Volatile.Read(ref _restsUntil))
         {
+            BytesInHand = (int)result.Buffer.Length;
             using (Trampoline.Open())
             {
                 _read.SetResult(result);
             }
 
+            BytesInHand = 0;
             long ended = time.GetTimestamp();
             Volatile.Write(ref _restsUntil, ended + (ended - begun));
         }
