@@ -215,7 +215,7 @@ public sealed class RemoteKeyValueStore
         BatchRequest message = new()
         {
             Group = Name, Request = request.ToApi(), Acknowledgement = _acknowledgement.ToApi(),
-            ToSend = [.. batch.Operations],
+            ToSend = [.. batch.Operations], TrimResults = true,
         };
         return WriteAsync(StoreMethods.Batch, message, request, cancellationToken);
     }
@@ -279,7 +279,7 @@ public sealed class RemoteKeyValueStore
         RemoteResult<WriteResponse> result = await _caller
             .CallAsync(method, message, kind, cancellationToken).ConfigureAwait(false);
         return result.Response is { } response
-            ? RemoteOutcomes.ToStore(response)
+            ? RemoteOutcomes.ToStore(response, (message as BatchRequest)?.ToSend.Length ?? 0)
             : RemoteOutcomes.OfFailedWrite(result, Name, cancellationToken);
     }
 

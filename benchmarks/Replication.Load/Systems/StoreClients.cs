@@ -43,7 +43,7 @@ internal sealed class StoreClients : IClients
 
     public async Task<bool> PutAsync(int client, IReadOnlyList<KeyValuePair<byte[], byte[]>> puts)
     {
-        KeyValueBatch batch = new();
+        KeyValueBatch batch = new(puts.Count);
         foreach ((byte[] key, byte[] value) in puts)
         {
             batch.Put(key, value);

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -53,10 +54,25 @@ internal static class ApiConversions
         _ => null,
     };
 
-    public static OperationResult ToApi(this in KeyValueOperationResult result) =>
-        result is { Found: false, Value.IsEmpty: true, Version.Value: 0 }
-            ? Nothing
-            : new() { Found = result.Found, Value = Wrap(result.Value), Version = result.Version.Value };
+    /// <summary>Adds what the operations of a batch saw; if it is trimmed, up to the last one that saw
+    /// something.</summary>
+    public static void Add(
+        this RepeatedField<OperationResult> results, IReadOnlyList<KeyValueOperationResult> operations, bool isTrimmed)
+    {
+        int count = operations.Count;
+        while (isTrimmed && count > 0 && IsEmpty(operations[count - 1]))
+        {
+            count--;
+        }
+
+        results.Capacity = count;
+        for (int i = 0; i < count; i++)
+        {
+            KeyValueOperationResult seen = operations[i];
+            results.Add(IsEmpty(seen)
+                ? Nothing : new() { Found = seen.Found, Value = Wrap(seen.Value), Version = seen.Version.Value });
+        }
+    }
 
     public static GroupStatus ToApi(this Replication.Groups.GroupStatus status, NodeHint? leader) => new()
     {
@@ -76,4 +92,7 @@ internal static class ApiConversions
         CompactedIndex = status.Raft.CompactedIndex.Value,
         LogBytes = status.LogBytes,
     };
+
+    private static bool IsEmpty(in KeyValueOperationResult result) =>
+        result is { Found: false, Value.IsEmpty: true, Version.Value: 0 };
 }

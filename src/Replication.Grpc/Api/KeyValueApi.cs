@@ -169,15 +169,15 @@ internal sealed class KeyValueApi(
 
     private ValueTask<WriteResponse> PutAsync(PutRequest request, CancellationToken cancellationToken) =>
         WriteAsync(request.Group, new KeyValueBatch().Put(request.Key.Memory, request.Value.Memory), request.Request,
-            request.Acknowledgement, false, cancellationToken);
+            request.Acknowledgement, ResultForm.None, cancellationToken);
 
     private ValueTask<WriteResponse> DeleteAsync(DeleteRequest request, CancellationToken cancellationToken) =>
         WriteAsync(request.Group, new KeyValueBatch().Delete(request.Key.Memory), request.Request,
-            request.Acknowledgement, false, cancellationToken);
+            request.Acknowledgement, ResultForm.None, cancellationToken);
 
     private ValueTask<WriteResponse> AppendAsync(AppendRequest request, CancellationToken cancellationToken) =>
         WriteAsync(request.Group, new KeyValueBatch().Append(request.Key.Memory, request.Suffix.Memory),
-            request.Request, request.Acknowledgement, false, cancellationToken);
+            request.Request, request.Acknowledgement, ResultForm.None, cancellationToken);
 
     private ValueTask<WriteResponse> CompareAndSetAsync(
         CompareAndSetRequest request, CancellationToken cancellationToken)
@@ -188,7 +188,7 @@ internal sealed class KeyValueApi(
             .RequireValue(request.Key.Memory, expected)
             .Put(request.Key.Memory, request.Value.Memory);
         return WriteAsync(
-            request.Group, batch, request.Request, request.Acknowledgement, false, cancellationToken);
+            request.Group, batch, request.Request, request.Acknowledgement, ResultForm.None, cancellationToken);
     }
 
     private ValueTask<WriteResponse> BatchAsync(BatchRequest request, CancellationToken cancellationToken)
@@ -202,13 +202,13 @@ internal sealed class KeyValueApi(
                 $"Operation {position} has kind {kind}, unknown to this node.");
         }
 
-        return WriteAsync(
-            request.Group, request.Received, request.Request, request.Acknowledgement, true, cancellationToken);
+        return WriteAsync(request.Group, request.Received, request.Request, request.Acknowledgement,
+            request.TrimResults ? ResultForm.Trimmed : ResultForm.All, cancellationToken);
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<WriteResponse> WriteAsync(
-        string group, KeyValueBatch batch, RequestId? request, CopyRule? acknowledgement, bool withResults,
+        string group, KeyValueBatch batch, RequestId? request, CopyRule? acknowledgement, ResultForm results,
         CancellationToken cancellationToken)
     {
         IServedStore store = StoreOf(group, WriteOutcome.Rejected);
@@ -227,13 +227,9 @@ internal sealed class KeyValueApi(
                 FailedAt = Math.Max(result.FailedAt, 0),
                 Failure = (WriteFailure)result.Failure,
             };
-            if (withResults && result.Operations is { } operations)
+            if (results != ResultForm.None && result.Operations is { } operations)
             {
-                response.Results.Capacity = operations.Count;
-                foreach (KeyValueOperationResult operation in operations)
-                {
-                    response.Results.Add(operation.ToApi());
-                }
+                response.Results.Add(operations, isTrimmed: results == ResultForm.Trimmed);
             }
 
             return response;
@@ -361,4 +357,12 @@ internal sealed class KeyValueApi(
 
     private static string LeaderText(NodeHint? leader) =>
         leader is null ? "" : $"; node {leader.NodeId} at {leader.Address} leads";
+
+    // What an answer tells of the single operations.
+    private enum ResultForm
+    {
+        None,
+        Trimmed,
+        All,
+    }
 }

@@ -12,11 +12,15 @@ namespace Replication.Grpc.Remote;
 /// <summary>Says in the words of the store how a remote call ended.</summary>
 internal static class RemoteOutcomes
 {
-    public static KeyValueWriteResult ToStore(WriteResponse response)
+    /// <param name="response">The answer.</param>
+    /// <param name="batchCount">How many operations the batch had, whose results may be trimmed; 0 for other
+    /// writes.</param>
+    public static KeyValueWriteResult ToStore(WriteResponse response, int batchCount)
     {
         WriteOutcome outcome = (WriteOutcome)response.Outcome;
-        KeyValueOperationResult[] operations = new KeyValueOperationResult[response.Results.Count];
-        for (int i = 0; i < operations.Length; i++)
+        int count = Math.Max(response.Results.Count, outcome == WriteOutcome.Committed ? batchCount : 0);
+        KeyValueOperationResult[] operations = new KeyValueOperationResult[count];
+        for (int i = 0; i < response.Results.Count; i++)
         {
             OperationResult result = response.Results[i];
             operations[i] = new KeyValueOperationResult

@@ -8,8 +8,18 @@ namespace Replication.Kv;
 /// thread-safe. Keys and values are copied by the call that sends the batch, not before.</remarks>
 public sealed class KeyValueBatch
 {
-    // Most have one.
-    private readonly List<KeyValueOperation> _operations = new(1);
+    private readonly List<KeyValueOperation> _operations;
+
+    /// <summary>Creates an empty batch.</summary>
+    public KeyValueBatch()
+        : this(capacity: 1)
+    {
+    }
+
+    /// <summary>Creates an empty batch that need not grow while it is filled.</summary>
+    /// <param name="capacity">How many operations and conditions are expected, 0 or more; no limit to them.</param>
+    /// <exception cref="ArgumentOutOfRangeException">It is negative.</exception>
+    public KeyValueBatch(int capacity) => _operations = new List<KeyValueOperation>(capacity);
 
     /// <summary>Gets the conditions and operations added so far, in order.</summary>
     public IReadOnlyList<KeyValueOperation> Operations => _operations;

@@ -101,6 +101,26 @@ public class KeyValueApiTests
         Assert.Equal((StatusCode.InvalidArgument, WireReason.InvalidArgument), (code, error.Reason));
     }
 
+    [Theory]
+    [InlineData("pp", false, 2)]
+    [InlineData("pp", true, 0)]
+    [InlineData("pgp", true, 2)]
+    [InlineData("ppg", true, 3)]
+    public async Task Empty_results_at_the_end_are_left_out_only_if_that_is_allowed(
+        string putsAndGets, bool trims, int results)
+    {
+        await using ServedNode node = await new ServedNode(1, _members).StartAsync();
+        BatchRequest batch = new() { Group = "orders", TrimResults = trims };
+        batch.Operations.Add(putsAndGets.Select(kind => new Operation
+        {
+            Kind = kind == 'p' ? Operation.Types.Kind.Put : Operation.Types.Kind.Get, Key = Bytes("a"),
+        }));
+
+        WriteResponse response = await CallAsync(node, KeyValueMethods.Batch, batch);
+
+        Assert.Equal(putsAndGets[..results].Select(kind => kind == 'g'), response.Results.Select(r => r.Found));
+    }
+
     [Fact]
     public async Task A_scan_ends_below_the_size_of_a_message_and_says_that_there_is_more()
     {

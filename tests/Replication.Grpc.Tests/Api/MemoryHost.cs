@@ -259,6 +259,6 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
         return operation.Kind == KeyValueOperationKind.Get
             ? new KeyValueOperationResult { Found = found, Value = item.Value, Version = new LogIndex(item.Version) }
-            : new KeyValueOperationResult { Found = found };
+            : new KeyValueOperationResult { Found = found && operation.Kind == KeyValueOperationKind.Delete };
     }
 }

@@ -49,6 +49,22 @@ public class RemoteKeyValueStoreTests
         Assert.True(await store.CloseSessionAsync(session));
     }
 
+    [Fact]
+    public async Task A_committed_batch_has_a_result_for_each_operation_and_another_has_none()
+    {
+        await using ServedNode node = await new ServedNode(1, _members).StartAsync();
+        using ReplicationClient client = Client(1);
+        RemoteKeyValueStore store = client.KeyValueStore("orders");
+        KeyValueBatch batch = new KeyValueBatch(capacity: 2)
+            .RequireValue(Bytes("k"), null).Put(Bytes("k"), Bytes("v")).Get(Bytes("k")).Put(Bytes("l"), Bytes("w"));
+
+        KeyValueWriteResult committed = await store.WriteAsync(batch);
+        KeyValueWriteResult failed = await store.WriteAsync(batch);
+
+        Assert.Equal([false, false, true, false], committed.Operations.Select(result => result.Found));
+        Assert.Equal((WriteOutcome.ConditionFailed, 0), (failed.Outcome, failed.Operations.Count));
+    }
+
     // The node reads each into memory that an earlier one had.
     [Fact]
     public async Task Batches_that_arrive_together_keep_their_own_values()

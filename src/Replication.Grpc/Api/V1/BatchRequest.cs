@@ -8,11 +8,16 @@ namespace Replication.Grpc.Api.V1;
 /// <see cref="PipelinedCallMarshaller"/> know them; these leave <see cref="Operations"/> empty.</content>
 internal sealed partial class BatchRequest
 {
+    // What is counted was not checked yet.
+    private const int CapacityMax = 1024;
+
+    private KeyValueBatch? _received;
+
     /// <summary>Gets what a client sends.</summary>
     public KeyValueOperation[] ToSend { get; init; } = [];
 
     /// <summary>Gets what a node has received.</summary>
-    public KeyValueBatch Received => field ??= new KeyValueBatch();
+    public KeyValueBatch Received => _received ??= new KeyValueBatch();
 
     /// <summary>Gets the first received operation that this version doesn't know; null if there is none.</summary>
     public (int Position, int Kind)? Unknown { get; private set; }
@@ -21,6 +26,7 @@ internal sealed partial class BatchRequest
     /// <param name="bytes">The request, or a part of it; kept.</param>
     public void Receive(ReadOnlyMemory<byte> bytes)
     {
+        _received ??= CountOperations(bytes) is > 0 and int count ? new KeyValueBatch(count) : null;
         for (ProtobufFields fields = new(bytes); fields.MoveNext();)
         {
             if (fields.Tag != BatchOperations.Tag)
@@ -32,5 +38,16 @@ internal sealed partial class BatchRequest
                 Unknown ??= (Received.Operations.Count, kind);
             }
         }
+    }
+
+    private static int CountOperations(ReadOnlyMemory<byte> bytes)
+    {
+        int count = 0;
+        for (ProtobufFields fields = new(bytes); count < CapacityMax && fields.MoveNext();)
+        {
+            count += fields.Tag == BatchOperations.Tag ? 1 : 0;
+        }
+
+        return count;
     }
 }
