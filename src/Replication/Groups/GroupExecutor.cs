@@ -71,6 +71,9 @@ internal sealed class GroupExecutor
     /// Without new items that happens a few times in a row at most.</summary>
     public bool HasPaused => _ready is [{ HasPaused: true }];
 
+    /// <summary>Gets whether it ended early for an answer that the log's writer has yet to bring.</summary>
+    public bool HasPausedForLog => _ready is [{ HasPaused: true, IsAwaitedByLeader: true }];
+
     /// <summary>Gets whether nothing of any client is pending and no leadership is being handed over: it is, or nobody
     /// could take it.</summary>
     public bool IsDrained
@@ -198,15 +201,10 @@ internal sealed class GroupExecutor
             group.StepCore();
         }
 
-        // The peers' disks work beside this node's. Much takes longer to send than the log's writer takes to wake.
-        if (Turn.Batch.Wal.PayloadBytes < GroupSettings.LogFirstBytesMin)
-        {
-            Turn.Messages.Leave();
-        }
-
+        // The peers' disks work beside this node's, and have the longer way.
+        Turn.Messages.Leave();
         _cleaner.Run();
         HandOverBatch();
-        Turn.Messages.Leave();
         foreach (ReplicaGroup group in _stepping)
         {
             group.ApplyCommitted(isAlone: _stepping.Count == 1);
@@ -382,6 +380,11 @@ internal sealed class GroupExecutor
 
         Turn.Batch.HandedOverAt = Turn.Now;
         Turn.Batch.MayOverlap = FlushesOverlap;
+
+        // Behind much that was sent, and with nothing left to do, this thread would only give way to others than the
+        // writer, and keep the peers' answers waiting for it.
+        Turn.Batch.GoesFirst = Turn.Batch.Wal.PayloadBytes < GroupSettings.LargeBatchBytesMin
+            || _stepping.Exists(static group => group.HasMoreToApply);
         _log.Post(Turn.Batch);
         Turn.Batch = _batches.Count > 0 ? _batches.Pop() : new PersistBatch(_durable);
     }

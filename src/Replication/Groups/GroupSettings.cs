@@ -22,11 +22,12 @@ internal sealed class GroupSettings
     /// these.</summary>
     public const int JoinMax = 150;
 
-    /// <summary>So many bytes of entries go to the log's writer before they are sent to the peers.</summary>
-    public const int LogFirstBytesMin = 32 << 10;
+    /// <summary>From so many bytes of entries on, a batch <see cref="PersistBatch.GoesFirst"/> only if its turn has
+    /// entries to apply.</summary>
+    public const int LargeBatchBytesMin = 32 << 10;
 
     /// <summary>A caller's entry of so many bytes is answered before the next is applied: its client can go on
-    /// meanwhile.</summary>
+    /// meanwhile. Behind one a follower looks whether it can acknowledge.</summary>
     public const int AnswerFirstBytesMin = 8 << 10;
 
     /// <summary>Only while at most so many entries wait: each costs a turn.</summary>

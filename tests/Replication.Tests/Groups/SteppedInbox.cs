@@ -10,6 +10,8 @@ internal sealed class SteppedInbox : IInbox
 
     public bool IsEmpty => _first is null;
 
+    public InboxItem? First => _first;
+
     public void Post(InboxItem item)
     {
         item.Next = null;

@@ -67,8 +67,8 @@ internal sealed class SteppedNode : ITransport
 
     public bool IsLeader => IsAlive && Fault is null && Status.Raft.Role == RaftRole.Leader;
 
-    /// <summary>Gets whether a batch was handed to the log's writer, which has not looked yet.</summary>
-    public bool HasHandedOver => !_logInbox.IsEmpty;
+    /// <summary>Gets a batch that was handed to the log's writer, which has not looked yet.</summary>
+    public PersistBatch? HandedOver => (PersistBatch?)_logInbox.First;
 
     public long WrittenBytes => _log.RetainedBytes;
 

@@ -59,9 +59,16 @@ internal sealed class ExecutorLoop
     private Instant Step(InboxItem? items)
     {
         RunTurn(items);
-        while (_executor.HasPaused && !_log.IsAwaited)
+        for (int turns = 0; _executor.HasPaused && !_log.IsAwaited; turns++)
         {
-            RunTurn(items: null);
+            // New items may bring new pauses, and this thread may be a socket's.
+            bool looksAgain = _executor.HasPausedForLog && turns < GroupSettings.AnswerFirstEntriesMax;
+            if (looksAgain)
+            {
+                _log.OfferProcessor();
+            }
+
+            RunTurn(looksAgain ? Inbox.TakeAll() : null);
         }
 
         if (_executor.HasHandedOver)

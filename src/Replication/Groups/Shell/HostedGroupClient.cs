@@ -98,7 +98,7 @@ internal sealed class HostedGroupClient : GroupClient
 
     private Exception? Refusal => _group.Removal is { } removal ? HostErrors.For(removal) : _refusal();
 
-    // A step for each of many calls would send each its own messages.
+    // A step for each of many calls would send each its own messages. A large one is worth them.
     private bool IsLone => !_group.HasCalls && !_completions.IsPublishing;
 
     private ValueTask<TResult> BeginAsync<TResult>(
@@ -117,8 +117,9 @@ internal sealed class HostedGroupClient : GroupClient
 
         proposal.Group = _group;
         proposal.Acknowledgement = acknowledgement;
+        bool isLarge = proposal.LentPayload.Length >= GroupSettings.AnswerFirstBytesMin;
         ValueTask<TResult> task = proposal.Begin(_completions, reader, cancellationToken);
-        Post(proposal);
+        Post(proposal, isLarge);
         return task;
     }
 
@@ -136,13 +137,13 @@ internal sealed class HostedGroupClient : GroupClient
         read.MayUseLease = mayUseLease;
         read.IsForMany = isForMany;
         ValueTask<ReadPosition> task = read.Begin(_completions, cancellationToken);
-        Post(read);
+        Post(read, isLarge: false);
         return task;
     }
 
-    private void Post(InboxItem item)
+    private void Post(InboxItem item, bool isLarge)
     {
         _inbox.Add(item);
-        CallHold.Start(_inbox, !_callersStep ? StepBy.Owner : IsLone ? StepBy.Caller : StepBy.Pool);
+        CallHold.Start(_inbox, !_callersStep ? StepBy.Owner : IsLone || isLarge ? StepBy.Caller : StepBy.Pool);
     }
 }
