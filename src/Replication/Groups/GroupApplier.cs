@@ -9,19 +9,6 @@ using Replication.StateMachines;
 
 namespace Replication.Groups;
 
-/// <summary>For whose answer the applying of a few entries stops behind a large one.</summary>
-internal enum ApplyPause
-{
-    /// <summary>For nobody's.</summary>
-    None,
-
-    /// <summary>For that of the entry's caller, if it has one.</summary>
-    ForCaller,
-
-    /// <summary>For that of the leader, who waits for this follower's flush: it may be over.</summary>
-    ForLeader,
-}
-
 /// <summary>Feeds committed entries to a group's state machine, in order, and has checkpoints made of it.</summary>
 internal sealed class GroupApplier
 {
@@ -82,7 +69,8 @@ internal sealed class GroupApplier
     /// read.</summary>
     public bool IsInstalling { get; private set; }
 
-    /// <summary>Gets whether a few entries were left behind a large one, so that somebody is answered first.</summary>
+    /// <summary>Gets whether the last <see cref="Apply(GroupLog, LogIndex, PendingProposals, GroupSettings, bool)"/>
+    /// left a few entries, so that the caller of a large one is answered first.</summary>
     public bool HasPaused { get; private set; }
 
     /// <summary>Gets the bytes of applied state that no durable checkpoint holds and that only memory has.</summary>
@@ -93,11 +81,11 @@ internal sealed class GroupApplier
     /// <param name="upTo">The last entry that is committed, and durable here.</param>
     /// <param name="pending">The proposals that wait.</param>
     /// <param name="settings">The budget of a turn.</param>
-    /// <param name="pause">For whom it may stop early, see <see cref="HasPaused"/>.</param>
+    /// <param name="mayPause">Whether it may stop early, see <see cref="HasPaused"/>.</param>
     /// <returns>Whether something was applied.</returns>
-    public bool Apply(GroupLog log, LogIndex upTo, PendingProposals pending, GroupSettings settings, ApplyPause pause)
+    public bool Apply(GroupLog log, LogIndex upTo, PendingProposals pending, GroupSettings settings, bool mayPause)
     {
-        bool mayPause = pause != ApplyPause.None && upTo - AppliedId.Index <= GroupSettings.AnswerFirstEntriesMax;
+        mayPause &= upTo - AppliedId.Index <= GroupSettings.AnswerFirstEntriesMax;
         HasPaused = false;
         long bytes = 0;
         int count = 0;
@@ -109,8 +97,8 @@ internal sealed class GroupApplier
             ref readonly LogEntry entry = ref log.Get(AppliedId.Index.Next(), ref readBack);
             _current = pending.Take(entry.Id, out bool isSame);
             Apply(entry, _current, isSame);
-            HasPaused = mayPause && entry.Id.Index < upTo && entry.Payload.Length >= GroupSettings.AnswerFirstBytesMin
-                && (pause == ApplyPause.ForLeader || _current is { Callers: 1 });
+            HasPaused = mayPause && entry.Id.Index < upTo && _current is { Callers: 1 }
+                && entry.Payload.Length >= GroupSettings.AnswerFirstBytesMin;
             _current = null;
             bytes += entry.Payload.Length;
             count++;

@@ -71,9 +71,6 @@ internal sealed class GroupExecutor
     /// Without new items that happens a few times in a row at most.</summary>
     public bool HasPaused => _ready is [{ HasPaused: true }];
 
-    /// <summary>Gets whether it ended early for an answer that the log's writer has yet to bring.</summary>
-    public bool HasPausedForLog => _ready is [{ HasPaused: true, IsAwaitedByLeader: true }];
-
     /// <summary>Gets whether nothing of any client is pending and no leadership is being handed over: it is, or nobody
     /// could take it.</summary>
     public bool IsDrained

@@ -27,7 +27,7 @@ internal sealed class GroupSettings
     public const int LargeBatchBytesMin = 32 << 10;
 
     /// <summary>A caller's entry of so many bytes is answered before the next is applied: its client can go on
-    /// meanwhile. Behind one a follower looks whether it can acknowledge.</summary>
+    /// meanwhile. Such a proposal is also worth a step of its own, on its caller's thread.</summary>
     public const int AnswerFirstBytesMin = 8 << 10;
 
     /// <summary>Only while at most so many entries wait: each costs a turn.</summary>

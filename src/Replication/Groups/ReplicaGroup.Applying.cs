@@ -14,9 +14,6 @@ internal sealed partial class ReplicaGroup
     /// <summary>Gets whether a few entries wait only for an answer to leave.</summary>
     public bool HasPaused => _applier.HasPaused && HasMoreToApply;
 
-    /// <summary>Gets whether this is a follower that will acknowledge entries as soon as they are durable.</summary>
-    public bool IsAwaitedByLeader => !IsLeader && _status.DurableIndex < _status.LastLogId.Index;
-
     // Committed and durable here: what is committed by others' disks alone is not yet shown by this node.
     private LogIndex ApplicableIndex => LogIndex.Min(_status.CommitIndex, _status.DurableIndex);
 
@@ -24,8 +21,7 @@ internal sealed partial class ReplicaGroup
     /// <param name="isAlone">Whether no other group has this turn.</param>
     public void ApplyCommitted(bool isAlone)
     {
-        ApplyPause pause = !isAlone ? ApplyPause.None : IsAwaitedByLeader ? ApplyPause.ForLeader : ApplyPause.ForCaller;
-        if (!_applier.IsInstalling && _applier.Apply(_log, ApplicableIndex, _pending, _settings, pause))
+        if (!_applier.IsInstalling && _applier.Apply(_log, ApplicableIndex, _pending, _settings, mayPause: isAlone))
         {
             _applier.Publish(_turn.Now, _turn.Metrics, _acknowledgements);
             Lease.Published(_applier.AppliedId.Index);

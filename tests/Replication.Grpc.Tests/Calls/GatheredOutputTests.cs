@@ -97,6 +97,7 @@ public sealed class GatheredOutputTests
         await served;
 
         Assert.InRange(meanwhile, isLarge ? bytes : Blocks.Bytes, isLarge ? 2 * bytes : Blocks.Bytes);
+        Assert.Equal(isLarge ? 0 : 1, blocks.Rented);
         Assert.Equal(Blocks.Bytes, BlockBytes());
 
         async Task ReadAsync(ConnectionContext _)
@@ -145,7 +146,14 @@ public sealed class GatheredOutputTests
 
         public override int MaxBufferSize => Bytes;
 
-        public override IMemoryOwner<byte> Rent(int minBufferSize = -1) => Shared.Rent(Bytes);
+        /// <summary>Gets how many the test asked for; the pipe of the answers asks for whole ones.</summary>
+        public int Rented { get; private set; }
+
+        public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
+        {
+            Rented += minBufferSize < Bytes ? 1 : 0;
+            return Shared.Rent(Bytes);
+        }
 
         protected override void Dispose(bool disposing)
         {

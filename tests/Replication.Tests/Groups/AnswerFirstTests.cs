@@ -43,26 +43,4 @@ public sealed class AnswerFirstTests
         Assert.True(cluster.RunUntil(() => cluster.Follower.Machine.Commands.Count > 0));
         Assert.Equal(2, cluster.Follower.Machine.Commands.Count);
     }
-
-    [Fact]
-    public void A_follower_whose_flush_is_under_way_stops_behind_each_and_goes_on_without_it()
-    {
-        SteppedCluster cluster = new();
-        SteppedNode leader = cluster.ElectLeader();
-        cluster.RunFor(0.2);
-        SteppedNode follower = cluster.Follower;
-        TestProposal[] three = [.. "xyz".Select(letter => leader.Propose(new string(letter, Large)))];
-        Assert.True(cluster.RunUntil(
-            () => three[^1].IsCommitted && follower.Status.Raft.DurableIndex == leader.Status.Raft.CommitIndex));
-        follower.IsFlushStalled = true;
-
-        leader.Propose("tells the commit");
-
-        for (int applied = 1; applied <= three.Length; applied++)
-        {
-            Assert.True(cluster.RunUntil(() => follower.Machine.Commands.Count >= applied));
-            Assert.Equal(applied, follower.Machine.Commands.Count);
-            Assert.Equal(applied < three.Length, follower.Executor.HasPausedForLog);
-        }
-    }
 }

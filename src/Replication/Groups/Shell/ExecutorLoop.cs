@@ -59,16 +59,9 @@ internal sealed class ExecutorLoop
     private Instant Step(InboxItem? items)
     {
         RunTurn(items);
-        for (int turns = 0; _executor.HasPaused && !_log.IsAwaited; turns++)
+        while (_executor.HasPaused && !_log.IsAwaited)
         {
-            // New items may bring new pauses, and this thread may be a socket's.
-            bool looksAgain = _executor.HasPausedForLog && turns < GroupSettings.AnswerFirstEntriesMax;
-            if (looksAgain)
-            {
-                _log.OfferProcessor();
-            }
-
-            RunTurn(looksAgain ? Inbox.TakeAll() : null);
+            RunTurn(items: null);
         }
 
         if (_executor.HasHandedOver)

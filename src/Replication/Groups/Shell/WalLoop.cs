@@ -15,7 +15,6 @@ internal sealed class WalLoop
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
     private readonly StepLoop[] _syncers;
-    private readonly ProcessorOffer _offer;
     private readonly BusyPoll? _poll;
     private Instant _hintAt = Instant.Never;
     private IReadOnlyList<LoopInbox> _executors = [];
@@ -31,8 +30,7 @@ internal sealed class WalLoop
         _syncers = [.. syncers.Select(inbox => new StepLoop("replication log sync", inbox, Sync, failed))];
         _writer = new WalWriter(log, Inbox, syncers);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);
-        Batches = new BatchInbox(this);
-        _offer = new ProcessorOffer(clock, static () => Thread.Yield());
+        Batches = new BatchInbox(_loop, Inbox, new ProcessorOffer(clock, static () => Thread.Yield()));
         _poll = polls ? new BusyPoll(clock, () => !Inbox.IsEmpty, static () => Thread.Yield()) : null;
     }
 
@@ -43,16 +41,6 @@ internal sealed class WalLoop
 
     /// <summary>Gets whether the calling thread has a batch to write: what can be done elsewhere should be.</summary>
     public bool IsAwaited => !Inbox.IsEmpty && _loop.IsOwnThread;
-
-    /// <summary>Lets the writer go first: once woken, it may be waiting for the calling thread's processor, even while
-    /// another one is idle.</summary>
-    public void OfferProcessor()
-    {
-        if (!_loop.IsOwnThread)
-        {
-            _offer.Make();
-        }
-    }
 
     /// <summary>Starts the thread.</summary>
     /// <param name="executors">The inboxes of the executors whose batches come here.</param>
@@ -132,16 +120,17 @@ internal sealed class WalLoop
     }
 
     // What an executor does after it has handed a batch over can wait; the disk, and the clients behind it, should not.
-    private sealed class BatchInbox(WalLoop loop) : IInbox
+    // The writer just woken may be waiting for the executor's processor, even while another one is idle.
+    private sealed class BatchInbox(StepLoop loop, LoopInbox inbox, ProcessorOffer offer) : IInbox
     {
         public void Post(InboxItem item)
         {
             // Asked before it is the writer's.
             bool goesFirst = item is PersistBatch { GoesFirst: true };
-            loop.Inbox.Post(item);
-            if (goesFirst)
+            inbox.Post(item);
+            if (goesFirst && !loop.IsOwnThread)
             {
-                loop.OfferProcessor();
+                offer.Make();
             }
         }
     }
