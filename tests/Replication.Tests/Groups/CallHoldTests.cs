@@ -48,7 +48,7 @@ public sealed class CallHoldTests
     }
 
     [Fact]
-    public async Task Only_a_lone_call_makes_a_step_of_its_own()
+    public async Task Of_small_calls_only_a_lone_one_makes_a_step_of_its_own()
     {
         (LoopInbox inbox, StepLoop loop) = StartAsleep();
         SteppedCluster cluster = new(nodes: 1);
@@ -76,6 +76,31 @@ public sealed class CallHoldTests
         });
         Assert.Equal(0, stepped);
         Assert.True(SpinWait.SpinUntil(() => Steps[before..].Sum(s => s.Items) == 11, Patience));
+        await loop.StopAsync().WaitAsync(Patience);
+    }
+
+    [Theory]
+    [InlineData(GroupSettings.AnswerFirstBytesMin, true)]
+    [InlineData(GroupSettings.AnswerFirstBytesMin - 1, false)]
+    public async Task A_large_call_makes_a_step_of_its_own_also_beside_others(int bytes, bool steps)
+    {
+        (LoopInbox inbox, StepLoop loop) = StartAsleep();
+        SteppedCluster cluster = new(nodes: 1);
+        SteppedNode leader = cluster.ElectLeader();
+        MonotonicClock clock = new(TimeProvider.System);
+        HostedGroupClient client = new(
+            leader.Group, inbox, clock, new CompletionQueue(clock), callersStep: true, () => null);
+        leader.IsFlushStalled = true;
+        leader.Propose("under way");
+        Assert.True(cluster.RunUntil(() => leader.Group.HasCalls));
+        int before = Steps.Length;
+
+        await OnThreadOfItsOwn(() =>
+        {
+            Assert.False(client.ProposeAsync(new byte[bytes], CancellationToken.None).AsTask().IsCompleted);
+            Assert.Equal(steps, Steps.Skip(before).Contains((Environment.CurrentManagedThreadId, 1)));
+        });
+
         await loop.StopAsync().WaitAsync(Patience);
     }
 
