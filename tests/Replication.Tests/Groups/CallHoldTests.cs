@@ -53,9 +53,7 @@ public sealed class CallHoldTests
         (LoopInbox inbox, StepLoop loop) = StartAsleep();
         SteppedCluster cluster = new(nodes: 1);
         SteppedNode leader = cluster.ElectLeader();
-        MonotonicClock clock = new(TimeProvider.System);
-        HostedGroupClient client = new(
-            leader.Group, inbox, clock, new CompletionQueue(clock), callersStep: true, () => null);
+        HostedGroupClient client = ClientOf(leader, inbox);
         int before = Steps.Length;
         Assert.False(client.ProposeAsync(default, CancellationToken.None).AsTask().IsCompleted);
         Assert.Equal([(Environment.CurrentManagedThreadId, 1)], Steps[before..]);
@@ -87,9 +85,7 @@ public sealed class CallHoldTests
         (LoopInbox inbox, StepLoop loop) = StartAsleep();
         SteppedCluster cluster = new(nodes: 1);
         SteppedNode leader = cluster.ElectLeader();
-        MonotonicClock clock = new(TimeProvider.System);
-        HostedGroupClient client = new(
-            leader.Group, inbox, clock, new CompletionQueue(clock), callersStep: true, () => null);
+        HostedGroupClient client = ClientOf(leader, inbox);
         leader.IsFlushStalled = true;
         leader.Propose("under way");
         Assert.True(cluster.RunUntil(() => leader.Group.HasCalls));
@@ -102,6 +98,12 @@ public sealed class CallHoldTests
         });
 
         await loop.StopAsync().WaitAsync(Patience);
+    }
+
+    private static HostedGroupClient ClientOf(SteppedNode node, LoopInbox inbox)
+    {
+        MonotonicClock clock = new(TimeProvider.System);
+        return new(node.Group, inbox, clock, new CompletionQueue(clock), callersStep: true, () => null);
     }
 
     private static Task OnThreadOfItsOwn(Action action) =>
