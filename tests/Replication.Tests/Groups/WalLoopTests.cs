@@ -39,6 +39,21 @@ public sealed class WalLoopTests : IDisposable
         Assert.InRange(_time.Looks, 1, BusyPoll.LooksMax / 2);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_processor_is_offered_only_behind_a_batch_that_goes_first(bool goesFirst)
+    {
+        WalLoop loop = new(_log, _options, new MonotonicClock(_time), polls: false, _allDurable.SetException);
+        int looks = _time.Looks;
+
+        loop.Batches.Post(new PersistBatch(loop.Inbox) { GoesFirst = goesFirst });
+
+        // An offer is timed.
+        Assert.Equal(goesFirst, _time.Looks > looks);
+        Assert.False(loop.Inbox.IsEmpty);
+    }
+
     private async Task WriteAllAsync(bool overlaps)
     {
         WalLoop loop = new(_log, _options, new MonotonicClock(_time), polls: true, _allDurable.SetException);

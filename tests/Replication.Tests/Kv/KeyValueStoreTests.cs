@@ -244,6 +244,13 @@ public sealed class KeyValueStoreTests : IDisposable
     }
 
     [Fact]
+    public void The_capacity_of_a_batch_is_no_limit_and_not_negative()
+    {
+        Assert.Equal(2, new KeyValueBatch(capacity: 0).Get(Bytes("a")).Get(Bytes("b")).Operations.Count);
+        Assert.Throws<ArgumentOutOfRangeException>("capacity", () => new KeyValueBatch(capacity: -1));
+    }
+
+    [Fact]
     public async Task What_is_too_large_is_refused_before_anything_happens_and_names_limit_and_value()
     {
         KeyValueStore store = Open(
