@@ -41,6 +41,7 @@ internal sealed record LoadOptions
           --connections N      connections that calls made alone share, for both systems; the bound has one for
                                each client (default: 2)
           --failovers NUMBER   kills of each system's leader after the passes, from 0 to 100 (default: 10)
+          --failover-clients N clients that make puts through each kill, from 0 to 4096 (default: 256)
           --output DIRECTORY   where the results go as JSON and Markdown (default: nowhere, printed only)
 
         The systems run side by side and are loaded in turn, each number of clients on each system right after the
@@ -77,6 +78,8 @@ internal sealed record LoadOptions
 
     public int Failovers { get; private init; } = 10;
 
+    public int FailoverClients { get; private init; } = 256;
+
     public string? Output { get; private init; }
 
     public ulong Seed { get; } = 1;
@@ -108,6 +111,7 @@ internal sealed record LoadOptions
                 "--flush-time" => options with { FlushTimeMicroseconds = Number(option, value, 0, 100_000) },
                 "--connections" => options with { Connections = Number(option, value, 1, 64) },
                 "--failovers" => options with { Failovers = Number(option, value, 0, 100) },
+                "--failover-clients" => options with { FailoverClients = Number(option, value, 0, 4096) },
                 "--output" => options with { Output = value },
                 _ => throw new FormatException($"{option} is not an option."),
             };

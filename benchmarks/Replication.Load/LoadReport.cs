@@ -81,20 +81,30 @@ internal sealed record LoadReport
                 CultureInfo.InvariantCulture, $"New terms of {name} while nobody was killed: {system.NewTerms}.");
         }
 
-        text.AppendLine();
-        text.AppendLine("From SIGKILL of the leader to the next acknowledged write, a probe every 50 ms:").AppendLine();
-        text.AppendLine("| System | Kills | Median | Shortest | Longest |");
-        text.AppendLine("| --- | ---: | ---: | ---: | ---: |");
-        foreach ((string name, SystemReport system) in Systems.Where(s => s.Value.FailoverMilliseconds.Count > 0))
+        AppendFailovers(text);
+        return text.ToString();
+    }
+
+    private void AppendFailovers(StringBuilder text)
+    {
+        if (Systems.Values.All(system => system.Failovers.Count == 0))
         {
-            List<double> times = system.FailoverMilliseconds;
-            text.AppendLine(
-                CultureInfo.InvariantCulture,
-                $"| {name} | {times.Count} | {SystemReport.Median(times):N0} ms | {times.Min():N0} ms | "
-                    + $"{times.Max():N0} ms |");
+            return;
         }
 
-        return text.ToString();
+        text.AppendLine();
+        text.AppendLine("From SIGKILL of the leader to the next acknowledged write, a probe every 50 ms; and the");
+        text.AppendLine("longest that a put of the clients who go on meanwhile went without an answer:").AppendLine();
+        text.AppendLine("| System | Kills | Median | Shortest | Longest | Longest put |");
+        text.AppendLine("| --- | ---: | ---: | ---: | ---: | ---: |");
+        foreach ((string name, SystemReport system) in Systems.Where(s => s.Value.Failovers.Count > 0))
+        {
+            double[] times = [.. system.Failovers.Select(failover => failover.OutageMilliseconds)];
+            text.AppendLine(
+                CultureInfo.InvariantCulture,
+                $"| {name} | {times.Length} | {SystemReport.Median(times):N0} ms | {times.Min():N0} ms | "
+                    + $"{times.Max():N0} ms | {system.Failovers.Max(f => f.LongestPutMilliseconds):N0} ms |");
+        }
     }
 
     // A pass loads the systems one right after the other: its ratio is freer of the machine's drift than two medians.
@@ -133,7 +143,7 @@ internal sealed class SystemReport
     /// each election; null if it knows none.</summary>
     public long? NewTerms { get; set; }
 
-    public List<double> FailoverMilliseconds { get; } = [];
+    public List<FailoverResult> Failovers { get; } = [];
 
     public IEnumerable<ThroughputResult> Medians() =>
         Throughput.GroupBy(r => (r.Operation, r.Clients, r.ValueBytes)).Select(g => g.First() with

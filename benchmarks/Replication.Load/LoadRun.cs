@@ -117,10 +117,12 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
     {
         for (int i = 0; system is IElectedSystem elected && i < options.Failovers; i++)
         {
-            double milliseconds = await new FailoverMeasurement(elected).RunAsync();
-            measured.FailoverMilliseconds.Add(milliseconds);
+            FailoverResult result = await new FailoverMeasurement(elected, options.FailoverClients).RunAsync();
+            measured.Failovers.Add(result);
             Console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture, $"{system.Name,-12} writes stopped for {milliseconds:N0} ms"));
+                CultureInfo.InvariantCulture,
+                $"{system.Name,-12} writes stopped for {result.OutageMilliseconds:N0} ms, the longest put took "
+                    + $"{result.LongestPutMilliseconds:N0} ms"));
         }
     }
 }
