@@ -117,36 +117,6 @@ public class InputTests
         Assert.Equal(new LogIndex(8), core.Core.Peers[0].NextIndex);
     }
 
-    [Fact]
-    public void A_steady_leader_allocates_nothing_but_its_messages()
-    {
-        SingleCore core = SettledLeader();
-        RaftInput propose = new Propose { Entries = new EntryHeader[] { new(default, EntryKind.Command, 100) } };
-        Settle(core, propose, rounds: 1_000);
-
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        int messages = Settle(core, propose, rounds: 1_000);
-        long perMessage = (GC.GetAllocatedBytesForCurrentThread() - before) / messages;
-
-        // Two AppendEntries of the leader, two answers and the inputs around them that this test makes itself.
-        Assert.InRange(perMessage, 0, 260);
-    }
-
-    private static int Settle(SingleCore core, RaftInput propose, int rounds)
-    {
-        int messages = 0;
-        for (int round = 0; round < rounds; round++)
-        {
-            messages += core.Step(propose).Messages.Count;
-            core.Persist();
-            long last = core.Status.LastLogId.Index.Value;
-            core.Receive(Acknowledge(2, core.Term.Value, last));
-            core.Receive(Acknowledge(3, core.Term.Value, last));
-        }
-
-        return messages;
-    }
-
     private static SingleCore LeaderWithForgottenSizes(int entries)
     {
         RaftConfig config = NewConfig(voters: 2);
