@@ -22,18 +22,17 @@ internal static class InitCommand
                 ExitCode.BadSetting, $"--member has no entry for node {node}, the node that --node-id names.");
         }
 
+        IReadOnlyList<ClusterMember> members = settings.Ranked(settings.Members.Values);
         Guid directory = Guid.NewGuid();
         string path = Path.GetFullPath(settings.DataDirectory);
         PhysicalFileSystem files = new(path);
         if (settings.Join)
         {
-            DataDirectory.InitializeToJoin(
-                files, settings.Host.ClusterId, settings.Host.NodeId, [.. settings.Members.Values], directory);
+            DataDirectory.InitializeToJoin(files, settings.Host.ClusterId, settings.Host.NodeId, members, directory);
         }
         else
         {
-            DataDirectory.Initialize(
-                files, settings.Host.ClusterId, settings.Host.NodeId, [.. settings.Members.Values], directory);
+            DataDirectory.Initialize(files, settings.Host.ClusterId, settings.Host.NodeId, members, directory);
         }
 
         ReportLine.Initialized(node, settings.Host.ClusterId, directory, path);

@@ -28,7 +28,7 @@ internal static class MembersCommand
             foreach (string group in members.Groups.Count > 0 ? members.Groups : await client.GetGroupsAsync())
             {
                 ReportLine.Members(members.IsChange
-                    ? await ChangeAsync(patient, client, group, members) : await client.GetMembersAsync(group));
+                    ? await ChangeAsync(patient, client, group, settings) : await client.GetMembersAsync(group));
             }
 
             return ExitCode.Stopped;
@@ -40,11 +40,14 @@ internal static class MembersCommand
     }
 
     private static async Task<GroupMembership> ChangeAsync(
-        ReplicationClient patient, ReplicationClient client, string group, MemberSettings members)
+        ReplicationClient patient, ReplicationClient client, string group, NodeSettings settings)
     {
+        MemberSettings members = settings.Change;
         MembershipChange change = new()
         {
-            Voters = members.Voters, Learners = members.Learners, Removed = members.Removed,
+            Voters = settings.Ranked(members.Voters),
+            Learners = settings.Ranked(members.Learners),
+            Removed = members.Removed,
         };
         try
         {

@@ -17,6 +17,9 @@ internal sealed class NodeSettings
     /// <summary>Gets the members for <c>init</c>, by node.</summary>
     public SortedDictionary<int, ClusterMember> Members { get; } = [];
 
+    /// <summary>Gets or sets in which regions leaders should be; null if members' own priorities alone count.</summary>
+    public RegionPriorities? RegionPriorities { get; set; }
+
     /// <summary>Gets or sets whether <c>init</c> is for a node that joins a cluster which is there already.</summary>
     public bool Join { get; set; }
 
@@ -60,4 +63,8 @@ internal sealed class NodeSettings
 
     /// <summary>Gets the settings of the network.</summary>
     public GrpcTransportOptions Network { get; } = new();
+
+    /// <summary>Gets members with the priorities that their groups shall go by.</summary>
+    public IReadOnlyList<ClusterMember> Ranked(IEnumerable<ClusterMember> members) =>
+        RegionPriorities?.Rank(members) ?? [.. members];
 }

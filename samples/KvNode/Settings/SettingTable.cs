@@ -20,6 +20,8 @@ internal static class SettingTable
             + "per node", SetAdvertised) { IsPerNode = true },
         new("Member", SettingText.MemberForm, "init only: a member of the cluster; once per member",
             SetMember) { IsPerNode = true },
+        new("RegionPriorities", "NAME=PRIORITY,...", "init and members only: where leaders should be; a member's own "
+            + "priority then ranks it within its region", (s, t) => s.RegionPriorities = Priorities(t)),
         new("Join", "BOOL", "init only: the cluster is there already, and --member names this node and some of its "
             + "members (false)", (s, t) => s.Join = Flag(t)),
         new("Endpoints", "ADDRESSES", "members only: running nodes to ask, with commas between", (s, t) =>

@@ -167,6 +167,20 @@ internal static class SettingText
         }
     }
 
+    public static RegionPriorities Priorities(string text)
+    {
+        try
+        {
+            return new RegionPriorities(Names(text).Select(part => part.Split('=') is [var region, var priority]
+                ? KeyValuePair.Create(region, Count(priority))
+                : throw new FormatException("NAME=PRIORITY is expected, with commas between: north=2,south=1")));
+        }
+        catch (ArgumentException e)
+        {
+            throw new FormatException(e.Message, e);
+        }
+    }
+
     public static T Name<T>(string text)
         where T : struct, Enum =>
         Enum.TryParse(text, ignoreCase: true, out T value) && Enum.IsDefined(value)

@@ -1,5 +1,8 @@
 using KvProcesses.Processes;
 using Replication.ProcessTests.Support;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
 
 namespace Replication.ProcessTests.Nodes;
 
@@ -33,6 +36,33 @@ public sealed class MembersCommandTests
             "--change-timeout", "5s");
 
         Assert.Equal(0, (await NewNode.MembersAsync(cluster, "--remove", "4")).ExitCode);
+    }
+
+    [Fact]
+    public async Task Members_are_ranked_by_the_priorities_of_their_regions()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync();
+        string[] add = ["--add", $"2={cluster.Nodes.Addresses[2].GetLeftPart(UriPartial.Authority)},5,region=north"];
+
+        await IsRefusedAsync(cluster, 2, "which has no priority", [.. add, "--region-priorities", "south=1"]);
+        ProgramResult ranked = await NewNode.MembersAsync(cluster, [.. add, "--region-priorities", "north=2,south=1"]);
+
+        Assert.Contains("\"priority\":2005,\"region\":\"north\"", ranked.Output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Founders_are_ranked_too()
+    {
+        using TemporaryDirectory directory = new("replication-regions");
+        Guid cluster = Guid.NewGuid();
+
+        ProgramResult result = await RunAsync(
+            "init", "--node-id", "1", "--cluster-id", $"{cluster}", "--data-directory", directory.Path,
+            "--member", "1=http://127.0.0.1:1,region=south", "--region-priorities", "north=2,south=1");
+
+        Assert.True(result.ExitCode == 0, result.Error);
+        using DataDirectory made = DataDirectory.Open(new PhysicalFileSystem(directory.Path), cluster, new NodeId(1));
+        Assert.Equal(1_001, Assert.Single(made.Members).Priority);
     }
 
     [Fact]

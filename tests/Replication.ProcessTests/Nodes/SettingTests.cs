@@ -24,6 +24,9 @@ public sealed class SettingTests
     [InlineData("--peer", "http://127.0.0.1:7001", "ID=ADDRESS is expected")]
     [InlineData("--member", "x=http://127.0.0.1:7001", "a node id from 1 on")]
     [InlineData("--member", "1=http://127.0.0.1:7001,high", "a whole number")]
+    [InlineData("--region-priorities", "north", "NAME=PRIORITY is expected")]
+    [InlineData("--region-priorities", "north=first", "a whole number")]
+    [InlineData("--region-priorities", "north=2,north=1", "must be named once")]
     [InlineData("--log-level", "Loud", "one of Trace")]
     public void A_bad_value_is_refused_with_the_option_the_value_and_what_was_expected(
         string option, string value, string expected)

@@ -29,13 +29,13 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public static async Task<HostCluster> StartAsync(
         Action<ReplicaHostOptions>? configure = null, Action<ReplicaHostDefinition>? define = null,
-        TimeProvider? time = null)
+        TimeProvider? time = null, IReadOnlyList<ClusterMember>? founders = null)
     {
         HostCluster cluster = new()
         {
             Configure = configure ?? (_ => { }), Define = define ?? (_ => { }), Time = time ?? TimeProvider.System,
         };
-        ClusterMember[] members = [.. Enumerable.Range(1, 3).Select(Member)];
+        IReadOnlyList<ClusterMember> members = founders ?? [.. Enumerable.Range(1, 3).Select(Member)];
         foreach (ClusterMember member in members)
         {
             InMemoryFileSystem disk = new();
@@ -94,14 +94,15 @@ internal sealed class HostCluster : IAsyncDisposable
         await host.DisposeAsync();
     }
 
-    /// <summary>Waits until one of the hosts leads and the others follow it.</summary>
-    public async Task<ReplicaHost> LeaderAsync(string group = Store)
+    /// <summary>Waits until one of the hosts leads, the given one if any, and the others follow it.</summary>
+    public async Task<ReplicaHost> LeaderAsync(string group = Store, int? node = null)
     {
         using CancellationTokenSource patience = new(Patience);
         while (!patience.IsCancellationRequested)
         {
             ReplicaHost? leader = _hosts.Values.FirstOrDefault(host => host.Status(group).Raft.Role == RaftRole.Leader);
-            if (leader is not null && _hosts.Values.All(host => host.Status(group).Raft.Leader == leader.NodeId))
+            if (leader is not null && (node is null || leader.NodeId.Value == node)
+                && _hosts.Values.All(host => host.Status(group).Raft.Leader == leader.NodeId))
             {
                 return leader;
             }

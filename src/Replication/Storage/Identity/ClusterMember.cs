@@ -11,7 +11,8 @@ namespace Replication.Storage.Identity;
 /// <param name="Priority">Who should lead: higher is preferred; 0 only when nobody else can. The default is 1.</param>
 public sealed record ClusterMember(NodeId NodeId, Uri Address, int Priority = 1)
 {
-    /// <summary>Gets the region that it is in, for <see cref="Raft.Quorums.CopyRule"/>.</summary>
+    /// <summary>Gets the region that it is in, for <see cref="Raft.Quorums.CopyRule"/> and
+    /// <see cref="RegionPriorities"/>.</summary>
     /// <value>Empty by default. At most 128 characters.</value>
     public string Region { get; init; } = string.Empty;
 
