@@ -1,3 +1,4 @@
+using System.Globalization;
 using Replication.Hosting;
 using Replication.Kv;
 using static Replication.Tests.Hosting.HostCluster;
@@ -32,6 +33,37 @@ public sealed class LeaseTests
         await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));
         Assert.Equal(ReadLevel.Linearizable, (await GetAsync(leader, ReadConsistency.LeaseLinearizable)).Level);
     }
+
+    // The kernel's uptime is CLOCK_BOOTTIME, cut to hundredths of a second. SuspendTests runs this where the other
+    // clocks are a day behind it.
+    [Fact]
+    public async Task A_lease_ends_at_a_moment_of_the_clock_that_counts_suspension()
+    {
+        if (!OperatingSystem.IsLinux())
+        {
+            return;
+        }
+
+        const decimal LeaseSeconds = 0.9m;
+        decimal before = UptimeSeconds();
+        await using HostCluster cluster = await StartAsync(
+            options => options.LeaseDuration = TimeSpan.FromSeconds((double)LeaseSeconds));
+        ReplicaHost leader = await cluster.LeaderAsync();
+        await leader.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"));
+
+        long until;
+        do
+        {
+            await ReadByLeaseAsync(leader);
+            until = leader.Status(Store).Raft.LeaseUntil.Nanoseconds;
+        }
+        while (until == 0);
+
+        Assert.InRange(until / 1e9m, before, UptimeSeconds() + LeaseSeconds);
+    }
+
+    private static decimal UptimeSeconds() =>
+        decimal.Parse(File.ReadAllText("/proc/uptime").Split(' ')[0], CultureInfo.InvariantCulture);
 
     // The first round after the entry with the duration brings the lease.
     private static async Task<KeyValueReadResult> ReadByLeaseAsync(ReplicaHost leader)
