@@ -23,6 +23,10 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Leases { get; } = new("leases", SimulationProfiles.Leases);
 
+    public static Profile Drift { get; } = new("drift", SimulationProfiles.Drift);
+
+    public static Profile Regions { get; } = new("regions", SimulationProfiles.Regions);
+
     public static Profile Restless { get; } = new("restless", SimulationProfiles.Restless);
 
     /// <summary>What the search for planted bugs draws.</summary>
@@ -37,11 +41,13 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         "members" => Members,
         "witnesses" => Witnesses,
         "leases" => Leases,
+        "drift" => Drift,
+        "regions" => Regions,
         "restless" => Restless,
         "mixed" => Mixed,
         _ => throw new FormatException(
             $"There is no profile '{name}'; there are swarm, standard, disks, sparse, members, witnesses, leases, "
-                + "restless and mixed."),
+                + "drift, regions, restless and mixed."),
     };
 
     /// <summary>Runs one seed.</summary>

@@ -35,8 +35,8 @@ internal static class Verbs
         find [--from S] [--seeds N] [--seconds T] [--profile P] [--workers W]
         bugs [--only NAMES] [--from S] [--seconds T] [--profile P] [--workers W]
              [--shrink-runs N] [--shrink-seconds T] [--table FILE.jsonl] [--missing] [--list]
-        P: swarm, standard, sparse, disks, restless, members, witnesses, leases, mixed;
-           without one, bugs takes mixed and the others swarm.
+        P: swarm, standard, sparse, disks, restless, members, witnesses, leases, drift, regions, mixed;
+           without one, bugs takes the one that a bug names, or mixed, and the others swarm.
         """;
 
     /// <summary>Runs the verb that the arguments name.</summary>

@@ -47,8 +47,9 @@ internal sealed class SimulatedCluster
     }
 
     /// <summary>Gets a node as it belongs to the groups.</summary>
-    public static RaftMember NewMember(SimulationConfig config, int node) =>
-        new(new NodeId(node), Role: config.IsWitness(node) ? MemberRole.Witness : MemberRole.Voter);
+    public static RaftMember NewMember(SimulationConfig config, int node) => new(
+        new NodeId(node), config.PriorityOf(node), config.IsWitness(node) ? MemberRole.Witness : MemberRole.Voter,
+        Region: config.RegionOf(node));
 
     public SimulationConfig Config { get; }
 

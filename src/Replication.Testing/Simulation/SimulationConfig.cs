@@ -169,16 +169,46 @@ internal sealed record SimulationConfig
     /// how many.</summary>
     public int AcknowledgedCopies { get; init; } = 1;
 
+    /// <summary>Gets how many regions the members name, each node the next one in turn; 0 for none. How long messages
+    /// take is a matter of <see cref="Regions"/>.</summary>
+    public int NamedRegions { get; init; }
+
+    /// <summary>Gets in which regions an entry must be before it is committed.</summary>
+    public RegionRule CommitRegions { get; init; }
+
+    /// <summary>Gets in which regions an entry must be before its client is answered.</summary>
+    public RegionRule AcknowledgedRegions { get; init; }
+
+    /// <summary>Gets whether members have the priorities of <see cref="PriorityOf"/>; otherwise all have 1.</summary>
+    public bool HasPriorities { get; init; }
+
+    /// <summary>Gets by how much a node's monotonic clock runs fast or slow at most when the run begins.</summary>
+    public int ClockDriftPartsPerMillion { get; init; } = 50;
+
     /// <summary>Gets how many votes make a majority.</summary>
     public int Majority => (Nodes / 2) + 1;
 
     /// <summary>Gets the commit rule of the groups.</summary>
-    public CopyRule CommitRule =>
-        new(Math.Min(DataCopiesMin, Enumerable.Range(1, Nodes).Count(node => !IsWitness(node))));
+    public CopyRule CommitRule => RuleOf(Math.Min(DataCopiesMin, DataNodes), CommitRegions);
 
     /// <summary>Gets the rule by which writes are answered; null for none.</summary>
-    public CopyRule? Acknowledgement => AcknowledgedCopies > 1 ? new CopyRule(AcknowledgedCopies) : null;
+    public CopyRule? Acknowledgement => AcknowledgedCopies > 1 || AcknowledgedRegions != RegionRule.None
+        ? RuleOf(AcknowledgedCopies, AcknowledgedRegions) : null;
+
+    private int DataNodes => Nodes - Math.Min(Witnesses, (Nodes - 1) / 2);
 
     /// <summary>Gets whether a node is a witness.</summary>
-    public bool IsWitness(int node) => node > Nodes - Math.Min(Witnesses, (Nodes - 1) / 2);
+    public bool IsWitness(int node) => node > DataNodes;
+
+    /// <summary>Gets the region that a node names.</summary>
+    public string RegionOf(int node) => NamedRegions == 0 ? string.Empty : $"region{node % NamedRegions}";
+
+    /// <summary>Gets the priority of a node: by its region first, and within it odd nodes before even ones. Even ones
+    /// of region 0 have 0.</summary>
+    public int PriorityOf(int node) => HasPriorities ? (2 * (node % Math.Max(1, NamedRegions))) + (node % 2) : 1;
+
+    private CopyRule RuleOf(int copies, RegionRule regions) => new(
+        copies,
+        regions == RegionRule.Two && NamedRegions > 1 && DataNodes > 1 ? 2 : 1,
+        regions == RegionRule.Named ? [RegionOf(1)] : null);
 }

@@ -271,6 +271,34 @@ internal static class SimulationProfiles
         };
     }
 
+    /// <summary>Draws settings as for leases, with clocks that run fast or slow by as much as leases may allow
+    /// for.</summary>
+    public static SimulationConfig Drift(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Groups, 7);
+        SimulationConfig leases = Leases(seed);
+        return leases with
+        {
+            ClockDriftPartsPerMillion = (int)random.Between(100_000, 250_000),
+            LeaseMilliseconds = leases.ElectionTimeoutMinMilliseconds * random.Between(80, 99) / 100,
+        };
+    }
+
+    /// <summary>Draws settings as for witnesses, with members in two or three regions: rules ask for copies in them,
+    /// and in most runs some are preferred for the leader.</summary>
+    public static SimulationConfig Regions(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Groups, 8);
+        int rules = Enum.GetValues<RegionRule>().Length;
+        return Witnesses(seed) with
+        {
+            NamedRegions = 2 + random.Below(2),
+            CommitRegions = (RegionRule)random.Below(rules),
+            AcknowledgedRegions = (RegionRule)random.Below(rules),
+            HasPriorities = random.Chance(0.7),
+        };
+    }
+
     /// <summary>Draws settings of one of the other ways to draw: a quarter of the seeds as the sparse ones, a quarter
     /// as the swarm, a quarter as the restless ones, an eighth each with leases and with members that come and go,
     /// of these every second with witnesses.</summary>

@@ -95,6 +95,12 @@ internal static class SimulationRun
             return;
         }
 
+        if (cluster.Config.HasPriorities && !HandOverToPreferred(cluster))
+        {
+            cluster.Violate("preferred-leader", "no voter of the highest priority came to lead: " + Rows(cluster));
+            return;
+        }
+
         if (!Converge(cluster))
         {
             cluster.Violate("convergence", "replicas did not converge: " + Rows(cluster));
@@ -140,6 +146,18 @@ internal static class SimulationRun
     private static bool CatchUp(SimulatedCluster cluster) =>
         cluster.RunUntil(cluster.Now + LivenessNanoseconds, () => HaveConverged(cluster))
         || cluster.Violation is not null || Converge(cluster);
+
+    // A leader that has tried to hand over waits ten election timeouts before it tries again.
+    private static bool HandOverToPreferred(SimulatedCluster cluster)
+    {
+        SimulationConfig config = cluster.Config;
+        int highest = cluster.Nodes.Where(node => !node.IsLost && !config.IsWitness(node.Number))
+            .Max(node => config.PriorityOf(node.Number));
+        return cluster.RunUntil(
+            cluster.Now + LivenessNanoseconds + (20 * config.ElectionTimeoutMaxMilliseconds * Millisecond),
+            () => Array.TrueForAll(
+                cluster.Groups, group => group.Leader is { } leader && config.PriorityOf(leader.Number) == highest));
+    }
 
     // However far behind a replica is, it must come nearer: a small window over a long way takes its time.
     private static bool Converge(SimulatedCluster cluster)

@@ -1,11 +1,13 @@
 using Replication.Raft.Primitives;
+using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Simulation.Clocks;
 
 /// <summary>The clocks of one node: a monotonic one whose rate is off by a bounded part, and a wall clock that drifts
 /// and jumps.</summary>
 /// <remarks>The algorithm needs nothing of the wall clock; it stamps log time. The rate error of the monotonic one is
-/// bounded by <see cref="DriftMax"/>, five times what quartz does: leases rely on it.</remarks>
+/// bounded by <see cref="DriftMax"/>, five times what quartz does, unless the run asks for more: leases rely on
+/// it.</remarks>
 internal sealed class NodeClock
 {
     /// <summary>The wall clock at the start of every run: 2023-11-14, in milliseconds since 1970.</summary>
@@ -19,6 +21,15 @@ internal sealed class NodeClock
     private long _trueOrigin;
     private long _localOrigin;
     private long _wallOffsetMilliseconds;
+
+    /// <summary>Draws how wrong the clocks are when a run begins.</summary>
+    /// <param name="random">The node's numbers for its clocks.</param>
+    /// <param name="partsPerMillion">How much faster or slower than true time they run at most.</param>
+    public void Draw(RandomStream random, long partsPerMillion)
+    {
+        SetRate(0, random.Between(-partsPerMillion, partsPerMillion));
+        Jump(random.Between(-20, 20));
+    }
 
     /// <summary>Starts anew at zero, as a process sees it.</summary>
     /// <param name="now">True time in nanoseconds.</param>

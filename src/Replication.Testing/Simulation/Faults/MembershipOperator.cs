@@ -84,10 +84,32 @@ internal sealed class MembershipOperator : SimulationActor
             return;
         }
 
+        AskForTooFewVoters(leader, group, status.Membership);
         RaftMember[] learning = [.. status.Membership.Members, .. wanted
             .Where(member => member.HoldsData && status.Membership.Find(member.Id) is null)
             .Select(member => member with { Role = MemberRole.Learner })];
         Ask(leader, group, status.Membership, learning.Length > status.Membership.Members.Count ? learning : wanted);
+    }
+
+    // A slip of the hand: one voter with data less is left than there are witnesses. It is refused before anything
+    // is sent, and so changes no run.
+    private static void AskForTooFewVoters(SimulatedNode leader, SimulatedGroup group, Membership present)
+    {
+        RaftMember[] witnesses = [.. present.Members.Where(member => member.Role == MemberRole.Witness)];
+        if (witnesses.Length < 2)
+        {
+            return;
+        }
+
+        IEnumerable<RaftMember> voters = present.Members.Where(member => member.Role == MemberRole.Voter);
+        try
+        {
+            Ask(leader, group, present, [.. voters.Take(witnesses.Length - 1), .. witnesses]);
+        }
+        catch (ArgumentException)
+        {
+            leader.Cluster.Probes.Reached(Probe.WitnessMajorityRefused);
+        }
     }
 
     private RaftMember[] Wanted() =>
@@ -107,7 +129,8 @@ internal sealed class MembershipOperator : SimulationActor
     private RaftMember? Member(int node) => _absent[node - 1] switch
     {
         null => SimulatedCluster.NewMember(_cluster.Config, node),
-        FaultKind.MemberDemoted => new RaftMember(new NodeId(node), Role: MemberRole.Learner),
+        FaultKind.MemberDemoted =>
+            SimulatedCluster.NewMember(_cluster.Config, node) with { Role = MemberRole.Learner },
         _ => null,
     };
 

@@ -56,17 +56,23 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
     }
 
     // Until it gives up, it refuses all writes (thesis section 3.10). A turn that ends one hand-over may begin another,
-    // to the same node.
+    // to the same node: on request, or by priority, which it does once in ten election timeouts at most.
     private void CheckTransfer(SimulatedNode node, LeaderView view, NodeId target)
     {
         Instant now = node.Clock.Now(cluster.Now);
+        SimulationConfig config = cluster.Config;
+        TimeSpan timeout = TimeSpan.FromMilliseconds(config.ElectionTimeoutMaxMilliseconds);
         if (target != view.Target || view.IsTransferAsked)
         {
             view.IsTransferAsked = false;
             (view.Target, view.TargetSince) = (target, now);
         }
-        else if (!target.IsNone && now > view.TargetSince
-            + TimeSpan.FromMilliseconds(cluster.Config.ElectionTimeoutMaxMilliseconds))
+        else if (!target.IsNone && now >= view.TargetSince + timeout && now >= view.PriorityAllowedAt
+            && config.PriorityOf(target.Value) > config.PriorityOf(node.Number))
+        {
+            (view.TargetSince, view.PriorityAllowedAt) = (now, now + (10 * timeout));
+        }
+        else if (!target.IsNone && now > view.TargetSince + timeout)
         {
             oracle.Violate("transfer-overdue",
                 $"node {node.Number} still hands term {view.Term} over to {target}, begun at {view.TargetSince}");
@@ -83,6 +89,8 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
 
         public Instant TargetSince { get; set; }
 
+        public Instant PriorityAllowedAt { get; set; }
+
         public bool IsTransferAsked { get; set; }
 
         public void Begin(Term term)
@@ -90,6 +98,7 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
             Term = term;
             Array.Clear(Matches);
             Target = NodeId.None;
+            PriorityAllowedAt = default;
         }
     }
 }

@@ -33,7 +33,12 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
         // Nobody but the leader that made it can have it by now.
         CheckOrder(node, id, cluster.Nodes[node - 1].RaftOf(oracle.Group).CommitIndex.Value);
         int place = _entries.FindLastIndex(known => known.Id.Index <= id.Index) + 1;
-        _entries.Insert(place, (id, MembershipCodec.Read(entry.Payload)));
+        Membership membership = MembershipCodec.Read(entry.Payload);
+        _entries.Insert(place, (id, membership));
+        if (Quorum.IsHeldByWitnesses(membership.Members) || Quorum.IsHeldByWitnesses(membership.Outgoing))
+        {
+            oracle.Violate("witness-majority", $"node {node} appends the members {membership} as entry {id}");
+        }
     }
 
     /// <summary>A turn of a node ended.</summary>

@@ -88,12 +88,18 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
     /// <summary>A node commits an entry.</summary>
     public void Committed(int node, long index, Membership before, Membership now)
     {
-        int copies = cluster.Config.CommitRule.DataCopiesMin;
+        CopyRule rule = cluster.Config.CommitRule;
+        int copies = rule.DataCopiesMin;
         ShadowEntry entry = oracle.LogOf(node)[index];
         if (!Quorum.HasCopies(now, copies, HasIt) && !Quorum.HasCopies(before, copies, HasIt))
         {
             oracle.Violate(
                 "commit-copies", $"node {node} commits entry {index}, which fewer than {copies} voters with data have");
+        }
+
+        if (!Quorum.HasRegions(now, rule, HasIt) && !Quorum.HasRegions(before, rule, HasIt))
+        {
+            oracle.Violate("commit-regions", $"node {node} commits entry {index} before it is durable for {rule}");
         }
 
         if (cluster.Config.Witnesses > 0 && !Quorum.IsHeldBy(
@@ -105,17 +111,37 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
         bool HasIt(int other) => oracle.LogOf(other).Durable(index) == entry;
     }
 
-    /// <summary>A client is told that its write is where it asked for.</summary>
-    public void Acknowledged(LogId id, CopyRule rule)
+    /// <summary>A client is told that its write is committed, and where it asked for.</summary>
+    /// <param name="id">The entry.</param>
+    /// <param name="told">How many copies of the data the answer speaks of.</param>
+    /// <param name="rule">What the client asked for; null for nothing.</param>
+    public void Acknowledged(LogId id, int told, CopyRule? rule)
     {
-        int copies = Enumerable.Range(1, cluster.Config.Nodes).Count(node =>
-            !cluster.Config.IsWitness(node)
-            && oracle.LogOf(node).Durable(id.Index.Value).Term == id.Term.Value);
+        int copies = Enumerable.Range(1, cluster.Config.Nodes).Count(HasIt);
+        if (told > copies)
+        {
+            oracle.Violate("receipt-copies", $"entry {id} is acknowledged with {told} data copies, but has {copies}");
+        }
+
+        if (rule is null)
+        {
+            return;
+        }
+
         cluster.Probes.Reached(Probe.AcknowledgedByRule);
         if (copies < rule.DataCopiesMin)
         {
             oracle.Violate("acknowledged-copies", $"entry {id} is acknowledged for {rule}, but has {copies}");
         }
+
+        // Whoever was a member when it was counted is one of the founders.
+        if (!Quorum.HasRegions(cluster.Founders, rule, HasIt))
+        {
+            oracle.Violate("acknowledged-regions", $"entry {id} is acknowledged before it is durable for {rule}");
+        }
+
+        bool HasIt(int node) =>
+            !cluster.Config.IsWitness(node) && oracle.LogOf(node).Durable(id.Index.Value).Term == id.Term.Value;
     }
 
     private bool LacksNothingOld(int node, long match) =>

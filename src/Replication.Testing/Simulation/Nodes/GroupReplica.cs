@@ -93,7 +93,7 @@ internal sealed class GroupReplica
         ElectionTimeoutMin = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),
         ElectionTimeoutMax = TimeSpan.FromMilliseconds(config.ElectionTimeoutMaxMilliseconds),
         LeaseDuration = TimeSpan.FromMilliseconds(config.LeaseMilliseconds),
-        ClockDriftMax = NodeClock.DriftMax,
+        ClockDriftMax = Math.Max(NodeClock.DriftMax, config.ClockDriftPartsPerMillion / 1e6),
         CommitRule = config.CommitRule,
         AppendEntriesMax = config.AppendEntriesMax,
         AppendBytesMax = config.AppendBytesMax,

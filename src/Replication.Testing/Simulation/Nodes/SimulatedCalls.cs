@@ -33,9 +33,9 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
         if (_error is null)
         {
             replica.Of.Oracle.Proposals.Ended(payloadHash, _completion.Outcome);
-            if (_completion.Outcome == WriteOutcome.Committed && Acknowledgement is { } rule)
+            if (_completion.Outcome == WriteOutcome.Committed)
             {
-                replica.Of.Oracle.Witnesses.Acknowledged(_completion.Id, rule);
+                replica.Of.Oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, Acknowledgement);
             }
 
             _source.SetResult(_completion);

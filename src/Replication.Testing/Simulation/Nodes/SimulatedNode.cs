@@ -53,9 +53,7 @@ internal sealed partial class SimulatedNode : SimulationActor
         ulong seed = cluster.Config.Seed;
         _processor = new RandomStream(seed, RandomPurpose.Processor, id);
         _device = new RandomStream(seed, RandomPurpose.Disk, id);
-        RandomStream clock = new(seed, RandomPurpose.Clock, id);
-        Clock.SetRate(0, clock.Between(-50, 50));
-        Clock.Jump(clock.Between(-20, 20));
+        Clock.Draw(new RandomStream(seed, RandomPurpose.Clock, id), cluster.Config.ClockDriftPartsPerMillion);
         Disk = new NodeDisk(new RandomStream(seed, RandomPurpose.Disk, 100 + id));
         Directory = new NodeDirectory(id, cluster.Config.Nodes);
     }

@@ -149,4 +149,7 @@ internal enum Probe
 
     /// <summary>The power went while several flushes were under way.</summary>
     PowerLostWithinOverlap,
+
+    /// <summary>Members were refused of whose votes witnesses would have been a majority.</summary>
+    WitnessMajorityRefused,
 }
