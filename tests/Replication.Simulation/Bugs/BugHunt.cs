@@ -35,7 +35,7 @@ internal sealed class BugHunt(HuntSettings settings, TextWriter output)
             // While one is made small on one processor, the next is built and searched for.
             string tool = copy.ToolPath;
             shrinking = Task.Run(() => row.Seed is { } seed && settings.ShrinkRuns > 0
-                ? row with { Shrunk = Shrink(tool, seed) } : row);
+                ? row with { Shrunk = Shrink(tool, bug, seed) } : row);
         }
 
         if (shrinking is not null)
@@ -44,9 +44,12 @@ internal sealed class BugHunt(HuntSettings settings, TextWriter output)
         }
     }
 
+    /// <summary>Gets the profile that a bug is searched by.</summary>
+    public Profile ProfileOf(PlantedBug bug) => settings.Profile ?? bug.Profile;
+
     /// <summary>Runs the seeds of a search on the sound code.</summary>
     /// <returns>The first that fails; null if none does.</returns>
-    public FoundFailure? RunSound(ulong last) => new FirstFailure(settings.Profile).Find(
+    public FoundFailure? RunSound(Profile profile, ulong last) => new FirstFailure(profile).Find(
         settings.From, (long)(last - settings.From) + 1, TimeSpan.FromDays(1), settings.Workers);
 
     private static string LineOf(BugRow row)
@@ -67,14 +70,14 @@ internal sealed class BugHunt(HuntSettings settings, TextWriter output)
         return row;
     }
 
-    private ShrunkSize? Shrink(string tool, ulong seed)
+    private ShrunkSize? Shrink(string tool, PlantedBug bug, ulong seed)
     {
         string plan = Path.ChangeExtension(tool, ".plan");
         (_, IReadOnlyList<string> lines) = Command.Run(
             settings.Repository,
             settings.ShrinkTime + Grace,
             "dotnet", tool, "shrink", "--quiet",
-            "--profile", settings.Profile.Name,
+            "--profile", ProfileOf(bug).Name,
             "--seed", Text(seed),
             "--runs", Text(settings.ShrinkRuns),
             "--seconds", Text((long)settings.ShrinkTime.TotalSeconds),
@@ -88,7 +91,7 @@ internal sealed class BugHunt(HuntSettings settings, TextWriter output)
             settings.Repository,
             (settings.Time * settings.Workers) + Grace,
             "dotnet", copy.ToolPath, "find",
-            "--profile", settings.Profile.Name,
+            "--profile", ProfileOf(bug).Name,
             "--from", Text(settings.From),
             "--seconds", Text((long)settings.Time.TotalSeconds),
             "--workers", Text(settings.Workers));
@@ -120,12 +123,12 @@ internal sealed class BugHunt(HuntSettings settings, TextWriter output)
 /// <summary>How bugs are searched for.</summary>
 /// <param name="Repository">The root of the repository.</param>
 /// <param name="SoundTool">The folder with this tool, built from its sources as they are.</param>
-/// <param name="Profile">How the settings of a run follow from its seed.</param>
+/// <param name="Profile">How the settings of a run follow from its seed; null for as each bug says.</param>
 /// <param name="From">The first seed.</param>
 /// <param name="Time">How much processor time of each worker the search for one bug may take.</param>
 /// <param name="Workers">How many seeds run at a time.</param>
 /// <param name="ShrinkRuns">The most runs by which a failing run is made smaller; 0 for none.</param>
 /// <param name="ShrinkTime">The most processor time for it.</param>
 internal sealed record HuntSettings(
-    string Repository, string SoundTool, Profile Profile, ulong From, TimeSpan Time, int Workers, long ShrinkRuns,
+    string Repository, string SoundTool, Profile? Profile, ulong From, TimeSpan Time, int Workers, long ShrinkRuns,
     TimeSpan ShrinkTime);

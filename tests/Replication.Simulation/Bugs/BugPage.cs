@@ -15,7 +15,7 @@ internal static class BugPage
         is built and searched by the ordinary search (`find --profile mixed`) from seed 1 on: a quarter of the
         seeds each as swarm, sparse and restless draw them, an eighth each with leases and with members that change
         (simulation.md). The search knows neither that there is a bug nor which. Nothing in the product is a switch for
-        it.
+        it. A bug in what `mixed` never draws names the profile that does, and its row says so beside the seed.
 
         A bug that the search does not find stays here, with *not found* in its row. Changes that can have no effect are
         no bugs; they stand [below](#changes-without-effect), each with its proof.
@@ -60,7 +60,8 @@ internal static class BugPage
         foreach (PlantedBug bug in planted)
         {
             text.Append(CultureInfo.InvariantCulture, $"| **{bug.Name}**: {bug.Story} | {bug.Rows} | {bug.Layer} ");
-            text.Append(rows.TryGetValue(bug.Name, out BugRow? row) ? EndOf(row) : "| not searched | | | | |\n");
+            text.Append(
+                rows.TryGetValue(bug.Name, out BugRow? row) ? EndOf(bug, row) : "| not searched | | | | |\n");
         }
 
         text.Append(
@@ -88,9 +89,10 @@ internal static class BugPage
             : list + "\n\n";
     }
 
-    private static string EndOf(BugRow row)
+    private static string EndOf(PlantedBug bug, BugRow row)
     {
         string seed = row.Seed?.ToString(CultureInfo.InvariantCulture) ?? "not found";
+        seed += bug.Profile == Profile.Mixed ? "" : $" of `{bug.Profile.Name}`";
         return string.Create(CultureInfo.InvariantCulture,
             $"| {seed} | {row.Runs} | {row.Seconds:0.0} s | {row.Rule} | {SizeOf(row)} |\n");
     }

@@ -69,7 +69,7 @@ internal static class BugVerbs
         HuntSettings settings = new(
             repository,
             AppContext.BaseDirectory,
-            Profile.Named(arguments.Text("profile") ?? Profile.Mixed.Name),
+            arguments.Text("profile") is { } profile ? Profile.Named(profile) : null,
             arguments.Seed("from"),
             TimeSpan.FromSeconds(arguments.Number("seconds", 300)),
             (int)arguments.Number("workers", Environment.ProcessorCount),
@@ -83,13 +83,21 @@ internal static class BugVerbs
             table?.Put(row);
         }
 
-        ulong last = settings.From + (ulong)rows.Values.Select(row => row.Runs).DefaultIfEmpty(1).Max() - 1;
-        FoundFailure? sound = hunt.RunSound(last);
         int found = rows.Values.Count(row => row.Seed is not null);
         int all = rows.Count + bugs.Count(bug => !rows.ContainsKey(bug.Name));
-        output.WriteLine($"{found} of {all} found; the sound code "
-            + (sound is null ? "passes" : $"FAILS seed {sound.Seed} ({sound.Rule}) of")
-            + $" seeds {settings.From} to {last}");
-        return found == all && sound is null ? 0 : 1;
+        output.Write($"{found} of {all} found");
+        bool isSound = true;
+        foreach (IGrouping<Profile, long> runs in planted.Where(bug => rows.ContainsKey(bug.Name))
+            .GroupBy(hunt.ProfileOf, bug => rows[bug.Name].Runs))
+        {
+            ulong last = settings.From + (ulong)runs.Max() - 1;
+            FoundFailure? sound = hunt.RunSound(runs.Key, last);
+            isSound &= sound is null;
+            output.Write("; the sound code " + (sound is null ? "passes" : $"FAILS seed {sound.Seed} ({sound.Rule}) of")
+                + $" seeds {settings.From} to {last} of {runs.Key.Name}");
+        }
+
+        output.WriteLine();
+        return found == all && isSound ? 0 : 1;
     }
 }

@@ -22,6 +22,10 @@ internal sealed record PlantedBug(
     /// <summary>Gets why the change can have no effect; null if it can.</summary>
     public string? Proof { get; init; }
 
+    /// <summary>Gets the profile that it is searched by: mixed, unless a line "profile: NAME" names one that draws
+    /// what mixed doesn't.</summary>
+    public Profile Profile { get; init; } = Profile.Mixed;
+
     /// <summary>Reads all bugs of a folder, in order of their names.</summary>
     public static IReadOnlyList<PlantedBug> ReadAll(string directory) =>
     [
@@ -72,6 +76,7 @@ internal sealed record PlantedBug(
         PlantedBug bug = new(name, Value("rows"), Value("layer"), Value("story"), edits)
         {
             Proof = values.GetValueOrDefault(ProofKey),
+            Profile = Profile.Named(values.GetValueOrDefault("profile", Profile.Mixed.Name)),
         };
         return text is null && edits.Count > 0 && Layers.Contains(bug.Layer)
             ? bug
