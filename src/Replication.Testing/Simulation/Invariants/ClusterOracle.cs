@@ -178,6 +178,7 @@ internal sealed partial class ClusterOracle
                 break;
             case Heartbeat heartbeat:
                 _nodes[node].RoundSent(heartbeat);
+                _leader.Sending(node, heartbeat);
                 break;
             case HeartbeatReply reply when reply.Round > _nodes[reply.To.Value].LastRound(reply.Term):
                 Violate("round-not-asked", $"node {node} sends {raft}, but node {reply.To} has not sent that round in "

@@ -1,17 +1,33 @@
 using Replication.Raft;
+using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Testing.Simulation.Invariants;
 
-/// <summary>Checks what each leader knows of its peers, and that it gives a hand-over up in time.</summary>
+/// <summary>Checks what each leader knows of its peers, that it gives a hand-over up in time, and that it is silent no
+/// longer than it has said.</summary>
 internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluster)
 {
     private readonly LeaderView[] _nodes =
         [.. Enumerable.Range(0, cluster.Config.Nodes + 1).Select(_ => new LeaderView(cluster.Config.Nodes))];
 
+    private TimeSpan Interval => TimeSpan.FromMilliseconds(cluster.Config.HeartbeatMilliseconds);
+
     /// <summary>A leader is asked to hand over, in its next turn.</summary>
     public void TransferAsked(int node) => _nodes[node].IsTransferAsked = true;
+
+    /// <summary>A leader sends a heartbeat.</summary>
+    public void Sending(int node, Heartbeat heartbeat)
+    {
+        LeaderView view = _nodes[node];
+        if (cluster.Config.IdleHeartbeatMilliseconds > 0 && heartbeat.Round != Heartbeat.NoRound
+            && heartbeat.Term == view.Term)
+        {
+            view.RoundDueAt = cluster.Nodes[node - 1].Clock.Now(cluster.Now) + Interval + heartbeat.Pause;
+            view.RoundMissedAt = Instant.Never;
+        }
+    }
 
     /// <summary>A turn of a leader ended.</summary>
     public void TurnEnded(SimulatedNode node, in RaftStatus status, IReadOnlyList<PeerStatus> peers)
@@ -24,6 +40,27 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
 
         CheckMatches(node.Number, view, peers);
         CheckTransfer(node, view, status.TransferTarget);
+        CheckSilence(node, view, peers.Count);
+    }
+
+    // Its followers wait as long as its last heartbeat said. A process may stand still, so only turns count: one in
+    // which the next round was due, and another a whole interval later.
+    private void CheckSilence(SimulatedNode node, LeaderView view, int peers)
+    {
+        Instant now = node.Clock.Now(cluster.Now);
+        if (peers == 0)
+        {
+            view.RoundDueAt = Instant.Never;
+        }
+        else if (now > view.RoundDueAt)
+        {
+            view.RoundMissedAt = Instant.Min(view.RoundMissedAt, now);
+            if (now > view.RoundMissedAt + Interval)
+            {
+                oracle.Violate("heartbeat-overdue", $"node {node.Number} leads term {view.Term} and is still silent at "
+                    + $"{now}; its last heartbeat promised the next for {view.RoundDueAt}");
+            }
+        }
     }
 
     // What a leader takes a follower to hold, the follower has told, and has on disk; it never holds less.
@@ -91,6 +128,10 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
 
         public Instant PriorityAllowedAt { get; set; }
 
+        public Instant RoundDueAt { get; set; }
+
+        public Instant RoundMissedAt { get; set; }
+
         public bool IsTransferAsked { get; set; }
 
         public void Begin(Term term)
@@ -99,6 +140,7 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
             Array.Clear(Matches);
             Target = NodeId.None;
             PriorityAllowedAt = default;
+            RoundDueAt = Instant.Never;
         }
     }
 }
