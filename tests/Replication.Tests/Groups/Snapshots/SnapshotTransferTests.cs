@@ -48,6 +48,20 @@ public sealed class SnapshotTransferTests
         Assert.True(network.RunUntil(() => leader.List().Count == 0), "The file is never given up.");
     }
 
+    // The check of the whole file alone would have it begin anew for ever.
+    [Fact]
+    public void A_damaged_range_is_found_by_its_own_checksum_and_asked_for_again()
+    {
+        var network = new TransferNetwork { Damage = 0.3 };
+        TransferNode leader = Leader(network, 300_000);
+        TransferNode follower = network.Add(2, new InMemoryFileSystem(), Small);
+
+        leader.SendTo(follower.NodeId, Term, new LogIndex(90));
+
+        Assert.True(network.RunUntil(() => follower.Snapshot is not null, seconds: 20));
+        Assert.Equal(leader.Read("transfer/sending"), follower.Read(follower.Snapshot!.Path));
+    }
+
     [Fact]
     public void One_file_serves_several_followers_at_once()
     {
