@@ -1,6 +1,7 @@
 using System.Globalization;
 using Harness.Drivers;
 using KvNode;
+using KvProcesses.Processes;
 using KvProcesses.Workloads;
 
 namespace Harness.Nemeses;
@@ -40,7 +41,7 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
         foreach (int node in victims.Where(driver.IsRunning))
         {
             driver.MayFail(node, fails);
-            _tracers.Add(Tracer.Attach(driver, node, calls, change));
+            _tracers.Add(Tracer.Attach(node, driver.ProcessIdOf(node), driver.LogOf(node), calls, change));
         }
 
         return $"{Name} {calls} {change} {string.Join(' ', victims)}";

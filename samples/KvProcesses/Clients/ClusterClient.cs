@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.Diagnostics;
 using KvProcesses.Processes;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Kv;
 
 namespace KvProcesses.Clients;
@@ -14,7 +16,8 @@ public sealed class ClusterClient : IStoreClient, IDisposable
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
     private readonly ReplicationClient _client;
-    private readonly SortedDictionary<int, NodeApi> _nodes = [];
+    private readonly NodeCluster _cluster;
+    private readonly ConcurrentDictionary<int, NodeApi> _nodes = [];
 
     /// <summary>Creates a client; nothing is dialled yet.</summary>
     /// <param name="cluster">The nodes.</param>
@@ -22,11 +25,11 @@ public sealed class ClusterClient : IStoreClient, IDisposable
     public ClusterClient(NodeCluster cluster, int connectionsPerNode = 1)
     {
         ArgumentNullException.ThrowIfNull(cluster);
+        _cluster = cluster;
         ReplicationClientOptions options = new() { ConnectionsPerNode = connectionsPerNode };
-        foreach ((int node, Uri address) in cluster.Addresses)
+        foreach (Uri address in cluster.Addresses.Values)
         {
             options.Endpoints.Add(address);
-            _nodes.Add(node, new NodeApi(node, address, Group));
         }
 
         _client = new ReplicationClient(options);
@@ -48,12 +51,22 @@ public sealed class ClusterClient : IStoreClient, IDisposable
     /// <summary>Asks one node what it is.</summary>
     /// <param name="node">The node.</param>
     /// <returns>Null if it can't be asked now.</returns>
-    public Task<NodeView?> ViewAsync(int node) => _nodes[node].TryViewAsync();
+    public Task<NodeView?> ViewAsync(int node) => ApiOf(node).TryViewAsync();
+
+    /// <summary>Asks one node who belongs to the group.</summary>
+    /// <param name="node">The node.</param>
+    /// <returns>Null if it can't be asked now.</returns>
+    public Task<MembersView?> MembersAsync(int node) => ApiOf(node).TryMembersAsync();
+
+    /// <summary>Asks whether a new node would need a snapshot, whoever leads.</summary>
+    /// <returns>Whether every node says that it has given up the beginning of its log.</returns>
+    public async Task<bool> AreLogsCompactedAsync() =>
+        (await Task.WhenAll(_cluster.NodeIds.Select(ViewAsync)).ConfigureAwait(false)).All(v => v?.CompactedIndex > 0);
 
     /// <summary>Reads every key from one replica alone.</summary>
     /// <param name="node">The node.</param>
     /// <returns>The keys in order.</returns>
-    public IAsyncEnumerable<KeyValueItem> ScanReplicaAsync(int node) => _nodes[node].ScanAsync();
+    public IAsyncEnumerable<KeyValueItem> ScanReplicaAsync(int node) => ApiOf(node).ScanAsync();
 
     /// <summary>Waits until a node leads and a majority of the nodes says so.</summary>
     /// <param name="timeout">How long at most.</param>
@@ -64,11 +77,11 @@ public sealed class ClusterClient : IStoreClient, IDisposable
         long began = Stopwatch.GetTimestamp();
         while (true)
         {
-            NodeView?[] views = await Task.WhenAll(_nodes.Values.Select(n => n.TryViewAsync())).ConfigureAwait(false);
+            NodeView?[] views = await Task.WhenAll(_cluster.NodeIds.Select(ViewAsync)).ConfigureAwait(false);
             foreach (NodeView leader in views.OfType<NodeView>().Where(v => v.IsLeader).OrderByDescending(v => v.Term))
             {
                 if (views.Count(
-                    v => v is not null && v.Leader == leader.NodeId && v.Term == leader.Term) > _nodes.Count / 2)
+                    v => v is not null && v.Leader == leader.NodeId && v.Term == leader.Term) > views.Length / 2)
                 {
                     return leader.NodeId;
                 }
@@ -94,4 +107,9 @@ public sealed class ClusterClient : IStoreClient, IDisposable
             node.Dispose();
         }
     }
+
+    internal Task ChangeMembersAsync(MembershipChange change, CancellationToken cancellationToken) =>
+        _client.ChangeMembershipAsync(Group, change, cancellationToken);
+
+    private NodeApi ApiOf(int node) => _nodes.GetOrAdd(node, id => new NodeApi(id, _cluster.Addresses[id], Group));
 }

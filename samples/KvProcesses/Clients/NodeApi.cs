@@ -13,6 +13,7 @@ namespace KvProcesses.Clients;
 public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
 {
     private const string Service = "replication.v1.KeyValue/";
+    private const string GetMembers = "replication.v1.Membership/GetMembers";
     private const int ScanItems = 1000;
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan ScanTimeout = TimeSpan.FromSeconds(30);
@@ -20,21 +21,15 @@ public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
 
     /// <summary>Asks what the node is.</summary>
     /// <returns>Null if it can't be asked now.</returns>
-    public async Task<NodeView?> TryViewAsync()
-    {
-        using CancellationTokenSource limit = new(CallTimeout);
-        try
-        {
-            StatusResponse response = await _grpc
-                .CallAsync(Service + "Status", new StatusRequest { Group = group }, StatusResponse.Parser,
-                    limit.Token).ConfigureAwait(false);
-            return response.Groups.Count == 1 ? ToView(response, response.Groups[0]) : null;
-        }
-        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
-        {
-            return null;
-        }
-    }
+    public async Task<NodeView?> TryViewAsync() =>
+        await TryCallAsync(Service + "Status", new StatusRequest { Group = group }, StatusResponse.Parser)
+            .ConfigureAwait(false) is { Groups: [var status] } response ? ToView(response, status) : null;
+
+    /// <summary>Asks who belongs to the group, as far as this node knows.</summary>
+    /// <returns>Null if it can't be asked now.</returns>
+    public async Task<MembersView?> TryMembersAsync() =>
+        await TryCallAsync(GetMembers, new GetMembersRequest { Group = group }, GetMembersResponse.Parser)
+            .ConfigureAwait(false) is { Groups: [var members] } ? ToView(members) : null;
 
     /// <summary>Reads every key from this replica alone, at the level ConsistentPrefix.</summary>
     /// <returns>The keys in order.</returns>
@@ -67,6 +62,30 @@ public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _grpc.Dispose();
 
+    private async Task<T?> TryCallAsync<T>(string method, IMessage request, MessageParser<T> parser)
+        where T : class, IMessage<T>
+    {
+        using CancellationTokenSource limit = new(CallTimeout);
+        try
+        {
+            return await _grpc.CallAsync(method, request, parser, limit.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private MembersView ToView(GroupMembers members) => new()
+    {
+        NodeId = nodeId,
+        Leader = members.Leader?.NodeId ?? 0,
+        Voters = [.. members.Members.Where(m => m.Role != Member.Types.Role.Learner).Select(m => m.NodeId)],
+        Learners = [.. members.Members.Where(m => m.Role == Member.Types.Role.Learner).Select(m => m.NodeId)],
+        IsJoint = members.Outgoing.Count > 0,
+        IsChanging = members.Changing,
+    };
+
     private NodeView ToView(StatusResponse response, GroupStatus status) => new()
     {
         NodeId = nodeId,
@@ -77,6 +96,7 @@ public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
         CommitIndex = status.CommitIndex,
         AppliedIndex = status.Applied?.Index ?? 0,
         LastIndex = status.Last?.Index ?? 0,
+        CompactedIndex = status.CompactedIndex,
         LogBytes = status.LogBytes,
         Fault = response.Fault,
     };

@@ -27,6 +27,9 @@ public sealed record NodeView
     /// <summary>Gets the index of the last entry in its log.</summary>
     public required long LastIndex { get; init; }
 
+    /// <summary>Gets the index of the last entry that its log has given up; 0 if there is none.</summary>
+    public long CompactedIndex { get; init; }
+
     /// <summary>Gets the bytes of payload in its retained log.</summary>
     public required long LogBytes { get; init; }
 

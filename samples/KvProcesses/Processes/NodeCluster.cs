@@ -6,23 +6,24 @@ public sealed class NodeCluster : IAsyncDisposable
     private static readonly TimeSpan InitTimeout = TimeSpan.FromSeconds(60);
     private readonly NodeClusterOptions _options;
     private readonly SortedDictionary<int, NodeProcess> _running = [];
+    private int _lastId;
 
     private NodeCluster(NodeClusterOptions options, IReadOnlyList<int> ports)
     {
         _options = options;
         ClusterId = Guid.NewGuid();
-        NodeIds = [.. Enumerable.Range(1, options.Nodes)];
-        Addresses = NodeIds.ToDictionary(id => id, id => new Uri($"{options.Scheme}://127.0.0.1:{ports[id - 1]}"));
+        _lastId = options.Nodes;
+        Addresses = Enumerable.Range(1, options.Nodes).ToDictionary(id => id, id => AddressAt(ports[id - 1]));
     }
 
     /// <summary>Gets the cluster.</summary>
     public Guid ClusterId { get; }
 
     /// <summary>Gets the nodes.</summary>
-    public IReadOnlyList<int> NodeIds { get; }
+    public IReadOnlyList<int> NodeIds => [.. Addresses.Keys.Order()];
 
     /// <summary>Gets where each node listens.</summary>
-    public IReadOnlyDictionary<int, Uri> Addresses { get; }
+    public IReadOnlyDictionary<int, Uri> Addresses { get; private set; }
 
     /// <summary>Gets the running process of a node.</summary>
     /// <param name="nodeId">The node.</param>
@@ -38,11 +39,29 @@ public sealed class NodeCluster : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(options);
         NodeCluster cluster = new(options, FreePorts.Take(options.Nodes));
         Directory.CreateDirectory(options.Directory);
-        ProgramResult[] results =
-            await Task.WhenAll(cluster.NodeIds.Select(cluster.InitializeNodeAsync)).ConfigureAwait(false);
-        return results.FirstOrDefault(r => r.ExitCode != 0) is { } failed
-            ? throw new InvalidOperationException($"init ended with code {failed.ExitCode}: {failed.Error.Trim()}")
-            : cluster;
+        await Task.WhenAll(cluster.NodeIds.Select(id => cluster.InitializeNodeAsync(id, joins: false)))
+            .ConfigureAwait(false);
+        return cluster;
+    }
+
+    /// <summary>Initializes and starts one more node, which waits until a leader takes it in.</summary>
+    /// <returns>Its number, which no node had before.</returns>
+    public async Task<int> StartNewAsync()
+    {
+        int nodeId = ++_lastId;
+        Addresses = new Dictionary<int, Uri>(Addresses) { [nodeId] = AddressAt(FreePorts.Take(1)[0]) };
+        await InitializeNodeAsync(nodeId, joins: true).ConfigureAwait(false);
+        await StartAsync(nodeId).ConfigureAwait(false);
+        return nodeId;
+    }
+
+    /// <summary>Kills a node that is no member any more, and counts it no longer among the nodes.</summary>
+    /// <param name="nodeId">The node.</param>
+    /// <returns>Completes when it is gone.</returns>
+    public Task RetireAsync(int nodeId)
+    {
+        Addresses = Addresses.Where(node => node.Key != nodeId).ToDictionary();
+        return KillAsync([nodeId]);
     }
 
     /// <summary>Gets the data directory of a node.</summary>
@@ -115,12 +134,17 @@ public sealed class NodeCluster : IAsyncDisposable
     /// <summary>Kills every running node with SIGKILL, one right after the other, then waits until all are
     /// gone.</summary>
     /// <returns>Completes when all are gone.</returns>
-    public async Task KillAllAsync()
+    public Task KillAllAsync() => KillAsync(NodeIds);
+
+    /// <summary>Kills those of some nodes that run, as <see cref="KillAllAsync"/> does.</summary>
+    /// <param name="nodeIds">The nodes.</param>
+    /// <returns>Completes when they are gone.</returns>
+    public async Task KillAsync(IReadOnlyList<int> nodeIds)
     {
         List<NodeProcess> nodes;
         lock (_running)
         {
-            nodes = [.. _running.Values];
+            nodes = [.. _running.Where(node => nodeIds.Contains(node.Key)).Select(node => node.Value)];
         }
 
         foreach (NodeProcess node in nodes)
@@ -145,16 +169,23 @@ public sealed class NodeCluster : IAsyncDisposable
         _running.Clear();
     }
 
-    private Task<ProgramResult> InitializeNodeAsync(int nodeId)
+    private Uri AddressAt(int port) => new($"{_options.Scheme}://127.0.0.1:{port}");
+
+    private async Task InitializeNodeAsync(int nodeId, bool joins)
     {
         List<string> arguments =
             ["init", "--node-id", $"{nodeId}", "--cluster-id", $"{ClusterId}", "--data-directory",
-                DataDirectory(nodeId)];
+                DataDirectory(nodeId), "--join", $"{joins}"];
         foreach ((int id, Uri address) in Addresses)
         {
             arguments.AddRange(["--member", $"{id}={address.GetLeftPart(UriPartial.Authority)}"]);
         }
 
-        return KvNodeProgram.RunAsync(arguments, InitTimeout, _options.Assembly);
+        ProgramResult result =
+            await KvNodeProgram.RunAsync(arguments, InitTimeout, _options.Assembly).ConfigureAwait(false);
+        if (result.ExitCode != 0)
+        {
+            throw new InvalidOperationException($"init ended with code {result.ExitCode}: {result.Error.Trim()}");
+        }
     }
 }

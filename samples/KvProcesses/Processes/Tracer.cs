@@ -1,11 +1,10 @@
 using System.Diagnostics;
 using System.Globalization;
-using Harness.Drivers;
 
-namespace Harness.Nemeses;
+namespace KvProcesses.Processes;
 
 /// <summary>A strace that is attached to a running node and changes its writes and flushes.</summary>
-internal sealed class Tracer : IDisposable
+public sealed class Tracer : IDisposable
 {
     /// <summary>The calls that flush.</summary>
     public const string Flushes = "fdatasync,fsync";
@@ -14,12 +13,14 @@ internal sealed class Tracer : IDisposable
     public const string WritesAndFlushes = $"pwrite64,{Flushes}";
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+    private readonly int _processId;
     private readonly Process _strace;
     private readonly string _trace;
 
-    private Tracer(int node, Process strace, string trace)
+    private Tracer(int node, int processId, Process strace, string trace)
     {
         Node = node;
+        _processId = processId;
         _strace = strace;
         _trace = trace;
     }
@@ -33,23 +34,30 @@ internal sealed class Tracer : IDisposable
             || line.Contains("(DELAYED)", StringComparison.Ordinal))
         : 0;
 
+    /// <summary>Gets whether it holds every thread of the node, which must run.</summary>
+    public bool IsAttached => Directory.GetDirectories($"/proc/{_processId}/task").All(IsTraced);
+
     /// <summary>Attaches.</summary>
-    /// <param name="driver">Has the node.</param>
     /// <param name="node">The node.</param>
+    /// <param name="processId">Its process.</param>
+    /// <param name="log">The file with what it prints; the calls are noted beside it.</param>
     /// <param name="calls">The calls, in strace's words.</param>
     /// <param name="change">What becomes of them, in strace's words.</param>
+    /// <param name="paths">The files whose calls are changed; none for all.</param>
+    /// <returns>The tracer; it may not hold every thread yet.</returns>
     /// <exception cref="InvalidOperationException">There is no strace.</exception>
-    public static Tracer Attach(IClusterDriver driver, int node, string calls, string change)
+    public static Tracer Attach(
+        int node, int processId, string log, string calls, string change, params IEnumerable<string> paths)
     {
-        string trace = $"{driver.LogOf(node)}.strace";
+        string trace = $"{log}.strace";
         ProcessStartInfo start = new("strace",
             [
-                "-f", "-qq", "-p", driver.ProcessIdOf(node).ToString(CultureInfo.InvariantCulture), "-o", trace,
-                "-e", $"trace={calls}", "-e", $"inject={calls}:{change}",
+                "-f", "-qq", "-p", processId.ToString(CultureInfo.InvariantCulture), "-o", trace,
+                "-e", $"trace={calls}", "-e", $"inject={calls}:{change}", .. paths.SelectMany(p => new[] { "-P", p }),
             ]);
         try
         {
-            return new Tracer(node, Process.Start(start)!, trace);
+            return new Tracer(node, processId, Process.Start(start)!, trace);
         }
         catch (System.ComponentModel.Win32Exception e)
         {
@@ -58,11 +66,12 @@ internal sealed class Tracer : IDisposable
     }
 
     /// <summary>Detaches; the node goes on.</summary>
+    /// <returns>Completes when strace is gone.</returns>
     public async Task DetachAsync()
     {
         if (!_strace.HasExited)
         {
-            SystemCommand.RunAny(string.Create(CultureInfo.InvariantCulture, $"kill -INT {_strace.Id}"));
+            PosixSignals.Send(_strace.Id, PosixSignals.Interrupt);
         }
 
         using CancellationTokenSource limit = new(Patience);
@@ -78,5 +87,19 @@ internal sealed class Tracer : IDisposable
         }
     }
 
+    /// <inheritdoc/>
     public void Dispose() => _strace.Dispose();
+
+    private static bool IsTraced(string thread)
+    {
+        try
+        {
+            return !File.ReadLines(Path.Combine(thread, "status")).Contains("TracerPid:\t0");
+        }
+        catch (IOException)
+        {
+            // It has just ended.
+            return true;
+        }
+    }
 }
