@@ -15,9 +15,12 @@ internal sealed record KillOptions
           --keys NUMBER        keys, from 1 to 1000000 (default: 500)
           --value-size BYTES   bytes per value, from 32 to 1048576 (default: 200)
           --minimum NUMBER     acknowledged writes below which a round proves nothing and fails (default: 100)
+          --members            the members change in each round, and the kill is aimed at a snapshot or a joint
+                               configuration; up to 12 rounds more, until every aim was hit
           --keep               keep the directory with data and logs
 
-        Exit codes: 0 every round good; 1 a round failed; 2 a bad option; 3 the cluster could not be run.
+        Exit codes: 0 every round good; 1 a round failed or an aim was never hit; 2 a bad option;
+            3 the cluster could not be run.
         """;
 
     public int Rounds { get; init; } = 100;
@@ -34,6 +37,8 @@ internal sealed record KillOptions
 
     public bool Keep { get; init; }
 
+    public bool ChangesMembers { get; init; }
+
     /// <summary>Gets when the kill comes after the first acknowledged write of a round: a moment in this
     /// range.</summary>
     public (TimeSpan Earliest, TimeSpan Latest) Moment { get; init; } =
@@ -46,9 +51,9 @@ internal sealed record KillOptions
         for (int i = 0; i < arguments.Count; i++)
         {
             string option = arguments[i];
-            if (option == "--keep")
+            if (option is "--keep" or "--members")
             {
-                options = options with { Keep = true };
+                options = option == "--keep" ? options with { Keep = true } : options with { ChangesMembers = true };
                 continue;
             }
 

@@ -20,6 +20,9 @@ internal sealed record KillRound
     /// <summary>Gets how long before the kill the last write was acknowledged.</summary>
     public required TimeSpan Idle { get; init; }
 
+    /// <summary>Gets what the kill was aimed at; null if it came at a random moment.</summary>
+    public AimedKill? Aimed { get; init; }
+
     /// <summary>Gets what reading back came to, over all rounds so far.</summary>
     public required VerificationReport Report { get; init; }
 
@@ -35,9 +38,14 @@ internal sealed record KillRound
         List<string> faults = [];
         Check(Acknowledged >= minimumAcknowledged,
             $"only {Acknowledged} acknowledged writes: the round proves nothing");
-        Check(InFlight > 0, "no write was under way at the kill: it hit an idle cluster");
-        Check(Idle < TimeSpan.FromSeconds(2), $"the last acknowledged write was {Idle.TotalMilliseconds:f0} ms before "
-            + $"the kill: it hit a cluster without progress");
+        if (Aimed is null)
+        {
+            Check(InFlight > 0, "no write was under way at the kill: it hit an idle cluster");
+            Check(Idle < TimeSpan.FromSeconds(2), $"the last acknowledged write was {Idle.TotalMilliseconds:f0} ms "
+                + $"before the kill: it hit a cluster without progress");
+        }
+
+        Check(Aimed?.Objection is null, $"{Aimed?.Objection}");
         Check(Report.Lost == 0, $"{Report.Lost} keys lost: {string.Join(", ", Report.Findings)}");
         Check(Report.Unread == 0, $"{Report.Unread} keys unread");
         Check(Report.WritesCovered == Report.Acknowledged,
@@ -63,7 +71,8 @@ internal sealed record KillRound
         CultureInfo.InvariantCulture,
         $"round {Number}: kill after {Moment.TotalMilliseconds:f0} ms, {Acknowledged} acknowledged, {InFlight} under "
             + $"way, "
-        + $"lost {Report.Lost}, applied {Replicas[0].Applied}, content {Replicas[0].Hash[..8]}");
+        + $"lost {Report.Lost}, applied {Replicas[0].Applied}, content {Replicas[0].Hash[..8]}")
+        + (Aimed is null ? "" : $"; {Aimed}");
 
     private string Join(Func<ReplicaContent, string> part) =>
         string.Join(", ", Replicas.Select(r => $"node {r.NodeId}: {part(r)}"));

@@ -51,6 +51,11 @@ public sealed class KillRoundTests
         AssertFault("number of keys differs", Good with { Replicas = [Replica(1), Replica(2) with { Keys = 9 }] });
     }
 
+    [Fact]
+    public void A_round_with_wrong_members_fails() => AssertFault(
+        "other members",
+        Good with { Aimed = new AimedKill(KillAim.Sender, "(1 2) to (1 2 3)", true, false, "other members") });
+
     private static ReplicaContent Replica(int node) =>
         new() { NodeId = node, Applied = 7, Keys = 10, Hash = "a1a2a3a4a5" };
 
