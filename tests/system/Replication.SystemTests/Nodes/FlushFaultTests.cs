@@ -11,9 +11,6 @@ public sealed class FlushFaultTests : IAsyncLifetime
     private readonly string _trace = Path.Combine(Path.GetTempPath(), $"replication-strace-{Guid.NewGuid():N}");
     private LoadedCluster _cluster = null!;
 
-    private string Groups => Path.Combine("groups", Path.GetFileName(Directory.GetDirectories(
-        Path.Combine(_cluster.Nodes.DataDirectory(Victim), "groups"))[0]));
-
     public async Task InitializeAsync()
     {
         _cluster = await LoadedCluster.InitializeAsync("--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB");
@@ -109,14 +106,5 @@ public sealed class FlushFaultTests : IAsyncLifetime
         }
     }
 
-    private string[] PathsOf(string files) => files switch
-    {
-        "log" => [.. Enumerable.Range(0, 10).Select(i => $"wal/log.{i}")],
-        "log state" => ["wal/state", "wal/state.tmp"],
-        "checkpoint" => [Path.Combine(Groups, "checkpoint.tmp")],
-        "checkpoint directory" => [Groups],
-        "values" => [.. Enumerable.Range(0, 10).Select(i => Path.Combine(Groups, "values", $"log.{i}")),
-            Path.Combine(Groups, "values", "state")],
-        _ => throw new ArgumentOutOfRangeException(nameof(files), files, "No such files."),
-    };
+    private string[] PathsOf(string files) => _cluster.PathsOf(files);
 }

@@ -9,9 +9,10 @@ namespace Replication.SystemTests.Nodes;
 internal sealed class LoadedCluster : IAsyncDisposable
 {
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    public const int Keys = 100;
     private const int Clients = 4;
     private readonly TemporaryDirectory _directory;
-    private readonly WriteLedger _ledger = new(keys: 100);
+    private readonly WriteLedger _ledger = new(Keys);
     private CancellationTokenSource? _stop;
     private Task _clients = Task.CompletedTask;
 
@@ -43,10 +44,10 @@ internal sealed class LoadedCluster : IAsyncDisposable
 
     public Task<int> LeaderAsync() => Client.WaitForLeaderAsync(Patience);
 
-    public void StartLoad()
+    public void StartLoad(int keys = Keys)
     {
         _stop = new CancellationTokenSource();
-        _clients = Load.RunAsync(Clients, 0.2, r => r.Next(0, _ledger.Keys), seed: 1, _stop.Token);
+        _clients = Load.RunAsync(Clients, 0.2, r => r.Next(0, keys), seed: 1, _stop.Token);
     }
 
     public async Task StopLoadAsync()
@@ -67,10 +68,23 @@ internal sealed class LoadedCluster : IAsyncDisposable
         return EventuallyAsync($"{count} more writes are acknowledged", () => Task.FromResult(Acknowledged >= target));
     }
 
-    public async Task KillAsync(int node)
+    public Task KillAsync(int node) => Nodes.KillAsync([node]);
+
+    /// <summary>Gets the paths of some files below the data directory of any node; node 1 must have run.</summary>
+    public string[] PathsOf(string files)
     {
-        Nodes[node].Kill();
-        await Nodes[node].WaitForExitAsync(Patience);
+        string id = Path.GetFileName(Directory.GetDirectories(Path.Combine(Nodes.DataDirectory(1), "groups"))[0]);
+        return files switch
+        {
+            "log" => [.. Enumerable.Range(0, 10).Select(i => $"wal/log.{i}")],
+            "log state" => ["wal/state", "wal/state.tmp"],
+            "checkpoint" => [$"groups/{id}/checkpoint.tmp"],
+            "checkpoint directory" => [$"groups/{id}"],
+            "values" => [.. Enumerable.Range(0, 10).Select(i => $"groups/{id}/values/log.{i}"),
+                $"groups/{id}/values/state"],
+            SnapshotFiles.Sending or SnapshotFiles.Receiving => [$"snapshots/{id}/{files}"],
+            _ => throw new ArgumentOutOfRangeException(nameof(files), files, "No such files."),
+        };
     }
 
     /// <summary>Reads every key back; with all nodes running also compares the replicas.</summary>
