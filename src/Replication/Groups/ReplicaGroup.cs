@@ -70,6 +70,10 @@ internal sealed partial class ReplicaGroup : IDisposable
         turn.Logger.GroupRecovered(
             Name, Self.Value, _status.CurrentTerm.Value, _applier.CheckpointId.Index.Value,
                 _log.Base.Index.Value + 1, _log.LastIndex.Value);
+        if (origin.Leftovers.Whole is { } finished)
+        {
+            turn.Logger.SnapshotInstalled(Name, finished.Id.Index.Value);
+        }
     }
 
     public string Name { get; }
