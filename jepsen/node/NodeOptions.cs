@@ -22,6 +22,10 @@ internal sealed record NodeOptions
 
     public required long CheckpointLogBytes { get; init; }
 
+    public long? LogBytesMax { get; init; }
+
+    public long? SnapshotBytesPerSecondMax { get; init; }
+
     public bool DirectLogWrites { get; init; }
 
     public bool AllowPlaintextBeyondLoopback { get; init; }
@@ -39,6 +43,7 @@ internal sealed record NodeOptions
 
         ILookup<string, string> options = arguments.Skip(1).Chunk(2).ToLookup(pair => pair[0], pair => pair[1]);
         string One(string name) => options[name].LastOrDefault() ?? throw new FormatException($"{name} is missing.");
+        long? Size(string name) => options.Contains(name) ? long.Parse(One(name), CultureInfo.InvariantCulture) : null;
         return new NodeOptions
         {
             NodeId = int.Parse(One("--node-id"), CultureInfo.InvariantCulture),
@@ -49,6 +54,8 @@ internal sealed record NodeOptions
             Peers = options["--peer"].Select(text => text.Split('=', 2)).ToDictionary(
                 parts => new NodeId(int.Parse(parts[0], CultureInfo.InvariantCulture)), parts => new Uri(parts[1])),
             CheckpointLogBytes = long.Parse(One("--checkpoint-log-bytes"), CultureInfo.InvariantCulture),
+            LogBytesMax = Size("--log-bytes-max"),
+            SnapshotBytesPerSecondMax = Size("--snapshot-bytes-per-second-max"),
             DirectLogWrites = !options["--direct-log-writes"].Contains("false"),
             AllowPlaintextBeyondLoopback = options["--allow-plaintext-beyond-loopback"].Contains("true"),
             ExitWithInput = options["--exit-with-input"].Contains("true"),

@@ -53,6 +53,7 @@ static async Task<ExitCode> RunAsync(NodeOptions options)
     }
 
     GrpcTransport transport = new(network, directory, loggers);
+    ReplicaHostOptions defaults = new();
     await using ReplicaHost host = await ReplicaHost.StartAsync(
         new ReplicaHostDefinition
         {
@@ -61,6 +62,8 @@ static async Task<ExitCode> RunAsync(NodeOptions options)
                 ClusterId = options.ClusterId,
                 NodeId = new(options.NodeId),
                 CheckpointLogBytes = options.CheckpointLogBytes,
+                LogBytesMax = options.LogBytesMax ?? defaults.LogBytesMax,
+                SnapshotBytesPerSecondMax = options.SnapshotBytesPerSecondMax ?? defaults.SnapshotBytesPerSecondMax,
                 DirectLogWrites = options.DirectLogWrites,
                 LogFlushesMax = 4,
                 LogBusyPolling = true,

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
 using Harness.Nemeses;
+using Harness.Snapshots;
 
 namespace Harness.Campaigns;
 
@@ -26,7 +27,8 @@ internal static class CampaignPage
             .Append(CultureInfo.InvariantCulture, $"- Machine: {Environment.ProcessorCount} cores, {Memory()} GiB, ")
             .Append(CultureInfo.InvariantCulture, $"{RuntimeInformation.OSDescription}\n")
             .Append("- Faults that had an effect: ").AppendJoin(", ", Faults(rows)).Append('\n')
-            .Append("- Partitions among them: ").AppendJoin(", ", Partitions(rows)).Append("\n\n")
+            .Append("- Partitions among them: ").AppendJoin(", ", Partitions(rows)).Append('\n')
+            .Append(Snapshots(rows)).Append('\n')
             .Append("| Run | Driver | Workload | Faults | Expected | Verdict | Ok | Unknown outcome | ")
             .Append("Longest gap, ms | Longest recovery, ms | Reason |\n")
             .Append("| --- | --- | --- | --- | --- | --- | ---: | ---: | ---: | ---: | --- |\n");
@@ -55,6 +57,10 @@ internal static class CampaignPage
         let count = rows.Sum(row => row.Struck.Count(what => what.Split(' ').Contains(kind)))
         where count > 0
         select string.Create(CultureInfo.InvariantCulture, $"{kind} {count}");
+
+    private static string Snapshots(IReadOnlyList<CampaignRow> rows) =>
+        rows.Select(row => row.Snapshots).OfType<SnapshotCount>().ToArray() is [_, ..] counts
+            ? $"- Snapshots: {counts.Aggregate((sum, count) => sum.Plus(count))}\n" : "";
 
     private static string Recovery(CampaignRow row) =>
         row.LongestRecoveryMilliseconds?.ToString(CultureInfo.InvariantCulture) ?? "not within the run";

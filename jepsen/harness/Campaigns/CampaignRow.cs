@@ -1,4 +1,6 @@
+using System.Text.Json.Serialization;
 using Harness.Runs;
+using Harness.Snapshots;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
@@ -43,6 +45,10 @@ internal sealed record CampaignRow
     /// <summary>Gets the faults that had an effect, in words.</summary>
     public IReadOnlyList<string> Struck { get; init; } = [];
 
+    /// <summary>Gets what became of snapshots; null if no nemesis made members need them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public SnapshotCount? Snapshots { get; init; }
+
     /// <summary>Gets the longest time without a successful change during a fault.</summary>
     public double LongestGapMilliseconds { get; init; }
 
@@ -65,6 +71,7 @@ internal sealed record CampaignRow
                 result.Faults.Where(fault => fault.HadEffect).GroupBy(fault => fault.Nemesis)
                     .ToDictionary(group => group.Key, group => group.Count()), StringComparer.Ordinal),
             Struck = [.. result.Faults.Where(fault => fault.HadEffect).Select(fault => fault.What)],
+            Snapshots = result.Snapshots,
             LongestGapMilliseconds = result.Availability
                 .Select(met => Math.Round(met.LongestGap.TotalMilliseconds)).DefaultIfEmpty(0).Max(),
             LongestRecoveryMilliseconds = result.Availability.Any(met => met.Recovery is null) ? null

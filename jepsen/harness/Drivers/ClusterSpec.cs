@@ -21,6 +21,10 @@ internal sealed record ClusterSpec(int Nodes, string Directory, NodeProgram Prog
     /// <summary>Gets whether each node has a file system of its own, which can lose power or be full.</summary>
     public bool HasOwnDisks { get; init; }
 
+    /// <summary>Gets whether logs are so short that members need snapshots, and those so slow that they can be
+    /// hit.</summary>
+    public bool HasSnapshots { get; init; }
+
     /// <summary>Gets whether a node is a witness.</summary>
     public bool IsWitness(int node) => node > Nodes - Witnesses;
 

@@ -24,6 +24,9 @@ internal interface IClusterDriver : IAsyncDisposable
     /// <summary>Gets the file systems of the nodes; null if they have none of their own.</summary>
     NodeDisks? Disks { get; }
 
+    /// <summary>Gets whether a node votes without holding data.</summary>
+    bool IsWitness(int node) => false;
+
     /// <summary>Gets where clients reach a node.</summary>
     Uri AddressOf(int node);
 

@@ -1,3 +1,4 @@
+using Harness.Snapshots;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Storage.Files;
@@ -14,6 +15,12 @@ internal sealed class ProcessDriver : IClusterDriver
     private const string LeaseDuration = "250ms";
     private const int NeverStarted = -1;
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(30);
+    private static readonly string[] ForSnapshots =
+    [
+        "--log-bytes-max", $"{Ballast.LogBytesMax}",
+        "--snapshot-bytes-per-second-max", $"{Ballast.SnapshotBytesPerSecondMax}",
+    ];
+
     private readonly Guid _clusterId = Guid.NewGuid();
     private readonly ClusterSpec _spec;
     private readonly INodePlacement _placement;
@@ -57,6 +64,9 @@ internal sealed class ProcessDriver : IClusterDriver
     public NodeProgram Program => _spec.Program;
 
     /// <inheritdoc/>
+    public bool IsWitness(int node) => _spec.IsWitness(node);
+
+    /// <inheritdoc/>
     public Uri AddressOf(int node) => _placement.AddressOf(node);
 
     /// <inheritdoc/>
@@ -89,6 +99,7 @@ internal sealed class ProcessDriver : IClusterDriver
 
         List<string> options = ["--checkpoint-log-bytes", CheckpointLogBytes, .. _placement.Options];
         options.AddRange(_spec.HasLeases ? ["--lease-duration", LeaseDuration] : []);
+        options.AddRange(_spec.HasSnapshots ? ForSnapshots : []);
 
         // Our power loss doesn't empty the disk's own cache, so a direct write may outlive it without a flush: every
         // other node goes through the page cache, where a missing flush shows.

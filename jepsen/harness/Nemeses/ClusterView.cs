@@ -37,12 +37,13 @@ internal static class ClusterView
     }
 
     /// <summary>Waits until every node has applied what a leader knows to be committed now.</summary>
-    /// <returns>False if that did not come in time.</returns>
-    public static async Task<bool> CatchesUpAsync(IClusterDriver driver, TimeSpan timeout)
+    /// <returns>False if that did not come in time, or before the wait was cancelled.</returns>
+    public static async Task<bool> CatchesUpAsync(
+        IClusterDriver driver, TimeSpan timeout, CancellationToken cancellationToken = default)
     {
         using CancellationTokenSource limit = new(timeout);
         long goal = long.MaxValue;
-        while (!limit.IsCancellationRequested)
+        while (!limit.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
             NodeView?[] views = await Task.WhenAll(driver.Nodes.Select(driver.HealthAsync)).ConfigureAwait(false);
             if (goal == long.MaxValue && views.FirstOrDefault(view => view is { IsLeader: true }) is { } leader)

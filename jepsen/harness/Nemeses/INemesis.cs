@@ -1,3 +1,4 @@
+using Harness.Snapshots;
 using KvProcesses.Workloads;
 
 namespace Harness.Nemeses;
@@ -20,6 +21,9 @@ internal interface INemesis
     /// <summary>Gets what a node did under the last fault that it must not have done, in words; null for nothing. Known
     /// when the fault has ended.</summary>
     string? Objection => null;
+
+    /// <summary>Gets where the last fault hit snapshots. Known when it has ended.</summary>
+    IReadOnlyList<SnapshotHit> Hits => [];
 
     /// <summary>Breaks something.</summary>
     /// <param name="random">Decides what.</param>

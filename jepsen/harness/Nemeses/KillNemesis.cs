@@ -4,7 +4,7 @@ using KvProcesses.Workloads;
 namespace Harness.Nemeses;
 
 /// <summary>Ends processes with SIGKILL, one, the leader, a minority or all, and starts them again.</summary>
-internal sealed class KillNemesis(IClusterDriver driver) : INemesis
+internal sealed class KillNemesis(IClusterDriver driver) : IOutage
 {
     private readonly List<int> _killed = [];
 
@@ -12,9 +12,13 @@ internal sealed class KillNemesis(IClusterDriver driver) : INemesis
     public string Name => "kill";
 
     /// <inheritdoc/>
-    public async Task<string> BeginAsync(SplitMix64 random)
+    public async Task<string> BeginAsync(SplitMix64 random) =>
+        await StrikeAsync(await Victims.DrawAsync(driver, random, mayBeAll: true).ConfigureAwait(false))
+            .ConfigureAwait(false);
+
+    /// <inheritdoc/>
+    public async Task<string> StrikeAsync(IReadOnlyList<int> victims)
     {
-        IReadOnlyList<int> victims = await Victims.DrawAsync(driver, random, mayBeAll: true).ConfigureAwait(false);
         bool[] ran = await Task.WhenAll(victims.Select(driver.KillAsync)).ConfigureAwait(false);
         _killed.AddRange(victims.Where((_, i) => ran[i]));
         return $"kill {string.Join(' ', victims)}";

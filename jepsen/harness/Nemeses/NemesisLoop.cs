@@ -131,8 +131,12 @@ internal sealed class NemesisLoop(IReadOnlyList<INemesis> nemeses, Recorder reco
         try
         {
             bool hadEffect = await nemesis.EndAsync().ConfigureAwait(false);
+            strike.What += nemesis.Hits.Count == 0 ? "" : $": {string.Join(", ", nemesis.Hits)}";
             Note(nemesis.Name, hadEffect ? strike.What : $"{strike.What}, without effect", HistoryEventType.Info);
-            _faults.Add(new FaultRecord(nemesis.Name, strike.What, strike.Begin, recorder.Now, hadEffect));
+            _faults.Add(new FaultRecord(nemesis.Name, strike.What, strike.Begin, recorder.Now, hadEffect)
+            {
+                Hits = nemesis.Hits,
+            });
         }
         finally
         {

@@ -1,4 +1,5 @@
 using Harness.Drivers;
+using Harness.Snapshots;
 
 namespace Harness.Nemeses;
 
@@ -28,6 +29,8 @@ internal static class NemesisTable
         ["rolling"] = new(driver => new RollingNemesis(driver), Own),
         ["slow"] = new(driver => new SlowNemesis(driver), Proxied) { NodesMin = 2 },
         ["slow-disk"] = new(driver => new DiskNemesis(driver, fails: false), Own),
+        ["snapshot-kill"] = OfSnapshots(driver => new KillNemesis(driver)),
+        ["snapshot-power-loss"] = OfSnapshots(driver => new PowerLossNemesis(driver)) with { NeedsDisks = true },
         ["unplug"] = new(driver => new UnplugNemesis(driver), Kernel),
     };
 
@@ -51,10 +54,20 @@ internal static class NemesisTable
     /// <param name="name">Its name, one of <see cref="Names"/>.</param>
     public static bool NeedsDisks(string name) => Entries[name].NeedsDisks;
 
+    /// <summary>Gets whether a nemesis needs nodes with short logs and slow snapshots.</summary>
+    /// <param name="name">Its name, one of <see cref="Names"/>.</param>
+    public static bool NeedsSnapshots(string name) => Entries[name].NeedsSnapshots;
+
     /// <summary>Makes a nemesis.</summary>
     /// <param name="name">Its name, one of <see cref="Names"/>.</param>
     /// <param name="driver">What it breaks.</param>
     public static INemesis Make(string name, IClusterDriver driver) => Entries[name].Make(driver);
+
+    private static Entry OfSnapshots(Func<IClusterDriver, IOutage> outage) => new(
+        driver => new SnapshotNemesis(driver, outage(driver), patience => Ballast.WriteAsync(driver, patience)), Own)
+    {
+        NodesMin = 3, NeedsSnapshots = true,
+    };
 
     private sealed record Entry(Func<IClusterDriver, INemesis> Make, string[] Drivers)
     {
@@ -63,5 +76,7 @@ internal static class NemesisTable
         public bool SetsClocks { get; init; }
 
         public bool NeedsDisks { get; init; }
+
+        public bool NeedsSnapshots { get; init; }
     }
 }

@@ -5,7 +5,7 @@ namespace Harness.Nemeses;
 
 /// <summary>Cuts the power of one node, the leader, a minority or all at once: what their file systems had not flushed
 /// is lost, and the processes are gone.</summary>
-internal sealed class PowerLossNemesis(IClusterDriver driver) : INemesis
+internal sealed class PowerLossNemesis(IClusterDriver driver) : IOutage
 {
     private readonly List<int> _down = [];
 
@@ -13,9 +13,13 @@ internal sealed class PowerLossNemesis(IClusterDriver driver) : INemesis
     public string Name => "power-loss";
 
     /// <inheritdoc/>
-    public async Task<string> BeginAsync(SplitMix64 random)
+    public async Task<string> BeginAsync(SplitMix64 random) =>
+        await StrikeAsync(await Victims.DrawAsync(driver, random, mayBeAll: true).ConfigureAwait(false))
+            .ConfigureAwait(false);
+
+    /// <inheritdoc/>
+    public async Task<string> StrikeAsync(IReadOnlyList<int> victims)
     {
-        IReadOnlyList<int> victims = await Victims.DrawAsync(driver, random, mayBeAll: true).ConfigureAwait(false);
         _down.AddRange(victims.Where(driver.IsRunning));
 
         // First the disks: what a node that still runs for a moment acknowledges, it can't have flushed.

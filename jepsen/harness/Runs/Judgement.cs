@@ -1,6 +1,7 @@
 using Harness.Guards;
 using Harness.Models;
 using Harness.Nemeses;
+using Harness.Snapshots;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Vacuity;
@@ -20,7 +21,9 @@ internal sealed class Judgement(TestOptions options, IWorkload workload)
     /// <param name="history">What clients saw.</param>
     /// <param name="faults">What the nemesis did.</param>
     /// <param name="aftermath">What became of the cluster.</param>
-    public IReadOnlyList<NamedVerdict> Of(History history, IReadOnlyList<FaultRecord> faults, Aftermath aftermath) =>
+    /// <param name="snapshots">What became of snapshots; null if none were asked for.</param>
+    public IReadOnlyList<NamedVerdict> Of(
+        History history, IReadOnlyList<FaultRecord> faults, Aftermath aftermath, SnapshotCount? snapshots = null) =>
     [
         new(workload.Model, HarnessChecks.Make().Check(history, workload.Model)),
         new("recovery", aftermath.Recovery),
@@ -30,6 +33,8 @@ internal sealed class Judgement(TestOptions options, IWorkload workload)
         new("functions", VacuityChecker.Check(
             history, new VacuityOptions { OkShareMin = OkShareMin, OverlappedReadsMin = 0 })),
         new("faults", EffectGuard.Check(options.Nemeses, faults)),
+        .. snapshots is null ? (NamedVerdict[])[]
+            : [new("snapshots", SnapshotGuard.Check(options.Nemeses, faults, snapshots))],
         new("overlap", OverlapGuard.Check(history, workload.AccessesOf)),
         new("stability", StableGuard.Check(history.Operations, faults)),
         new("amount", Amount(history)),

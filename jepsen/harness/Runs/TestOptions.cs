@@ -22,10 +22,12 @@ internal sealed record TestOptions
           --client NAME        sound (default), careless: breaks the contract and must be found out (counter: repeats
                                without request id; bank: a transfer is two writes; log: repeats appends)
           --nemesis NAMES      {string.Join(", ", NemesisTable.Names.Take(9))},
-                               {string.Join(", ", NemesisTable.Names.Skip(9))}, joined by
+                               {string.Join(", ", NemesisTable.Names.Skip(9).Take(7))},
+                               {string.Join(", ", NemesisTable.Names.Skip(16))}, joined by
                                commas; none for none (default: partition,kill,pause); slow and reset on processes only,
                                unplug and lossy on namespaces and docker only; disk-error and slow-disk need strace and
-                               the right to trace, disk-full and power-loss root, clock and drift libfaketime
+                               the right to trace, disk-full and both of power loss root, clock and drift libfaketime;
+                               those of snapshots need three votes, and are not for the workload log
           --time SECONDS       how long faults begin, from 5 to 3600 (default: 60); then each nemesis that has not yet
                                struck does so once; load lasts until the last fault is healed
           --seed NUMBER        seed of operations and faults (default: drawn and printed)
@@ -79,6 +81,9 @@ internal sealed record TestOptions
     /// <summary>Gets the names of the nemeses as the command line takes them.</summary>
     public string NemesisText => Nemeses.Count == 0 ? "none" : string.Join(',', Nemeses);
 
+    /// <summary>Gets whether a nemesis makes members need snapshots.</summary>
+    public bool HasSnapshots => Nemeses.Any(NemesisTable.NeedsSnapshots);
+
     /// <summary>Reads the command line.</summary>
     /// <exception cref="FormatException">An option is unknown or out of its bounds; the text says which.</exception>
     public static TestOptions Parse(IReadOnlyList<string> arguments)
@@ -121,6 +126,9 @@ internal sealed record TestOptions
         : Witnesses + Learners > 0 && (Driver is "etcd" or "redis" || 2 * Witnesses >= Nodes - Learners)
             ? throw new FormatException(
                 $"--witnesses {Witnesses} --learners {Learners}: of {Nodes} nodes of {Driver} they can't be so many.")
+        : HasSnapshots && (Workload == "log" || Nodes - Learners < 3)
+            ? throw new FormatException(
+                $"--nemesis {NemesisText}: it takes three votes, and another workload than log.")
         : Output?.Contains(' ', StringComparison.Ordinal) == true
             ? throw new FormatException($"--output is \"{Output}\": a path without blanks is expected.")
         : Driver is "etcd" or "redis" && (Workload != "register" || Program is not null)

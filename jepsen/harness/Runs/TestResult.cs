@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Harness.Nemeses;
 using Harness.Report;
+using Harness.Snapshots;
 using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
@@ -22,6 +23,9 @@ internal sealed record TestResult
     public required IReadOnlyList<FaultRecord> Faults { get; init; }
 
     public required IReadOnlyList<Availability> Availability { get; init; }
+
+    /// <summary>Gets what became of snapshots; null if no nemesis made members need them.</summary>
+    public SnapshotCount? Snapshots { get; init; }
 
     /// <summary>Gets the verdict over all checks.</summary>
     public Verdict Verdict => Verdict.All([.. Verdicts.Select(named => named.Verdict)]);

@@ -1,6 +1,7 @@
 using Harness.Drivers;
 using Harness.Histories;
 using Harness.Nemeses;
+using Harness.Snapshots;
 using Harness.Workloads;
 using KvProcesses.Workloads;
 using Replication.Testing.Histories;
@@ -30,9 +31,11 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
         return new TestResult
         {
             Options = options,
-            Verdicts = new Judgement(options, workload).Of(history, observed.Faults, observed.Aftermath),
+            Verdicts = new Judgement(options, workload)
+                .Of(history, observed.Faults, observed.Aftermath, observed.Snapshots),
             History = history,
             Faults = observed.Faults,
+            Snapshots = observed.Snapshots,
             Availability = Availability.Of(
                 history.Operations.Where(operation => operation.Invocation.Time < observed.LoadedUntil
                     && workload.AccessesOf(operation).Any(access => !access.IsRead)),
@@ -52,6 +55,7 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
                 HasFakeClocks = options.Nemeses.Any(NemesisTable.SetsClocks),
                 HasLeases = options.Level == ReadLevels.ByLease,
                 HasOwnDisks = options.Nemeses.Any(NemesisTable.NeedsDisks),
+                HasSnapshots = options.HasSnapshots,
             });
         await driver.SetUpAsync().ConfigureAwait(false);
         await Task.WhenAll(driver.Nodes.Select(driver.StartAsync)).ConfigureAwait(false);
@@ -74,10 +78,13 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
         long loadedUntil = recorder.Now;
         Aftermath aftermath = await Aftermath.OfAsync(driver, workload, load, nemesis)
             .WaitAsync(interrupted).ConfigureAwait(false);
-        return new Observed(nemesis.Faults, aftermath, loadedUntil);
+        SnapshotCount? snapshots = options.HasSnapshots
+            ? SnapshotCount.Of(new SnapshotTraces(driver).CountInstalled(), nemesis.Faults) : null;
+        return new Observed(nemesis.Faults, aftermath, loadedUntil, snapshots);
     }
 
     private static int FoundersOf(TestOptions options) => options.Nodes - options.Witnesses - options.Learners;
 
-    private sealed record Observed(IReadOnlyList<FaultRecord> Faults, Aftermath Aftermath, long LoadedUntil);
+    private sealed record Observed(
+        IReadOnlyList<FaultRecord> Faults, Aftermath Aftermath, long LoadedUntil, SnapshotCount? Snapshots);
 }

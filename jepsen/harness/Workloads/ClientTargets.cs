@@ -1,4 +1,5 @@
 using Harness.Drivers;
+using Replication.Grpc;
 
 namespace Harness.Workloads;
 
@@ -12,4 +13,19 @@ internal sealed record ClientTargets(IReadOnlyList<int> Nodes, IClusterDriver Dr
 
     /// <summary>Gets where they serve HTTP.</summary>
     public IReadOnlyList<Uri> Http => [.. Nodes.Select(Driver.HttpAddressOf)];
+
+    /// <summary>Makes a client of them, over gRPC; nothing is dialled yet.</summary>
+    public ReplicationClient Connect(TimeSpan callTimeout, TimeSpan attemptTimeout)
+    {
+        ReplicationClientOptions options = new()
+        {
+            CallTimeout = callTimeout, AttemptTimeout = attemptTimeout, AllowPlaintextBeyondLoopback = true,
+        };
+        foreach (Uri endpoint in Grpc)
+        {
+            options.Endpoints.Add(endpoint);
+        }
+
+        return new ReplicationClient(options);
+    }
 }

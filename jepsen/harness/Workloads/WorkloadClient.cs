@@ -35,16 +35,7 @@ internal sealed class WorkloadClient : IDisposable
         _processStride = clients;
         _recorder = recorder;
         Random = random;
-        ReplicationClientOptions options = new()
-        {
-            CallTimeout = CallTimeout, AttemptTimeout = AttemptTimeout, AllowPlaintextBeyondLoopback = true,
-        };
-        foreach (Uri endpoint in targets.Grpc)
-        {
-            options.Endpoints.Add(endpoint);
-        }
-
-        _client = new ReplicationClient(options);
+        _client = targets.Connect(CallTimeout, AttemptTimeout);
         Store = _client.KeyValueStore(targets.Driver.Program.Group);
         Service = new ServiceClient(targets.Http, number % Math.Max(1, targets.Nodes.Count), CallTimeout);
     }
@@ -137,6 +128,11 @@ internal sealed class WorkloadClient : IDisposable
         }
     }
 
+    /// <summary>Gets whether an error is one that a call may end with under faults.</summary>
+    public static bool IsOfStore(Exception error) =>
+        error is ReplicationException or OperationCanceledException or TimeoutException or HttpRequestException
+            or IOException or SocketException or RedisErrorException;
+
     public void Dispose()
     {
         _client.Dispose();
@@ -159,10 +155,6 @@ internal sealed class WorkloadClient : IDisposable
         _recorder.Add(invoked with { Type = HistoryEventType.Info, Error = why });
         Process += _processStride;
     }
-
-    private static bool IsOfStore(Exception error) =>
-        error is ReplicationException or OperationCanceledException or TimeoutException or HttpRequestException
-            or IOException or SocketException or RedisErrorException;
 
     private static string ShortOf(Exception error) => $"{error.GetType().Name}: {error.Message}";
 }

@@ -1,5 +1,6 @@
 using Harness.Campaigns;
 using Harness.Nemeses;
+using Harness.Snapshots;
 using Harness.Workloads;
 using KvProcesses.Processes;
 using Replication.Simulation.Bugs;
@@ -62,6 +63,8 @@ public sealed class CampaignTests
         Assert.Contains("- Commit: 0123abc\n", page, StringComparison.Ordinal);
         Assert.Contains("- Faults that had an effect: kill 4, pause 2\n", page, StringComparison.Ordinal);
         Assert.Contains("- Partitions among them: halves 4, one-way 2\n", page, StringComparison.Ordinal);
+        Assert.Contains("- Snapshots: 8 installed; hits: 6 in a transfer, 4 in an installation, 2 afterwards\n", page,
+            StringComparison.Ordinal);
         Assert.Contains("| 002-set | docker | set | kill 2, pause 1 | valid | valid | 5000 |", page,
             StringComparison.Ordinal);
         Assert.StartsWith("2 runs, 2 as expected, 0 unknown; 10000 operations, 6 faults", page.Split("\n\n")[1],
@@ -81,6 +84,7 @@ public sealed class CampaignTests
         IsExpected = true,
         Reason = "",
         Ok = 5000,
+        Snapshots = new SnapshotCount(4, 3, 2, 1),
         Faults = new SortedDictionary<string, int> { ["kill"] = 2, ["pause"] = 1 },
         Struck = ["halves 1 2 | 3 4 5", "flap halves 3 1 | 2 4 5", "one-way 2 to 3", "kill 1"],
     };

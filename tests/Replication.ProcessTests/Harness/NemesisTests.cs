@@ -9,13 +9,13 @@ namespace Replication.ProcessTests.Harness;
 [Collection(MostlyWaiting.Name)]
 public sealed class NemesisTests
 {
-    // Those of disks and clocks need real processes.
+    // Those of disks and clocks need real processes; those of snapshots have tests of their own.
     public static TheoryData<string> Names()
     {
         TheoryData<string> names = [];
         foreach (string name in NemesisTable.Names.Where(
             name => !name.Contains("disk", StringComparison.Ordinal) && !NemesisTable.NeedsDisks(name)
-                && !NemesisTable.SetsClocks(name)))
+                && !NemesisTable.SetsClocks(name) && !NemesisTable.NeedsSnapshots(name)))
         {
             names.Add(name);
         }

@@ -41,6 +41,8 @@ public sealed class TestOptionsTests
     [InlineData("--driver redis --level consistent-prefix", "no reads of another level on redis")]
     [InlineData("--driver etcd --nemesis power-loss", "the driver etcd can't do that")]
     [InlineData("--nodes 1", "--nemesis partition: it takes 2 nodes")]
+    [InlineData("--workload log --nemesis snapshot-kill", "another workload than log")]
+    [InlineData("--nodes 3 --learners 1 --nemesis snapshot-kill", "it takes three votes")]
     [InlineData("--workload register --client careless", "no such clients")]
     public void What_can_not_be_is_refused_by_name(string line, string words)
     {
