@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Primitives;
@@ -145,20 +144,5 @@ public sealed class DiskHangTests : IDisposable
     private sealed class FailingItem : ExecutorItem
     {
         public override void Deliver(GroupExecutor executor) => throw new TimeZoneNotFoundException();
-    }
-
-    private sealed class EventCounter : ILogger
-    {
-        private readonly List<int> _ids = [];
-
-        public int CountOf(int id) => _ids.Count(seen => seen == id);
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter) => _ids.Add(eventId.Id);
     }
 }

@@ -2,6 +2,7 @@ using Replication.Groups;
 using Replication.Groups.Snapshots;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Tests.Groups;
 
@@ -72,6 +73,28 @@ public sealed class SnapshotTests
         Assert.InRange(crashes, 5, 400);
         cluster.Commit(leader, "last");
         Assert.True(cluster.RunUntil(() => away.Machine.Published[^1] == "last"));
+    }
+
+    [Fact]
+    public void A_start_that_finishes_an_installation_says_so()
+    {
+        const int Installed = 1047;
+        EventCounter events = new();
+        SteppedCluster cluster = SmallLogs();
+        SteppedNode leader = cluster.ElectLeader();
+        SteppedNode away = cluster.Follower;
+        cluster.Kill(away);
+        CommitBeyond(cluster, leader, leader.Status.Raft.LastLogId.Index);
+        away.Logger = events;
+        away.Start();
+        string directory = DirectoryLayout.SnapshotsOf(away.Group.Id);
+        Assert.True(cluster.RunUntil(() => away.Disk.List(directory).Contains(DirectoryLayout.ReceivedSnapshot), 60));
+        cluster.Kill(away);
+        Assert.Equal(0, events.CountOf(Installed));
+
+        away.Start();
+
+        Assert.Equal(1, events.CountOf(Installed));
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Text;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Groups;
@@ -39,6 +40,9 @@ internal sealed class SteppedNode : ITransport
     public IFileSystem Files { get; set; } = new InMemoryFileSystem();
 
     public InMemoryFileSystem Disk { get; private set; } = new();
+
+    /// <summary>Gets or sets where it logs from its next start on.</summary>
+    public ILogger Logger { get; set; } = NullLogger.Instance;
 
     public bool IsAlive { get; private set; }
 
@@ -156,7 +160,7 @@ internal sealed class SteppedNode : ITransport
             Background = _background,
             Home = _inbox,
             Metrics = _metrics,
-            Logger = NullLogger.Instance,
+            Logger = Logger,
         };
         Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
         GroupOrigin origin = Origin();
