@@ -25,6 +25,12 @@ internal interface INemesis
     /// <summary>Gets where the last fault hit snapshots. Known when it has ended.</summary>
     IReadOnlyList<SnapshotHit> Hits => [];
 
+    /// <summary>Brings about what the next fault is to meet, before ways are broken; it leaves nothing to be
+    /// healed.</summary>
+    /// <param name="random">Decides what.</param>
+    /// <returns>Whether it did anything: that time belongs to the fault.</returns>
+    Task<bool> PrepareAsync(SplitMix64 random) => Task.FromResult(false);
+
     /// <summary>Breaks something.</summary>
     /// <param name="random">Decides what.</param>
     /// <returns>What, in words.</returns>

@@ -86,7 +86,8 @@ internal sealed class NemesisLoop(IReadOnlyList<INemesis> nemeses, Recorder reco
 
     private async Task StrikeAloneAsync(INemesis nemesis, CancellationToken stop)
     {
-        Strike strike = await BeginAsync(nemesis).ConfigureAwait(false);
+        long? prepared = await PrepareAsync(nemesis).ConfigureAwait(false);
+        Strike strike = await BeginAsync(nemesis, prepared).ConfigureAwait(false);
         await HoldAsync(stop).ConfigureAwait(false);
         await EndAsync(strike).ConfigureAwait(false);
     }
@@ -95,9 +96,10 @@ internal sealed class NemesisLoop(IReadOnlyList<INemesis> nemeses, Recorder reco
     private async Task StrikeTogetherAsync(INemesis one, INemesis other, CancellationToken stop)
     {
         (INemesis ofNetwork, INemesis ofNodes) = one.IsOfNetwork ? (one, other) : (other, one);
+        long? prepared = await PrepareAsync(ofNodes).ConfigureAwait(false);
         Strike network = await BeginAsync(ofNetwork).ConfigureAwait(false);
         await AloneAsync().ConfigureAwait(false);
-        Strike nodes = await BeginAsync(ofNodes).ConfigureAwait(false);
+        Strike nodes = await BeginAsync(ofNodes, prepared).ConfigureAwait(false);
         await HoldAsync(stop).ConfigureAwait(false);
         bool healsNetworkFirst = ofNodes.NeedsNetwork || random.Next(0, 2) == 0;
         await EndAsync(healsNetworkFirst ? network : nodes).ConfigureAwait(false);
@@ -115,9 +117,16 @@ internal sealed class NemesisLoop(IReadOnlyList<INemesis> nemeses, Recorder reco
 
     private Task AloneAsync() => Task.Delay(random.Next(AloneMillisecondsMin, AloneMillisecondsMax));
 
-    private async Task<Strike> BeginAsync(INemesis nemesis)
+    // Tells when the preparation began; null if there was none.
+    private async Task<long?> PrepareAsync(INemesis nemesis)
     {
-        Strike strike = new(nemesis, recorder.Now) { What = $"half of {nemesis.Name}" };
+        long begin = recorder.Now;
+        return await nemesis.PrepareAsync(random).ConfigureAwait(false) ? begin : null;
+    }
+
+    private async Task<Strike> BeginAsync(INemesis nemesis, long? prepared = null)
+    {
+        Strike strike = new(nemesis, prepared ?? recorder.Now) { What = $"half of {nemesis.Name}" };
         _open.Add(strike);
         strike.What = await nemesis.BeginAsync(random).ConfigureAwait(false);
         Note(nemesis.Name, strike.What, HistoryEventType.Invoke);

@@ -16,6 +16,10 @@ internal sealed class SnapshotNemesis(IClusterDriver driver, IOutage outage, Fun
     private const string Receiver = "the receiver";
     private const string Sender = "the sender";
     private const string All = "all";
+
+    // By then the receiver has printed who its sender is, and has about half of the snapshot at most.
+    private const int TransferMillisecondsMin = 300;
+    private const int TransferMillisecondsMax = 1_800;
     private const int InstallationMillisecondsMax = 300;
     private static readonly string[] OfTransfer = [Receiver, Sender, All];
     private static readonly string[] OfInstallation = [Receiver, All];
@@ -23,6 +27,8 @@ internal sealed class SnapshotNemesis(IClusterDriver driver, IOutage outage, Fun
     private static readonly TimeSpan LookAgainAfter = TimeSpan.FromMilliseconds(1);
     private readonly SnapshotTraces _traces = new(driver);
     private List<SnapshotHit> _hits = [];
+    private int _receiver;
+    private Task _moment = Task.CompletedTask;
     private Task<bool> _story = Task.FromResult(false);
 
     /// <inheritdoc/>
@@ -38,73 +44,77 @@ internal sealed class SnapshotNemesis(IClusterDriver driver, IOutage outage, Fun
     public IReadOnlyList<SnapshotHit> Hits => _hits;
 
     /// <inheritdoc/>
-    public Task<string> BeginAsync(SplitMix64 random)
+    public async Task<bool> PrepareAsync(SplitMix64 random)
     {
         (Objection, _hits) = (null, []);
         int[] withData = [.. driver.Nodes.Where(node => !driver.IsWitness(node))];
-        int receiver = withData[random.Next(0, withData.Length)];
-        _story = RunAsync(receiver, new SplitMix64(random.Next()));
-        return Task.FromResult(string.Create(CultureInfo.InvariantCulture, $"{Name}, to {receiver}"));
-    }
-
-    /// <inheritdoc/>
-    public Task<bool> EndAsync() => _story;
-
-    private async Task<bool> RunAsync(int receiver, SplitMix64 random)
-    {
-        await driver.KillAsync(receiver).ConfigureAwait(false);
+        _receiver = withData[random.Next(0, withData.Length)];
+        await driver.KillAsync(_receiver).ConfigureAwait(false);
         try
         {
             await writeBallast(Patience).ConfigureAwait(false);
         }
         finally
         {
-            await driver.StartAsync(receiver).ConfigureAwait(false);
+            await driver.StartAsync(_receiver).ConfigureAwait(false);
         }
 
-        int bytes = random.Next(Ballast.StateBytes / 6, Ballast.StateBytes / 2);
-        int milliseconds = random.Next(0, 2) * random.Next(0, InstallationMillisecondsMax);
-        bool hadEffect = await HitAsync(
-            receiver, OfTransfer[random.Next(0, OfTransfer.Length)],
-            () => _traces.BytesReceivedBy(receiver) >= bytes, milliseconds: 0).ConfigureAwait(false);
-        return Objection is null && await HitAsync(
-            receiver, OfInstallation[random.Next(0, OfInstallation.Length)],
-            () => _traces.StageOf(receiver) == SnapshotStage.Installation, milliseconds).ConfigureAwait(false)
-            && await CatchesUpAsync(CancellationToken.None).ConfigureAwait(false) && hadEffect;
+        await WaitForAsync(SnapshotStage.Transfer).ConfigureAwait(false);
+        _moment = Task.Delay(random.Next(TransferMillisecondsMin, TransferMillisecondsMax), CancellationToken.None);
+        return true;
     }
 
-    // A moment that was missed is no reason to spare the nodes: the hit is counted as what it was.
-    private async Task<bool> HitAsync(int receiver, string victims, Func<bool> isDue, int milliseconds)
+    /// <inheritdoc/>
+    public Task<string> BeginAsync(SplitMix64 random)
     {
-        if (!await WaitAsync(isDue).ConfigureAwait(false))
+        _story = HitTwiceAsync(new SplitMix64(random.Next()));
+        return Task.FromResult(string.Create(CultureInfo.InvariantCulture, $"{Name}, to {_receiver}"));
+    }
+
+    /// <inheritdoc/>
+    public Task<bool> EndAsync() => _story;
+
+    // A moment that was missed is no reason to spare the nodes: the hit is counted as what it was.
+    private async Task<bool> HitTwiceAsync(SplitMix64 random)
+    {
+        await _moment.ConfigureAwait(false);
+        if (Objection is not null
+            || !await HitAsync(OfTransfer[random.Next(0, OfTransfer.Length)]).ConfigureAwait(false)
+            || !await WaitForAsync(SnapshotStage.Installation).ConfigureAwait(false))
         {
             return false;
         }
 
-        await Task.Delay(milliseconds, CancellationToken.None).ConfigureAwait(false);
+        await Task.Delay(random.Next(0, 2) * random.Next(0, InstallationMillisecondsMax), CancellationToken.None)
+            .ConfigureAwait(false);
+        return await HitAsync(OfInstallation[random.Next(0, OfInstallation.Length)]).ConfigureAwait(false)
+            && await CatchesUpAsync(CancellationToken.None).ConfigureAwait(false);
+    }
 
+    private async Task<bool> HitAsync(string victims)
+    {
         // The receiver stands still from the look at its files until the hit: what is counted is what was hit.
-        driver.Pause(receiver);
+        driver.Pause(_receiver);
         bool hadEffect;
         try
         {
-            int sender = _traces.SenderTo(receiver);
-            SnapshotHit hit = new(victims == Sender && sender == 0 ? All : victims, _traces.StageOf(receiver));
-            await outage.StrikeAsync(hit.Victims == All ? driver.Nodes : [hit.Victims == Sender ? sender : receiver])
+            int sender = _traces.SenderTo(_receiver);
+            SnapshotHit hit = new(victims == Sender && sender == 0 ? All : victims, _traces.StageOf(_receiver));
+            await outage.StrikeAsync(hit.Victims == All ? driver.Nodes : [hit.Victims == Sender ? sender : _receiver])
                 .ConfigureAwait(false);
             _hits.Add(hit);
         }
         finally
         {
-            driver.Resume(receiver);
+            driver.Resume(_receiver);
             hadEffect = await outage.EndAsync().ConfigureAwait(false);
         }
 
         return hadEffect;
     }
 
-    // Until the moment has come, or can't come any more because all have caught up; false if neither is in time.
-    private async Task<bool> WaitAsync(Func<bool> isDue)
+    // Until the receiver is there, or all have caught up; false if neither is in time.
+    private async Task<bool> WaitForAsync(SnapshotStage stage)
     {
         using CancellationTokenSource isOver = new();
         Task<bool> catchingUp = CatchesUpAsync(isOver.Token);
@@ -112,7 +122,7 @@ internal sealed class SnapshotNemesis(IClusterDriver driver, IOutage outage, Fun
         {
             while (!catchingUp.IsCompleted)
             {
-                if (isDue())
+                if (_traces.StageOf(_receiver) == stage)
                 {
                     return true;
                 }

@@ -17,9 +17,7 @@ internal static class Ballast
     /// <summary>The rate of snapshots in such a run.</summary>
     public const int SnapshotBytesPerSecondMax = 128 << 10;
 
-    /// <summary>The bytes that it adds to the state, however often it is written.</summary>
-    public const int StateBytes = Places * PieceBytes;
-
+    // It adds so many pieces to the state, however often it is written.
     private const int Places = 72;
 
     // As the name of a stock a piece must fit the first line of an HTTP request.

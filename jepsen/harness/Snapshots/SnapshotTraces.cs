@@ -10,10 +10,7 @@ internal sealed partial class SnapshotTraces(IClusterDriver driver)
 {
     /// <summary>Gets how far a node is.</summary>
     public SnapshotStage StageOf(int node) => LengthOf(node, "received") > 0 ? SnapshotStage.Installation
-        : BytesReceivedBy(node) > 0 ? SnapshotStage.Transfer : SnapshotStage.None;
-
-    /// <summary>Gets how many bytes a node has of a snapshot that is on its way; 0 if none is.</summary>
-    public long BytesReceivedBy(int node) => LengthOf(node, "receiving");
+        : LengthOf(node, "receiving") > 0 ? SnapshotStage.Transfer : SnapshotStage.None;
 
     /// <summary>Gets the node that a node last began to take a snapshot from; 0 if it hasn't said so.</summary>
     public int SenderTo(int node) => Begins().Matches(PrintedBy(node)) is [.., Match last]

@@ -72,6 +72,17 @@ public sealed class NemesisTests
     }
 
     [Fact]
+    public async Task A_fault_is_prepared_before_ways_break_and_lasts_from_then_on()
+    {
+        await using FakeCluster cluster = new();
+        INemesis[] nemeses = [NemesisTable.Make("partition", cluster), new Prepared(cluster)];
+        NemesisLoop loop = await RunAsync(nemeses, seed: 2, new CancellationToken(canceled: true));
+        Assert.Null(loop.Failure);
+        Assert.Contains(loop.Faults, cut => cut.Nemesis == "partition" && loop.Faults.Any(
+            fault => fault.What == "cut off" && fault.Begin <= cut.Begin && fault.End > cut.Begin));
+    }
+
+    [Fact]
     public async Task Ways_are_healed_if_no_fault_of_nodes_can_be_made_meanwhile()
     {
         await using FakeCluster cluster = new();
@@ -174,6 +185,22 @@ public sealed class NemesisTests
             IsHealed = true;
             throw new InvalidOperationException("Neither can it be healed.");
         }
+    }
+
+    private sealed class Prepared(FakeCluster cluster) : INemesis
+    {
+        public string Name => "prepared";
+
+        public Task<bool> PrepareAsync(SplitMix64 random)
+        {
+            Assert.Empty(cluster.Broken);
+            return Task.FromResult(true);
+        }
+
+        public Task<string> BeginAsync(SplitMix64 random) =>
+            Task.FromResult(cluster.Broken.Count > 0 ? "cut off" : "alone");
+
+        public Task<bool> EndAsync() => Task.FromResult(true);
     }
 
     private sealed class Refused : INemesis

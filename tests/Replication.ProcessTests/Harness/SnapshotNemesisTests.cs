@@ -13,21 +13,23 @@ public sealed class SnapshotNemesisTests
     [Fact]
     public async Task The_receiver_the_sender_and_all_are_hit_in_the_transfer_and_again_in_the_installation()
     {
-        SortedSet<string> victims = [];
-        for (ulong seed = 1; seed <= 12; seed++)
+        static async Task<string> FirstVictimsAsync(int seed)
         {
             await using FakeCluster cluster = new();
             Outage outage = new(cluster);
             SnapshotNemesis nemesis = new(cluster, outage, _ => outage.FallBehindAsync());
-            await nemesis.BeginAsync(new SplitMix64(seed));
+            SplitMix64 random = new((ulong)seed);
+            await nemesis.PrepareAsync(random);
+            await nemesis.BeginAsync(random);
             Assert.True(await nemesis.EndAsync());
             Assert.Equal([SnapshotStage.Transfer, SnapshotStage.Installation], nemesis.Hits.Select(hit => hit.Stage));
             Assert.Equal(outage.Struck, nemesis.Hits.Select(hit => hit.Victims));
             Assert.Empty(cluster.Broken);
-            victims.Add(outage.Struck[0]);
+            return outage.Struck[0];
         }
 
-        Assert.Equal(["all", "the receiver", "the sender"], victims);
+        string[] victims = await Task.WhenAll(Enumerable.Range(1, 12).Select(FirstVictimsAsync));
+        Assert.Equal(["all", "the receiver", "the sender"], victims.Distinct().Order());
     }
 
     [Fact]
@@ -35,6 +37,7 @@ public sealed class SnapshotNemesisTests
     {
         await using FakeCluster cluster = new();
         SnapshotNemesis nemesis = new(cluster, new KillNemesis(cluster), _ => Task.CompletedTask);
+        await nemesis.PrepareAsync(new SplitMix64(1));
         await nemesis.BeginAsync(new SplitMix64(1));
         await nemesis.EndAsync();
         Assert.Equal([SnapshotStage.None, SnapshotStage.None], nemesis.Hits.Select(hit => hit.Stage));
@@ -46,8 +49,7 @@ public sealed class SnapshotNemesisTests
     {
         await using FakeCluster cluster = new();
         SnapshotNemesis nemesis = new(cluster, new KillNemesis(cluster), _ => throw new TimeoutException());
-        await nemesis.BeginAsync(new SplitMix64(1));
-        await Assert.ThrowsAsync<TimeoutException>(nemesis.EndAsync);
+        await Assert.ThrowsAsync<TimeoutException>(() => nemesis.PrepareAsync(new SplitMix64(1)));
         Assert.Empty(cluster.Broken);
     }
 
@@ -96,7 +98,7 @@ public sealed class SnapshotNemesisTests
         {
             cluster.Lagging = _receiver = cluster.Nodes.Single(node => !cluster.IsRunning(node));
             Directory.CreateDirectory(PathOf(""));
-            await File.WriteAllBytesAsync(PathOf("receiving"), new byte[Ballast.StateBytes]);
+            await File.WriteAllBytesAsync(PathOf("receiving"), [1]);
             await File.WriteAllTextAsync(
                 cluster.LogOf(_receiver), $"{Prefix}takes a snapshot up to entry 5 with 9 bytes from member {Sender}.");
         }
