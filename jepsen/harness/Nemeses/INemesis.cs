@@ -1,3 +1,4 @@
+using Harness.Snapshots;
 using KvProcesses.Workloads;
 
 namespace Harness.Nemeses;
@@ -20,6 +21,15 @@ internal interface INemesis
     /// <summary>Gets what a node did under the last fault that it must not have done, in words; null for nothing. Known
     /// when the fault has ended.</summary>
     string? Objection => null;
+
+    /// <summary>Gets where the last fault hit snapshots. Known when it has ended.</summary>
+    IReadOnlyList<SnapshotHit> Hits => [];
+
+    /// <summary>Brings about what the next fault is to meet, before ways are broken; it leaves nothing to be
+    /// healed.</summary>
+    /// <param name="random">Decides what.</param>
+    /// <returns>Whether it did anything: that time belongs to the fault.</returns>
+    Task<bool> PrepareAsync(SplitMix64 random) => Task.FromResult(false);
 
     /// <summary>Breaks something.</summary>
     /// <param name="random">Decides what.</param>

@@ -9,13 +9,13 @@ namespace Replication.ProcessTests.Harness;
 [Collection(MostlyWaiting.Name)]
 public sealed class NemesisTests
 {
-    // Those of disks and clocks need real processes.
+    // Those of disks and clocks need real processes; those of snapshots have tests of their own.
     public static TheoryData<string> Names()
     {
         TheoryData<string> names = [];
         foreach (string name in NemesisTable.Names.Where(
             name => !name.Contains("disk", StringComparison.Ordinal) && !NemesisTable.NeedsDisks(name)
-                && !NemesisTable.SetsClocks(name)))
+                && !NemesisTable.SetsClocks(name) && !NemesisTable.NeedsSnapshots(name)))
         {
             names.Add(name);
         }
@@ -69,6 +69,17 @@ public sealed class NemesisTests
             fault => fault.Nemesis == "kill" && fault.Begin > cut.Begin && fault.Begin < cut.End));
         Assert.All(loop.Faults, fault => Assert.True(fault.HadEffect));
         Assert.Empty(cluster.Broken);
+    }
+
+    [Fact]
+    public async Task A_fault_is_prepared_before_ways_break_and_lasts_from_then_on()
+    {
+        await using FakeCluster cluster = new();
+        INemesis[] nemeses = [NemesisTable.Make("partition", cluster), new Prepared(cluster)];
+        NemesisLoop loop = await RunAsync(nemeses, seed: 2, new CancellationToken(canceled: true));
+        Assert.Null(loop.Failure);
+        Assert.Contains(loop.Faults, cut => cut.Nemesis == "partition" && loop.Faults.Any(
+            fault => fault.What == "cut off" && fault.Begin <= cut.Begin && fault.End > cut.Begin));
     }
 
     [Fact]
@@ -174,6 +185,22 @@ public sealed class NemesisTests
             IsHealed = true;
             throw new InvalidOperationException("Neither can it be healed.");
         }
+    }
+
+    private sealed class Prepared(FakeCluster cluster) : INemesis
+    {
+        public string Name => "prepared";
+
+        public Task<bool> PrepareAsync(SplitMix64 random)
+        {
+            Assert.Empty(cluster.Broken);
+            return Task.FromResult(true);
+        }
+
+        public Task<string> BeginAsync(SplitMix64 random) =>
+            Task.FromResult(cluster.Broken.Count > 0 ? "cut off" : "alone");
+
+        public Task<bool> EndAsync() => Task.FromResult(true);
     }
 
     private sealed class Refused : INemesis
