@@ -38,14 +38,13 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
         {
             Directory = files.Path,
 
-            // They stand for election long after this process has won.
+            // They start behind this process, and stand for election long after it has won.
             Options =
             [
                 "--stores", string.Join(',', names), "--election-timeout-min", "10s", "--election-timeout-max", "20s",
                 "--idle-heartbeat-interval", "30s",
             ],
         });
-        await Task.WhenAll(others.StartAsync(2), others.StartAsync(3));
         DataDirectory directory = DataDirectory.Open(
             new PhysicalFileSystem(others.DataDirectory(1)), others.ClusterId, new NodeId(1));
         ReplicaHostDefinition definition = new()
@@ -64,6 +63,7 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
         };
         Array.ForEach(names, definition.KeyValueStores.Add);
         ReplicaHost host = await ReplicaHost.StartAsync(definition);
+        await Task.WhenAll(others.StartAsync(2), others.StartAsync(3));
         using CancellationTokenSource deadline = new(Patience);
         while (names.Any(name => host.Status(name).Raft is var raft
             && (leadsAll ? raft.Role != RaftRole.Leader : raft.Leader.IsNone)))

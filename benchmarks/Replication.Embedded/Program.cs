@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Net.NetworkInformation;
 using KvProcesses.Workloads;
 using Replication.Embedded;
 using Replication.Kv;
@@ -90,8 +91,15 @@ static async Task IdleAsync(int groups)
     await Task.Delay(TimeSpan.FromSeconds(10));
     GC.Collect();
     TimeSpan before = Environment.CpuUsage.TotalTime;
+    long bytesBefore = LoopbackBytes();
     await Task.Delay(TimeSpan.FromSeconds(60));
     double cores = (Environment.CpuUsage.TotalTime - before).TotalSeconds / 60;
+    long bytes = (LoopbackBytes() - bytesBefore) / 60;
     Console.WriteLine($"Idle for a minute: {cores:P2} of a core, {GC.GetTotalMemory(true) >> 20} MiB of objects, "
-        + $"{Environment.WorkingSet >> 20} MiB resident.");
+        + $"{Environment.WorkingSet >> 20} MiB resident; {bytes:N0} bytes/s between all three nodes.");
 }
+
+// With the headers of TCP and IP, and with whatever else talks on this machine.
+static long LoopbackBytes() => NetworkInterface.GetAllNetworkInterfaces()
+    .Where(face => face.NetworkInterfaceType == NetworkInterfaceType.Loopback)
+    .Sum(face => face.GetIPStatistics().BytesSent);

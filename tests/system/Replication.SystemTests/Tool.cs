@@ -8,6 +8,9 @@ internal static class Tool
     /// <summary>The Python of the distribution, which holds the packages that .ci/run installs.</summary>
     public const string Python = "/usr/bin/python3";
 
+    /// <summary>The tests that build in the repository, one after the other: they write the same files.</summary>
+    public const string ReleaseBuilds = "Release builds";
+
     /// <summary>Gets the directory that holds Replication.sln.</summary>
     public static string RepositoryRoot { get; } = FindRoot();
 

@@ -2,6 +2,7 @@ namespace Replication.SystemTests.Simulation;
 
 /// <summary>The ordinary search of the simulator finds bugs that are planted into a copy of the sources. Some of each
 /// layer here; all of them by the command of docs/planted-bugs.md.</summary>
+[Collection(Tool.ReleaseBuilds)]
 public sealed class PlantedBugTests
 {
     private static readonly string[] Bugs =
