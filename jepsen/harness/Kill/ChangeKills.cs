@@ -13,7 +13,7 @@ internal sealed class ChangeKills(NodeCluster cluster, SplitMix64 random)
     private const int TransferMillisecondsMax = 300;
     private const int DeadMillisecondsMax = 1000;
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
-    private static readonly TimeSpan HoldPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan HoldPatience = TimeSpan.FromSeconds(2);
     private static readonly KillAim[] Aims = Enum.GetValues<KillAim>();
     private readonly List<AimedKill> _kills = [];
 
@@ -24,10 +24,12 @@ internal sealed class ChangeKills(NodeCluster cluster, SplitMix64 random)
     /// <summary>Gets the aims that no kill has hit so far.</summary>
     public IReadOnlyList<KillAim> Missed => [.. Aims.Where(aim => HitsOf(aim) == 0)];
 
-    /// <summary>Gets the settings with which a new node needs a snapshot, and a second or so to receive it.</summary>
+    /// <summary>Gets the settings with which a new node needs a snapshot, and a second or so to receive it; and with
+    /// which a silent node counts as answering for a second.</summary>
     public static string[] NodeOptions(KillOptions options) =>
     [
         "--checkpoint-log-bytes", "128KiB", "--log-bytes-max", "256MiB",
+        "--election-timeout-min", "1s", "--election-timeout-max", "1500ms",
         "--snapshot-bytes-per-second-max", $"{Math.Max(64 << 10, (long)options.Keys * options.ValueBytes)}",
     ];
 
