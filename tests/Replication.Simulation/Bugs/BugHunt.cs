@@ -45,7 +45,8 @@ internal sealed class BugHunt(HuntSettings settings, TextWriter output)
     }
 
     /// <summary>Gets the profile that a bug is searched by.</summary>
-    public Profile ProfileOf(PlantedBug bug) => settings.Profile ?? bug.Profile;
+    public Profile ProfileOf(PlantedBug bug) =>
+        settings.Profile ?? Profile.Named(bug.ProfileName ?? Profile.Mixed.Name);
 
     /// <summary>Runs the seeds of a search on the sound code.</summary>
     /// <returns>The first that fails; null if none does.</returns>

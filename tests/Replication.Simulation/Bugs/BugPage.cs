@@ -92,7 +92,7 @@ internal static class BugPage
     private static string EndOf(PlantedBug bug, BugRow row)
     {
         string seed = row.Seed?.ToString(CultureInfo.InvariantCulture) ?? "not found";
-        seed += bug.Profile == Profile.Mixed ? "" : $" of `{bug.Profile.Name}`";
+        seed += bug.ProfileName is null ? "" : $" of `{bug.ProfileName}`";
         return string.Create(CultureInfo.InvariantCulture,
             $"| {seed} | {row.Runs} | {row.Seconds:0.0} s | {row.Rule} | {SizeOf(row)} |\n");
     }

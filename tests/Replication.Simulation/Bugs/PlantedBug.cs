@@ -22,9 +22,9 @@ internal sealed record PlantedBug(
     /// <summary>Gets why the change can have no effect; null if it can.</summary>
     public string? Proof { get; init; }
 
-    /// <summary>Gets the profile that it is searched by: mixed, unless a line "profile: NAME" names one that draws
-    /// what mixed doesn't.</summary>
-    public Profile Profile { get; init; } = Profile.Mixed;
+    /// <summary>Gets the name of the simulator's profile that it is searched by, from a line "profile: NAME"; null if
+    /// the usual one draws what it needs.</summary>
+    public string? ProfileName { get; init; }
 
     /// <summary>Reads all bugs of a folder, in order of their names.</summary>
     public static IReadOnlyList<PlantedBug> ReadAll(string directory) =>
@@ -76,7 +76,7 @@ internal sealed record PlantedBug(
         PlantedBug bug = new(name, Value("rows"), Value("layer"), Value("story"), edits)
         {
             Proof = values.GetValueOrDefault(ProofKey),
-            Profile = Profile.Named(values.GetValueOrDefault("profile", Profile.Mixed.Name)),
+            ProfileName = values.GetValueOrDefault("profile"),
         };
         return text is null && edits.Count > 0 && Layers.Contains(bug.Layer)
             ? bug
