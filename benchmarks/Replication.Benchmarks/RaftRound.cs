@@ -82,12 +82,12 @@ public sealed class RaftRound
         RaftOutput output = node.Core.Step(input, _now);
         node.Append(input, output);
         node.Deadline = output.NextDeadline;
-        foreach (RaftMessage message in output.Messages)
+        foreach (OutgoingMessage message in output.Messages)
         {
             _network.Enqueue(node.WithEntries(message));
         }
 
-        foreach (RaftMessage message in output.MessagesAfterPersist)
+        foreach (OutgoingMessage message in output.MessagesAfterPersist)
         {
             _network.Enqueue(node.WithEntries(message));
         }
@@ -121,19 +121,19 @@ public sealed class RaftRound
             }
         }
 
-        public RaftMessage WithEntries(RaftMessage message)
+        public RaftMessage WithEntries(in OutgoingMessage append)
         {
-            if (message is not AppendEntries append || append.LastIndex < append.FirstIndex)
+            if (!append.NamesEntries)
             {
-                return message;
+                return append.ToMessage();
             }
 
             int start = (int)(append.FirstIndex.Value % KeptHeaders);
-            int count = (int)(append.LastIndex.Value - append.PrevLogId.Index.Value);
+            int count = (int)(append.LastIndex - append.FirstIndex) + 1;
             ReadOnlyMemory<EntryHeader> entries = start + count <= KeptHeaders
                 ? _headers.AsMemory(start, count)
                 : Enumerable.Range(0, count).Select(i => _headers[(start + i) % KeptHeaders]).ToArray();
-            return append with { Entries = entries };
+            return append.WithEntries(entries);
         }
     }
 }

@@ -35,12 +35,18 @@ internal sealed class Outbox(PersistLedger ledger)
 
     /// <summary>Sends a message that acknowledges nothing: it waits only for the term that it carries.</summary>
     /// <param name="message">The message.</param>
-    public void Send(RaftMessage message) =>
+    public void Send(in OutgoingMessage message) =>
         (IsHardStateDurable ? Output.Messages : Output.MessagesAfterPersist).Add(message);
+
+    /// <inheritdoc cref="Send(in OutgoingMessage)"/>
+    public void Send(RaftMessage message) => Send(new OutgoingMessage(message));
 
     /// <summary>Sends a message that acknowledges what is persisted by now: a vote, or entries.</summary>
     /// <param name="message">The message.</param>
-    public void SendAfterPersist(RaftMessage message) => Output.MessagesAfterPersist.Add(message);
+    public void SendAfterPersist(in OutgoingMessage message) => Output.MessagesAfterPersist.Add(message);
+
+    /// <inheritdoc cref="SendAfterPersist(in OutgoingMessage)"/>
+    public void SendAfterPersist(RaftMessage message) => SendAfterPersist(new OutgoingMessage(message));
 
     /// <summary>Persists a new term or vote.</summary>
     /// <param name="state">The hard state.</param>

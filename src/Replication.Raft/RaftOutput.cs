@@ -17,12 +17,12 @@ namespace Replication.Raft;
 public sealed class RaftOutput
 {
     /// <summary>Gets messages that may leave at once.</summary>
-    public List<RaftMessage> Messages { get; } = [];
+    public List<OutgoingMessage> Messages { get; } = [];
 
     /// <summary>
     /// Gets messages that may leave only when everything to persist up to <see cref="PersistSequence"/> is durable.
     /// </summary>
-    public List<RaftMessage> MessagesAfterPersist { get; } = [];
+    public List<OutgoingMessage> MessagesAfterPersist { get; } = [];
 
     /// <summary>Gets reads whose index is known: serve each once that index is applied.</summary>
     public List<ReadIndexResult> Reads { get; } = [];

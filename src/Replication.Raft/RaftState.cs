@@ -207,7 +207,7 @@ internal sealed class RaftState
             return;
         }
 
-        Outbox.Send(new ReadIndexReply
+        Outbox.Send(new OutgoingMessage(OutgoingKind.ReadIndexReply)
         {
             From = Self,
             To = read.From,

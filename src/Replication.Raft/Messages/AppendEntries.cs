@@ -7,8 +7,8 @@ namespace Replication.Raft.Messages;
 /// <remarks>
 /// The core that sends names a range only: <see cref="FirstIndex"/> = PrevLogId.Index + 1 to <see cref="LastIndex"/>;
 /// an empty range (LastIndex = PrevLogId.Index) is a probe. The driver fills <see cref="Entries"/> from its log
-/// before the message leaves. It may send fewer than named if <see cref="MayShorten"/> is set, and then says so
-/// (EntriesSent).
+/// (<see cref="OutgoingMessage.WithEntries"/>). It may send fewer than named if <see cref="MayShorten"/> is set, and
+/// then says so (EntriesSent).
 /// </remarks>
 public sealed record AppendEntries : RaftMessage
 {

@@ -27,12 +27,11 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
         state.RaiseFloor(message.CompactionFloor);
 
         // The leader counts this node's disk by this answer, so everything up to the match must be durable first.
-        state.Outbox.SendAfterPersist(new AppendEntriesReply
+        state.Outbox.SendAfterPersist(new OutgoingMessage(OutgoingKind.Acknowledgement)
         {
             From = state.Self,
             To = message.From,
             Term = state.CurrentTerm,
-            Success = true,
             MatchIndex = match,
         });
     }
@@ -51,7 +50,7 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
             return;
         }
 
-        state.Outbox.Send(new HeartbeatReply
+        state.Outbox.Send(new OutgoingMessage(OutgoingKind.HeartbeatReply)
         {
             From = state.Self,
             To = message.From,
@@ -84,12 +83,11 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
             return;
         }
 
-        state.Outbox.SendAfterPersist(new AppendEntriesReply
+        state.Outbox.SendAfterPersist(new OutgoingMessage(OutgoingKind.Acknowledgement)
         {
             From = state.Self,
             To = state.Leader,
             Term = state.CurrentTerm,
-            Success = true,
             MatchIndex = snapshot.Id.Index,
         });
     }
@@ -105,7 +103,7 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
             return;
         }
 
-        state.Outbox.Send(new ReadIndexRequest
+        state.Outbox.Send(new OutgoingMessage(OutgoingKind.ReadIndexRequest)
         {
             From = state.Self,
             To = state.Leader,

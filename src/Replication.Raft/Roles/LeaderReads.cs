@@ -112,7 +112,7 @@ internal sealed class LeaderReads(RaftState state)
         // It may overtake entries: it names no position that the follower hasn't acknowledged.
         LogIndex commit = LogIndex.Min(state.CommitIndex, peer.MatchIndex);
         peer.CommitTold = LogIndex.Max(peer.CommitTold, commit);
-        state.Outbox.Send(new Heartbeat
+        state.Outbox.Send(new OutgoingMessage(OutgoingKind.Heartbeat)
         {
             From = state.Self,
             To = peer.Id,

@@ -190,7 +190,7 @@ internal sealed class Replicator(RaftState state)
     private void Append(PeerProgress peer, LogIndex last, bool mayShorten, Membership? membershipAtBase = null)
     {
         peer.CommitTold = LogIndex.Max(peer.CommitTold, LogIndex.Min(state.CommitIndex, last));
-        state.Outbox.Send(new AppendEntries
+        state.Outbox.Send(new OutgoingMessage(OutgoingKind.AppendEntries)
         {
             From = state.Self,
             To = peer.Id,

@@ -33,12 +33,12 @@ internal sealed class MessageOutlet
 
     /// <summary>Sends a message with this turn.</summary>
     /// <param name="message">The message as the core made it.</param>
-    public void Send(RaftMessage message) => _messages.Send(message.To, Fill(message));
+    public void Send(in OutgoingMessage message) => _messages.Send(message.To, Fill(message));
 
     /// <summary>Keeps a message until a sequence is durable.</summary>
     /// <param name="message">The message as the core made it.</param>
     /// <param name="sequence">The persist sequence.</param>
-    public void Hold(RaftMessage message, long sequence) =>
+    public void Hold(in OutgoingMessage message, long sequence) =>
         _held.Enqueue(new Held(Fill(message), message.To, sequence));
 
     /// <summary>Sends what waited for a sequence, leaving out acknowledgements that a later one repeats.</summary>
@@ -73,15 +73,13 @@ internal sealed class MessageOutlet
         && later.Message is AppendEntriesReply { Success: true } second
         && first.To == second.To && first.Term == second.Term && first.MatchIndex <= second.MatchIndex;
 
-    private RaftPeerMessage Fill(RaftMessage message) =>
-        message is AppendEntries append && append.LastIndex > append.PrevLogId.Index
-            ? FillEntries(append)
-            : new RaftPeerMessage(_group, message, NoEntries);
+    private RaftPeerMessage Fill(in OutgoingMessage message) =>
+        message.NamesEntries ? FillEntries(message) : new RaftPeerMessage(_group, message.ToMessage(), NoEntries);
 
-    private RaftPeerMessage FillEntries(AppendEntries append)
+    private RaftPeerMessage FillEntries(in OutgoingMessage append)
     {
         int count = append.MayShorten
-            ? CountWithinBudget(append) : checked((int)(append.LastIndex - append.PrevLogId.Index));
+            ? CountWithinBudget(append) : checked((int)(append.LastIndex - append.FirstIndex) + 1);
         if (_lastEntries.Length != count || _lastEntries[0].Id.Index != append.FirstIndex
             || _isLastForWitness != append.IsForWitness)
         {
@@ -96,16 +94,16 @@ internal sealed class MessageOutlet
             }
         }
 
-        LogIndex last = append.PrevLogId.Index + count;
-        if (last < append.LastIndex)
+        AppendEntries filled = append.WithEntries(_lastHeaders);
+        if (filled.LastIndex < append.LastIndex)
         {
-            _shortened.Enqueue(new EntriesSent(append.To, last));
+            _shortened.Enqueue(new EntriesSent(append.To, filled.LastIndex));
         }
 
-        return new RaftPeerMessage(_group, append with { Entries = _lastHeaders, LastIndex = last }, _lastEntries);
+        return new RaftPeerMessage(_group, filled, _lastEntries);
     }
 
-    private int CountWithinBudget(AppendEntries append)
+    private int CountWithinBudget(in OutgoingMessage append)
     {
         long bytes = 0;
         int count = 0;

@@ -130,8 +130,8 @@ internal sealed class ClusterNode(RaftConfig config)
 
         // The output is reused by the next step: what leaves now is copied first.
         ReadIndexResult[] reads = [.. output.Reads];
-        Envelope[] now = [.. output.Messages.Select(Fill)];
-        Envelope[] later = [.. output.MessagesAfterPersist.Select(Fill)];
+        Envelope[] now = [.. output.Sent.Select(Fill)];
+        Envelope[] later = [.. output.SentAfterPersist.Select(Fill)];
         long sequence = output.PersistSequence;
         LastProposal = input is Inputs.Propose or ChangeMembership ? output.Proposal : LastProposal;
         NextDeadline = output.NextDeadline;

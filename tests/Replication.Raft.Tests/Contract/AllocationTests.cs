@@ -6,12 +6,12 @@ using static Replication.Raft.Tests.Clusters.SingleCore;
 
 namespace Replication.Raft.Tests.Contract;
 
-/// <summary>In the steady state a step allocates the messages that it sends, and nothing else.</summary>
+/// <summary>In the steady state a step allocates nothing.</summary>
 public sealed class AllocationTests
 {
     private const int Rounds = 2_000;
     private int _steps;
-    private int _stepsWithMore;
+    private int _stepsThatAllocated;
     private int _messages;
 
     [Fact]
@@ -26,16 +26,21 @@ public sealed class AllocationTests
             long last = core.Status.LastLogId.Index.Value;
             Step(core, new MessageReceived(Acknowledge(2, core.Term.Value, last)));
             Step(core, new MessageReceived(Acknowledge(3, core.Term.Value, last)));
-            long asked = Step(core, new ReadRequested(round)).Messages.OfType<Heartbeat>().First().Round;
+            long asked = Step(core, new ReadRequested(round)).Sent.OfType<Heartbeat>().First().Round;
             Assert.True(Step(core, new MessageReceived(BeatReply(2, core.Term.Value, asked))).Reads[0].Confirmed);
+            RaftOutput confirmed = Step(core, new MessageReceived(new ReadIndexRequest
+            {
+                From = new NodeId(2), To = new NodeId(1), Term = core.Term, ReadId = round,
+            }));
+            Assert.True(confirmed.Sent.OfType<ReadIndexReply>().Single().Confirmed);
             Assert.Equal(last, core.Status.CommitIndex.Value);
         }
 
-        AssertOnlyMessages();
+        AssertNothingAllocated();
     }
 
     [Fact]
-    public void A_follower_that_appends_and_answers_heartbeats()
+    public void A_follower_that_appends_answers_heartbeats_and_reads()
     {
         SingleCore core = Follower(log: [1], term: 1);
 
@@ -44,18 +49,15 @@ public sealed class AllocationTests
             RaftOutput output = Step(core, new MessageReceived(Append(2, 1, Id(1, round), [1], commit: round)));
             Step(core, new Persisted(output.PersistSequence));
             Step(core, new MessageReceived(Beat(2, 1, commit: round + 1, round)));
+            long asked = Step(core, new ReadRequested(round)).Sent.OfType<ReadIndexRequest>().Single().ReadId;
+            Assert.True(Step(core, new MessageReceived(new ReadIndexReply
+            {
+                From = new NodeId(2), To = new NodeId(1), Term = core.Term, ReadId = asked, Confirmed = true,
+            })).Reads[0].Confirmed);
             Assert.Equal(round + 1, core.Status.CommitIndex.Value);
         }
 
-        AssertOnlyMessages();
-    }
-
-    // A copy takes as much as the message did.
-    private static long BytesOf(RaftMessage message)
-    {
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        GC.KeepAlive(message with { });
-        return GC.GetAllocatedBytesForCurrentThread() - before;
+        AssertNothingAllocated();
     }
 
     private RaftOutput Step(SingleCore core, RaftInput input)
@@ -63,17 +65,16 @@ public sealed class AllocationTests
         long before = GC.GetAllocatedBytesForCurrentThread();
         RaftOutput output = core.Step(input);
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-        RaftMessage[] sent = [.. output.Messages, .. output.MessagesAfterPersist];
         _steps++;
-        _stepsWithMore += allocated > sent.Sum(BytesOf) ? 1 : 0;
-        _messages += sent.Length;
+        _stepsThatAllocated += allocated > 0 ? 1 : 0;
+        _messages += output.Messages.Count + output.MessagesAfterPersist.Count;
         return output;
     }
 
     // Rings grow to their size, and a collection that another test causes is counted to whoever runs.
-    private void AssertOnlyMessages()
+    private void AssertNothingAllocated()
     {
         Assert.InRange(_messages, 2 * Rounds, int.MaxValue);
-        Assert.InRange(_stepsWithMore, 0, _steps / 100);
+        Assert.InRange(_stepsThatAllocated, 0, _steps / 100);
     }
 }

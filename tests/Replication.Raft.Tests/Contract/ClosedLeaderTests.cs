@@ -69,5 +69,5 @@ public class ClosedLeaderTests
     }
 
     private static bool IsGranted(SingleCore core) => core.Receive(VoteRequest(3, 2, Id(1, 1), isPreVote: true))
-        .Messages.OfType<RequestVoteReply>().Single().Granted;
+        .Sent.OfType<RequestVoteReply>().Single().Granted;
 }

@@ -37,7 +37,7 @@ public class InputTests
     {
         SingleCore core = Follower();
         RaftOutput output = core.Receive(VoteRequest(from: 9, term: 5, Id(4, 4)));
-        Assert.True(Assert.IsType<RequestVoteReply>(Assert.Single(output.MessagesAfterPersist)).Granted);
+        Assert.True(Assert.IsType<RequestVoteReply>(Assert.Single(output.SentAfterPersist)).Granted);
 
         SingleCore candidate = Candidate();
         candidate.Receive(VoteReply(from: 9, candidate.Term.Value));
@@ -51,12 +51,12 @@ public class InputTests
     {
         SingleCore core = SettledLeader();
         RaftOutput first = core.Propose();
-        Assert.NotEmpty(first.Messages);
+        Assert.NotEmpty(first.Sent);
 
         RaftOutput second = core.Tick();
 
         Assert.Same(first, second);
-        Assert.Empty(second.Messages);
+        Assert.Empty(second.Sent);
         Assert.False(second.HasSomethingToPersist);
         Assert.Equal(ProposalResult.None, second.Proposal);
         Assert.Equal(LogIndex.Zero, second.AppendLast);
@@ -92,16 +92,33 @@ public class InputTests
     }
 
     [Fact]
+    public void A_message_takes_only_the_entries_that_it_names_also_after_later_steps()
+    {
+        SingleCore core = SettledLeader();
+        OutgoingMessage whole = core.Propose(count: 2).Messages[0];
+        core.Propose();
+        OutgoingMessage loose = LeaderWithForgottenSizes(entries: 6).Receive(Acknowledge(2, term: 1, match: 1))
+            .Messages.Single(message => message.NamesEntries);
+
+        Assert.Equal(3, whole.WithEntries(new EntryHeader[2]).LastIndex.Value);
+        Assert.Equal(2, loose.WithEntries(new EntryHeader[1]).LastIndex.Value);
+        Assert.Throws<ArgumentException>(() => whole.WithEntries(new EntryHeader[1]));
+        Assert.Throws<ArgumentException>(() => loose.WithEntries(new EntryHeader[6]));
+        Assert.Throws<ArgumentException>(() => loose.WithEntries(default));
+        Assert.Throws<InvalidOperationException>(() => default(OutgoingMessage).ToMessage());
+    }
+
+    [Fact]
     public void A_driver_that_shortens_a_message_is_sent_the_rest()
     {
         SingleCore core = LeaderWithForgottenSizes(entries: 6);
 
-        AppendEntries named = core.Receive(Acknowledge(2, term: 1, match: 1)).Messages.OfType<AppendEntries>().Single();
+        AppendEntries named = core.Receive(Acknowledge(2, term: 1, match: 1)).Sent.OfType<AppendEntries>().Single();
         Assert.True(named.MayShorten);
         Assert.Equal((2, 6), (named.FirstIndex.Value, named.LastIndex.Value));
 
         RaftOutput output = core.Step(new EntriesSent(new NodeId(2), new LogIndex(3)));
-        AppendEntries rest = output.Messages.OfType<AppendEntries>().Single();
+        AppendEntries rest = output.Sent.OfType<AppendEntries>().Single();
         Assert.Equal((4, 6), (rest.FirstIndex.Value, rest.LastIndex.Value));
         Assert.Equal(new LogIndex(7), core.Core.Peers[0].NextIndex);
     }
@@ -139,7 +156,7 @@ public class InputTests
         for (int step = 0; step < 20; step++)
         {
             RaftOutput output = core.WaitForDeadline();
-            trace.Add($"{output.NextDeadline} {core.Status} {string.Join(';', output.Messages)}");
+            trace.Add($"{output.NextDeadline} {core.Status} {string.Join(';', output.Sent)}");
         }
 
         return trace;

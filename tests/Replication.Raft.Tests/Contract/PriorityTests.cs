@@ -71,7 +71,7 @@ public class PriorityTests
 
         for (int beat = 0; beat < timeouts * 12; beat++)
         {
-            asked += core.Wait(50).Messages.Count(message => message is TimeoutNow { To.Value: 3 });
+            asked += core.Wait(50).Sent.Count(message => message is TimeoutNow { To.Value: 3 });
             core.Receive(BeatReply(2, term: 1, round: 1));
             core.Receive(BeatReply(3, term: 1, round: 1));
         }

@@ -102,8 +102,8 @@ public class QuiescenceTests
 
         RaftOutput output = core.Receive(VoteRequest(3, 2, Id(1, 1), isPreVote: true));
 
-        Assert.False(output.Messages.OfType<RequestVoteReply>().Single().Granted);
-        RequestVote asked = output.Messages.OfType<RequestVote>().Single();
+        Assert.False(output.Sent.OfType<RequestVoteReply>().Single().Granted);
+        RequestVote asked = output.Sent.OfType<RequestVote>().Single();
         Assert.Equal((new NodeId(2), true), (asked.To, asked.IsPreVote));
         Assert.True(IsGranted(core));
     }
@@ -121,7 +121,7 @@ public class QuiescenceTests
     }
 
     private static bool IsGranted(SingleCore core) => core.Receive(VoteRequest(3, 2, Id(1, 1), isPreVote: true))
-        .Messages.OfType<RequestVoteReply>().Single().Granted;
+        .Sent.OfType<RequestVoteReply>().Single().Granted;
 
     private static SingleCore IdleLeader()
     {
@@ -140,7 +140,7 @@ public class QuiescenceTests
         Heartbeat? beat = null;
         while (beat is not { Round: > Heartbeat.NoRound })
         {
-            beat = core.WaitForDeadline().Messages.OfType<Heartbeat>().FirstOrDefault();
+            beat = core.WaitForDeadline().Sent.OfType<Heartbeat>().FirstOrDefault();
         }
 
         for (int from = 2; from <= voters; from++)

@@ -124,7 +124,7 @@ public class WitnessTests
     public void It_never_stands_for_election_or_gets_the_lead()
     {
         SingleCore witness = Follower(Config(WitnessAndTwo), new RaftRecovery());
-        Assert.Empty(witness.WaitForDeadline().Messages);
+        Assert.Empty(witness.WaitForDeadline().Sent);
         Assert.Equal(RaftRole.Follower, witness.Status.Role);
         witness.Receive(new TimeoutNow { From = new NodeId(2), To = new NodeId(1), Term = new Term(0) });
         Assert.Equal(RaftRole.Follower, witness.Status.Role);
@@ -157,7 +157,7 @@ public class WitnessTests
         RaftOutput begun = witness.Receive(begin);
         Assert.Equal((Id(1, 4), TwoAndOne), (begun.SnapshotId, witness.Status.Membership));
         Assert.Equal(new LogIndex(4), witness.Status.CommitIndex);
-        Assert.Contains(begun.MessagesAfterPersist, message => message is AppendEntriesReply { Success: true });
+        Assert.Contains(begun.SentAfterPersist, message => message is AppendEntriesReply { Success: true });
 
         // A late copy takes nothing back.
         witness.Persist();
@@ -166,7 +166,7 @@ public class WitnessTests
         Assert.Equal(new LogIndex(6), witness.Status.LastLogId.Index);
 
         static AppendEntries? Append(RaftOutput output) =>
-            output.Messages.OfType<AppendEntries>().SingleOrDefault(append => append.To.Value == 3);
+            output.Sent.OfType<AppendEntries>().SingleOrDefault(append => append.To.Value == 3);
     }
 
     [Fact]
@@ -195,7 +195,7 @@ public class WitnessTests
         return core.Receive(BeatReply(3, term: 1, round: 1));
     }
 
-    private static IEnumerable<(int Last, bool IsForWitness)> EntriesTo(int node, RaftOutput output) => output.Messages
+    private static IEnumerable<(int Last, bool IsForWitness)> EntriesTo(int node, RaftOutput output) => output.Sent
         .OfType<AppendEntries>()
         .Where(append => append.To.Value == node && append.LastIndex > append.PrevLogId.Index)
         .Select(append => ((int)append.LastIndex.Value, append.IsForWitness));

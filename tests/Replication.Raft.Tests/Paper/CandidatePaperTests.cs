@@ -19,8 +19,8 @@ public class CandidatePaperTests
 
         Assert.Equal(RaftRole.Candidate, core.Status.Role);
         Assert.Equal(new HardState(new Term(3), new NodeId(1)), output.HardState);
-        Assert.Equal([2, 3, 4, 5], output.MessagesAfterPersist.Select(message => message.To.Value));
-        Assert.All(output.MessagesAfterPersist.Cast<RequestVote>(), request =>
+        Assert.Equal([2, 3, 4, 5], output.SentAfterPersist.Select(message => message.To.Value));
+        Assert.All(output.SentAfterPersist.Cast<RequestVote>(), request =>
         {
             Assert.Equal(new Term(3), request.Term);
             Assert.Equal(Id(2, 2), request.LastLogId);
@@ -35,8 +35,8 @@ public class CandidatePaperTests
 
         RaftOutput output = core.Stand();
 
-        Assert.Empty(output.Messages);
-        Assert.Equal(2, output.MessagesAfterPersist.Count);
+        Assert.Empty(output.Sent);
+        Assert.Equal(2, output.SentAfterPersist.Count);
     }
 
     // Thesis §9.6: before it raises its term, a server asks whether it could win; a majority must say yes.
@@ -46,7 +46,7 @@ public class CandidatePaperTests
         SingleCore core = Follower(voters: 5);
 
         RaftOutput asked = core.WaitForDeadline();
-        Assert.Equal(4, asked.Messages.Count(message => message is RequestVote { IsPreVote: true, Term.Value: 1 }));
+        Assert.Equal(4, asked.Sent.Count(message => message is RequestVote { IsPreVote: true, Term.Value: 1 }));
         Assert.False(asked.HasSomethingToPersist);
 
         core.Receive(VoteReply(2, 1, isPreVote: true));
@@ -142,7 +142,7 @@ public class CandidatePaperTests
         RaftOutput output = core.Receive(Append(from: 2, term: 4, LogId.Zero, []));
 
         Assert.Equal(RaftRole.Candidate, core.Status.Role);
-        Assert.False(Assert.IsType<AppendEntriesReply>(Assert.Single(output.Messages)).Success);
+        Assert.False(Assert.IsType<AppendEntriesReply>(Assert.Single(output.Sent)).Success);
     }
 
     // Paper §5.2: "each candidate will time out and start a new election".

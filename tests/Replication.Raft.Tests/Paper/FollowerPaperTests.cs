@@ -70,15 +70,15 @@ public class FollowerPaperTests
         SingleCore core = Follower();
 
         RaftOutput first = core.Receive(VoteRequest(from: 2, term: 1, LogId.Zero));
-        Assert.True(Assert.IsType<RequestVoteReply>(Assert.Single(first.MessagesAfterPersist)).Granted);
+        Assert.True(Assert.IsType<RequestVoteReply>(Assert.Single(first.SentAfterPersist)).Granted);
         core.Persist();
 
         RaftOutput second = core.Receive(VoteRequest(from: 3, term: 1, LogId.Zero));
-        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(second.Messages)).Granted);
+        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(second.Sent)).Granted);
 
         // The same candidate may ask again: its answer may be lost.
         RaftOutput again = core.Receive(VoteRequest(from: 2, term: 1, LogId.Zero));
-        Assert.True(Assert.IsType<RequestVoteReply>(Assert.Single(again.MessagesAfterPersist)).Granted);
+        Assert.True(Assert.IsType<RequestVoteReply>(Assert.Single(again.SentAfterPersist)).Granted);
     }
 
     // Paper fig. 2: currentTerm and votedFor are "updated on stable storage before responding to RPCs".
@@ -90,8 +90,8 @@ public class FollowerPaperTests
         RaftOutput output = core.Receive(VoteRequest(from: 2, term: 4, LogId.Zero));
 
         Assert.Equal(new HardState(new Term(4), new NodeId(2)), output.HardState);
-        Assert.Empty(output.Messages);
-        Assert.Single(output.MessagesAfterPersist);
+        Assert.Empty(output.Sent);
+        Assert.Single(output.SentAfterPersist);
         Assert.Equal(1, output.PersistSequence);
     }
 
@@ -103,7 +103,7 @@ public class FollowerPaperTests
 
         RaftOutput output = core.Receive(VoteRequest(from: 3, term: 4, LogId.Zero));
 
-        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(output.Messages)).Granted);
+        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(output.Sent)).Granted);
     }
 
     // Paper §5.4.1: "the voter denies its vote if its own log is more up-to-date than that of the candidate". "If the
@@ -122,7 +122,7 @@ public class FollowerPaperTests
 
         RaftOutput output = core.Receive(VoteRequest(from: 2, term: 5, Id(lastTerm, lastIndex)));
 
-        RaftMessage reply = Assert.Single(output.MessagesAfterPersist);
+        RaftMessage reply = Assert.Single(output.SentAfterPersist);
         Assert.Equal(granted, Assert.IsType<RequestVoteReply>(reply).Granted);
         Assert.Equal(new Term(5), core.Term);
     }
@@ -152,7 +152,7 @@ public class FollowerPaperTests
 
         RaftOutput output = core.Receive(Append(from: 2, term: 2, Id(1, 1), [2]));
 
-        AppendEntriesReply reply = Assert.IsType<AppendEntriesReply>(Assert.Single(output.Messages));
+        AppendEntriesReply reply = Assert.IsType<AppendEntriesReply>(Assert.Single(output.Sent));
         Assert.False(reply.Success);
         Assert.Equal(new Term(3), reply.Term);
         Assert.Equal(Id(1, 1), core.Status.LastLogId);
@@ -172,7 +172,7 @@ public class FollowerPaperTests
 
         RaftOutput output = core.Receive(Append(from: 2, term: 3, Id(previousTerm, previousIndex), [3]));
 
-        AppendEntriesReply reply = Assert.IsType<AppendEntriesReply>(Assert.Single(output.Messages));
+        AppendEntriesReply reply = Assert.IsType<AppendEntriesReply>(Assert.Single(output.Sent));
         Assert.False(reply.Success);
         Assert.Equal(new LogIndex(previousIndex), reply.RejectedIndex);
         Assert.Equal(Id(hintTerm, hintIndex), reply.Hint);
@@ -206,7 +206,7 @@ public class FollowerPaperTests
 
         Assert.False(output.HasSomethingToPersist);
         Assert.Equal(Id(2, 4), core.Status.LastLogId);
-        AppendEntriesReply reply = Assert.IsType<AppendEntriesReply>(Assert.Single(output.MessagesAfterPersist));
+        AppendEntriesReply reply = Assert.IsType<AppendEntriesReply>(Assert.Single(output.SentAfterPersist));
         Assert.Equal(new LogIndex(2), reply.MatchIndex);
     }
 
@@ -220,8 +220,8 @@ public class FollowerPaperTests
         RaftOutput again = core.Receive(Append(from: 2, term: 1, LogId.Zero, [1, 1]));
 
         Assert.False(again.HasSomethingToPersist);
-        Assert.Empty(again.Messages);
-        Assert.Single(again.MessagesAfterPersist);
+        Assert.Empty(again.Sent);
+        Assert.Single(again.SentAfterPersist);
         Assert.Equal(1, again.PersistSequence);
     }
 
@@ -247,7 +247,7 @@ public class FollowerPaperTests
 
         RaftOutput output = core.Receive(VoteRequest(from: 2, term: 2, Id(2, 9)));
 
-        RequestVoteReply reply = Assert.IsType<RequestVoteReply>(Assert.Single(output.Messages));
+        RequestVoteReply reply = Assert.IsType<RequestVoteReply>(Assert.Single(output.Sent));
         Assert.False(reply.Granted);
         Assert.Equal(new Term(3), reply.Term);
     }
@@ -262,8 +262,8 @@ public class FollowerPaperTests
         RaftOutput output = core.Receive(Append(from: 2, term: 7, Id(1, 1), []));
 
         Assert.Equal(new HardState(new Term(7), NodeId.None), output.HardState);
-        Assert.Empty(output.Messages);
-        Assert.Equal(new Term(7), Assert.Single(output.MessagesAfterPersist).Term);
+        Assert.Empty(output.Sent);
+        Assert.Equal(new Term(7), Assert.Single(output.SentAfterPersist).Term);
     }
 
     // Thesis §4.2.3: a server that heard a current leader within the minimum election timeout neither updates its
@@ -277,8 +277,8 @@ public class FollowerPaperTests
         core.Wait(299);
 
         RaftOutput output = core.Receive(VoteRequest(from: 3, term: 8, Id(1, 9)));
-        Assert.Empty(output.Messages);
-        Assert.Empty(output.MessagesAfterPersist);
+        Assert.Empty(output.Sent);
+        Assert.Empty(output.SentAfterPersist);
         Assert.Equal(new Term(1), core.Term);
 
         // Past that time it votes; and at once if the leader itself gives way (thesis §3.10).
@@ -304,17 +304,17 @@ public class FollowerPaperTests
         SingleCore core = Follower(log: [1, 1]);
 
         RaftOutput granted = core.Receive(VoteRequest(from: 2, term: 2, Id(1, 2), isPreVote: true));
-        RequestVoteReply reply = Assert.IsType<RequestVoteReply>(Assert.Single(granted.Messages));
+        RequestVoteReply reply = Assert.IsType<RequestVoteReply>(Assert.Single(granted.Sent));
         Assert.True(reply is { Granted: true, IsPreVote: true, Term.Value: 2 });
         Assert.False(granted.HasSomethingToPersist);
         Assert.Equal(new Term(1), core.Term);
 
         RaftOutput stale = core.Receive(VoteRequest(from: 3, term: 2, Id(1, 1), isPreVote: true));
-        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(stale.Messages)).Granted);
+        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(stale.Sent)).Granted);
 
         core.Receive(Beat(from: 2, term: 1));
         RaftOutput heard = core.Receive(VoteRequest(from: 3, term: 2, Id(1, 2), isPreVote: true));
-        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(heard.Messages)).Granted);
+        Assert.False(Assert.IsType<RequestVoteReply>(Assert.Single(heard.Sent)).Granted);
     }
 
     // Thesis §3.10: TimeoutNow has the effect of the target's election timer firing: it stands at once, in a new term.
@@ -328,9 +328,9 @@ public class FollowerPaperTests
             new TimeoutNow { From = new NodeId(2), To = new NodeId(1), Term = new Term(1) });
 
         Assert.Equal(RaftRole.Candidate, core.Status.Role);
-        Assert.Empty(output.Messages);
-        Assert.All(output.MessagesAfterPersist, message => Assert.True(((RequestVote)message).IsLeadershipTransfer));
-        Assert.Equal(2, output.MessagesAfterPersist.Count);
+        Assert.Empty(output.Sent);
+        Assert.All(output.SentAfterPersist, message => Assert.True(((RequestVote)message).IsLeadershipTransfer));
+        Assert.Equal(2, output.SentAfterPersist.Count);
     }
 
     // Paper §5.3: a heartbeat of the leader's commit index lets followers apply; it is cut to what they acknowledged.
@@ -342,9 +342,9 @@ public class FollowerPaperTests
         RaftOutput output = core.Receive(Beat(from: 2, term: 1, commit: 2, round: 17));
 
         Assert.Equal(new LogIndex(2), core.Status.CommitIndex);
-        Assert.Equal(17, Assert.IsType<HeartbeatReply>(Assert.Single(output.Messages)).Round);
+        Assert.Equal(17, Assert.IsType<HeartbeatReply>(Assert.Single(output.Sent)).Round);
     }
 
     private static RequestVoteReply Vote(RaftOutput output) =>
-        Assert.IsType<RequestVoteReply>(Assert.Single(output.MessagesAfterPersist));
+        Assert.IsType<RequestVoteReply>(Assert.Single(output.SentAfterPersist));
 }

@@ -20,8 +20,8 @@ public class LeaderPaperTests
 
         Assert.Equal(new LogIndex(3), output.AppendFirst);
         Assert.Equal(new LogIndex(3), output.AppendLast);
-        Assert.Equal(2, output.Messages.Count);
-        Assert.All(output.Messages.Cast<AppendEntries>(), append =>
+        Assert.Equal(2, output.Sent.Count);
+        Assert.All(output.Sent.Cast<AppendEntries>(), append =>
         {
             Assert.Equal(Id(1, 2), append.PrevLogId);
             Assert.Equal(new LogIndex(3), append.LastIndex);
@@ -48,7 +48,7 @@ public class LeaderPaperTests
         int beats = 0;
         while (core.Now - start < TimeSpan.FromMilliseconds(550))
         {
-            beats += core.WaitForDeadline().Messages.Count(message => message is Heartbeat { To.Value: 2 });
+            beats += core.WaitForDeadline().Sent.Count(message => message is Heartbeat { To.Value: 2 });
         }
 
         Assert.InRange(beats, 11, 13);
@@ -65,8 +65,8 @@ public class LeaderPaperTests
 
         Assert.Equal(ProposalResult.Accepted, output.Proposal);
         Assert.True(output.HasSomethingToPersist);
-        Assert.Equal(2, output.Messages.Count);
-        Assert.All(output.Messages.Cast<AppendEntries>(), append => Assert.Equal(new LogIndex(3), append.LastIndex));
+        Assert.Equal(2, output.Sent.Count);
+        Assert.All(output.Sent.Cast<AppendEntries>(), append => Assert.Equal(new LogIndex(3), append.LastIndex));
     }
 
     // Paper §5.1: "If a client contacts a follower, the follower redirects it to the leader" (the driver's part).
@@ -136,10 +136,10 @@ public class LeaderPaperTests
         core.Persist();
         core.Receive(Acknowledge(2, term: 1, match: 2));
 
-        AppendEntries next = core.Propose().Messages.Cast<AppendEntries>().First(message => message.To.Value == 2);
+        AppendEntries next = core.Propose().Sent.Cast<AppendEntries>().First(message => message.To.Value == 2);
         Assert.Equal(new LogIndex(2), next.CommitIndex);
 
-        List<RaftMessage> beats = core.Wait(50).Messages;
+        List<RaftMessage> beats = core.Wait(50).Sent;
         Assert.Equal(new LogIndex(2), beats.OfType<Heartbeat>().Last(beat => beat.To.Value == 2).CommitIndex);
         Assert.Equal(new LogIndex(1), beats.OfType<Heartbeat>().Last(beat => beat.To.Value == 3).CommitIndex);
     }
@@ -167,7 +167,7 @@ public class LeaderPaperTests
 
         RaftOutput output = core.Receive(Refuse(2, term: 4, refused: 5, Id(2, 4)));
 
-        AppendEntries probe = Assert.IsType<AppendEntries>(Assert.Single(output.Messages));
+        AppendEntries probe = Assert.IsType<AppendEntries>(Assert.Single(output.Sent));
         Assert.Equal(Id(1, 2), probe.PrevLogId);
         Assert.Equal(new LogIndex(2), probe.LastIndex);
     }
@@ -180,7 +180,7 @@ public class LeaderPaperTests
 
         RaftOutput output = core.Receive(Refuse(2, term: 2, refused: 3, Id(1, 1)));
 
-        Assert.Empty(output.Messages);
+        Assert.Empty(output.Sent);
         Assert.Equal(ProgressMode.Replicate, core.Core.Peers[0].Mode);
         Assert.Equal(new LogIndex(4), core.Core.Peers[0].MatchIndex);
     }
@@ -195,11 +195,11 @@ public class LeaderPaperTests
         core.Wait(100);
 
         RaftOutput output = core.Receive(BeatReply(2, term: 1, round: 1));
-        AppendEntries check = Assert.IsType<AppendEntries>(Assert.Single(output.Messages));
+        AppendEntries check = Assert.IsType<AppendEntries>(Assert.Single(output.Sent));
         Assert.Equal(new LogIndex(2), check.PrevLogId.Index);
 
         RaftOutput again = core.Receive(Refuse(2, term: 1, refused: 2, Id(1, 1)));
-        AppendEntries resent = Assert.IsType<AppendEntries>(Assert.Single(again.Messages));
+        AppendEntries resent = Assert.IsType<AppendEntries>(Assert.Single(again.Sent));
         Assert.Equal(Id(1, 1), resent.PrevLogId);
         Assert.Equal(new LogIndex(2), resent.LastIndex);
     }
@@ -270,11 +270,11 @@ public class LeaderPaperTests
         core.Propose();
 
         RaftOutput begun = core.Step(new TransferLeadership(new NodeId(3)));
-        Assert.DoesNotContain(begun.Messages, message => message is TimeoutNow);
+        Assert.DoesNotContain(begun.Sent, message => message is TimeoutNow);
         Assert.Equal(ProposalResult.TransferInProgress, core.Propose().Proposal);
 
         RaftOutput caughtUp = core.Receive(Acknowledge(3, term: 1, match: 2));
-        Assert.Equal(new NodeId(3), Assert.IsType<TimeoutNow>(Assert.Single(caughtUp.Messages)).To);
+        Assert.Equal(new NodeId(3), Assert.IsType<TimeoutNow>(Assert.Single(caughtUp.Sent)).To);
     }
 
     // Thesis §3.10: a transfer that doesn't complete within about an election timeout is given up, and requests are

@@ -51,7 +51,7 @@ public class LeasePaperTests
         core.Step(new PeerDisconnected(new NodeId(2)) { HasClosed = true });
         core.Wait(LeaseMilliseconds - 1);
         Assert.Equal(RaftRole.Follower, core.Status.Role);
-        Assert.Empty(core.Receive(VoteRequest(3, 2, Id(1, 2))).Messages.OfType<RequestVoteReply>());
+        Assert.Empty(core.Receive(VoteRequest(3, 2, Id(1, 2))).Sent.OfType<RequestVoteReply>());
         Assert.Equal(new Term(1), core.Term);
     }
 
@@ -162,7 +162,7 @@ public class LeasePaperTests
     }
 
     private static bool HasGranted(RaftOutput output) =>
-        output.Messages.Concat(output.MessagesAfterPersist).OfType<RequestVoteReply>().Any(reply => reply.Granted);
+        output.Sent.Concat(output.SentAfterPersist).OfType<RequestVoteReply>().Any(reply => reply.Granted);
 
     // Heartbeats between rounds only tell the commit index.
     private static long NextRound(SingleCore core)
@@ -170,7 +170,7 @@ public class LeasePaperTests
         long round = Heartbeat.NoRound;
         while (round == Heartbeat.NoRound)
         {
-            round = core.WaitForDeadline().Messages.OfType<Heartbeat>().First().Round;
+            round = core.WaitForDeadline().Sent.OfType<Heartbeat>().First().Round;
         }
 
         return round;

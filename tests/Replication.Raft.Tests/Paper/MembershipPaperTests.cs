@@ -53,7 +53,7 @@ public class MembershipPaperTests
         SingleCore core = Joiner();
         core.Receive(Beat(from: 2, term: 1));
         core.Persist();
-        ReadIndexRequest request = core.Step(new ReadRequested(7)).Messages.OfType<ReadIndexRequest>().Single();
+        ReadIndexRequest request = core.Step(new ReadRequested(7)).Sent.OfType<ReadIndexRequest>().Single();
 
         RaftOutput output = core.Receive(new ReadIndexReply
         {
@@ -101,7 +101,7 @@ public class MembershipPaperTests
         SingleCore core = LeaderWithLearner();
 
         RaftOutput output = core.Propose();
-        Assert.Contains(output.Messages, message => message is AppendEntries { To.Value: 4, LastIndex.Value: 3 });
+        Assert.Contains(output.Sent, message => message is AppendEntries { To.Value: 4, LastIndex.Value: 3 });
         core.AcknowledgeAll(4);
         Assert.Equal(new LogIndex(2), core.Status.CommitIndex);
 
@@ -167,7 +167,7 @@ public class MembershipPaperTests
 
         RaftOutput output = core.Change(Group([1, 4]));
         Assert.Equal(new Membership(Group([1, 4]).Members, Group([1, 2, 3], 4).Members), output.Membership);
-        Assert.Equal([2, 3, 4], output.Messages.OfType<AppendEntries>().Select(append => append.To.Value));
+        Assert.Equal([2, 3, 4], output.Sent.OfType<AppendEntries>().Select(append => append.To.Value));
 
         core.AcknowledgeAll(one, other);
         Assert.Equal(new LogIndex(2), core.Status.CommitIndex);
@@ -213,7 +213,7 @@ public class MembershipPaperTests
 
         Assert.Equal(Group([1, 2, 4]), output.Membership);
         Assert.Equal((new LogIndex(3), new LogIndex(4)), (core.Status.CommitIndex, core.Status.MembershipIndex));
-        Assert.Contains(output.Messages, message => message is AppendEntries { To.Value: 3, LastIndex.Value: 4 });
+        Assert.Contains(output.Sent, message => message is AppendEntries { To.Value: 3, LastIndex.Value: 4 });
     }
 
     // The same sentence: a leader that finds a change half done knows it committed once its own first entry is.

@@ -17,7 +17,7 @@ public class ReadPaperTests
         SingleCore core = SettledLeader(voters: 5);
 
         RaftOutput asked = core.Step(new ReadRequested(7));
-        long round = Assert.IsType<Heartbeat>(asked.Messages[^1]).Round;
+        long round = Assert.IsType<Heartbeat>(asked.Sent[^1]).Round;
         Assert.Empty(asked.Reads);
 
         Assert.Empty(core.Receive(BeatReply(2, term: 1, round - 1)).Reads);
@@ -37,7 +37,7 @@ public class ReadPaperTests
         SingleCore core = Follower(term: 7);
 
         HeartbeatReply reply = Assert.IsType<HeartbeatReply>(
-            Assert.Single(core.Receive(Beat(2, term: 5, round: 497)).Messages));
+            Assert.Single(core.Receive(Beat(2, term: 5, round: 497)).Sent));
 
         Assert.Equal(new Term(7), reply.Term);
         Assert.Equal(0, reply.Round);
@@ -48,7 +48,7 @@ public class ReadPaperTests
     public void No_read_is_confirmed_before_the_no_op_is_committed()
     {
         SingleCore core = Leader(log: [1, 1], term: 1);
-        long round = core.Step(new ReadRequested(7)).Messages.OfType<Heartbeat>().First().Round;
+        long round = core.Step(new ReadRequested(7)).Sent.OfType<Heartbeat>().First().Round;
         core.Receive(BeatReply(2, term: 2, round));
         Assert.Empty(core.Receive(BeatReply(3, term: 2, round)).Reads);
 
@@ -62,13 +62,13 @@ public class ReadPaperTests
     public void One_round_serves_all_reads_that_came_before_it()
     {
         SingleCore core = SettledLeader();
-        long first = core.Step(new ReadRequested(1)).Messages.OfType<Heartbeat>().First().Round;
-        Assert.Empty(core.Step(new ReadRequested(2)).Messages);
-        Assert.Empty(core.Step(new ReadRequested(3)).Messages);
+        long first = core.Step(new ReadRequested(1)).Sent.OfType<Heartbeat>().First().Round;
+        Assert.Empty(core.Step(new ReadRequested(2)).Sent);
+        Assert.Empty(core.Step(new ReadRequested(3)).Sent);
 
         RaftOutput output = core.Receive(BeatReply(2, term: 1, first));
         Assert.Equal([1], output.Reads.Select(read => read.ReadId));
-        long second = output.Messages.OfType<Heartbeat>().First().Round;
+        long second = output.Sent.OfType<Heartbeat>().First().Round;
 
         Assert.Equal([2, 3], core.Receive(BeatReply(2, term: 1, second)).Reads.Select(read => read.ReadId));
     }
@@ -80,7 +80,7 @@ public class ReadPaperTests
         SingleCore core = Follower(log: [1]);
         core.Receive(Beat(from: 2, term: 1, commit: 1));
 
-        long wireId = Assert.IsType<ReadIndexRequest>(Assert.Single(core.Step(new ReadRequested(5)).Messages)).ReadId;
+        long wireId = Assert.IsType<ReadIndexRequest>(Assert.Single(core.Step(new ReadRequested(5)).Sent)).ReadId;
 
         Assert.Empty(core.Receive(Reply(wireId + 1, 9)).Reads);
         ReadIndexResult read = Assert.Single(core.Receive(Reply(wireId, 9)).Reads);
@@ -94,11 +94,11 @@ public class ReadPaperTests
     {
         SingleCore core = SettledLeader(voters: 5);
         RaftOutput asked = core.Receive(Request(from: 3, readId: 44));
-        Assert.Empty(asked.Messages.OfType<ReadIndexReply>());
-        long round = asked.Messages.OfType<Heartbeat>().First().Round;
+        Assert.Empty(asked.Sent.OfType<ReadIndexReply>());
+        long round = asked.Sent.OfType<Heartbeat>().First().Round;
         core.Receive(BeatReply(2, term: 1, round));
 
-        ReadIndexReply reply = core.Receive(BeatReply(4, term: 1, round)).Messages.OfType<ReadIndexReply>().Single();
+        ReadIndexReply reply = core.Receive(BeatReply(4, term: 1, round)).Sent.OfType<ReadIndexReply>().Single();
 
         Assert.True(reply is { ReadId: 44, Confirmed: true, Index.Value: 1, To.Value: 3 });
     }
@@ -112,7 +112,7 @@ public class ReadPaperTests
 
         RaftOutput asked = core.Receive(Request(from: 3, readId: 44));
 
-        Assert.True(Assert.Single(asked.Messages) is ReadIndexReply
+        Assert.True(Assert.Single(asked.Sent) is ReadIndexReply
         {
             ReadId: 44, Confirmed: true, Index.Value: 1, To.Value: 3,
         });
@@ -125,7 +125,7 @@ public class ReadPaperTests
     {
         SingleCore core = Leader(log: [1, 1], term: 1);
 
-        Assert.Empty(core.Receive(Request(from: 3, readId: 44, term: 2)).Messages.OfType<ReadIndexReply>());
+        Assert.Empty(core.Receive(Request(from: 3, readId: 44, term: 2)).Sent.OfType<ReadIndexReply>());
     }
 
     // Thesis §4.3: while the members change, both configurations must agree; a learner agrees to nothing.
@@ -139,8 +139,8 @@ public class ReadPaperTests
 
         RaftOutput asked = core.Receive(Request(from: 4, readId: 44));
 
-        Assert.Empty(asked.Messages.OfType<ReadIndexReply>());
-        Assert.NotEmpty(asked.Messages.OfType<Heartbeat>());
+        Assert.Empty(asked.Sent.OfType<ReadIndexReply>());
+        Assert.NotEmpty(asked.Sent.OfType<Heartbeat>());
     }
 
     // A read never hangs: without a leader it fails at once.
@@ -188,7 +188,7 @@ public class ReadPaperTests
         RaftOutput output = core.Receive(Beat(from: 2, term: 2));
 
         Assert.False(Assert.Single(output.Reads).Confirmed);
-        Assert.False(output.Messages.OfType<ReadIndexReply>().Single().Confirmed);
+        Assert.False(output.Sent.OfType<ReadIndexReply>().Single().Confirmed);
     }
 
     // A follower that isn't the leader refuses instead of keeping the reader waiting.
@@ -197,7 +197,7 @@ public class ReadPaperTests
     {
         RaftOutput output = Follower(term: 1).Receive(Request(from: 3, readId: 44));
 
-        Assert.False(Assert.IsType<ReadIndexReply>(Assert.Single(output.Messages)).Confirmed);
+        Assert.False(Assert.IsType<ReadIndexReply>(Assert.Single(output.Sent)).Confirmed);
     }
 
     private static ReadIndexRequest Request(int from, long readId, long term = 1) =>

@@ -53,7 +53,7 @@ public class SnapshotPaperTests
 
         // Answers to older messages, and new entries, change nothing.
         Assert.Empty(core.Receive(Refuse(3, term: 1, refused: 4, Id(0, 0))).SnapshotsWanted);
-        Assert.Equal([2], core.Propose().Messages.Select(message => message.To.Value));
+        Assert.Equal([2], core.Propose().Sent.Select(message => message.To.Value));
         Assert.Equal(ProgressMode.Snapshot, core.Core.Peers[1].Mode);
     }
 
@@ -82,7 +82,7 @@ public class SnapshotPaperTests
         core.Receive(Refuse(3, term: 1, refused: 5, Id(0, 0)));
         core.Propose();
 
-        AppendEntries next = core.Receive(Acknowledge(3, term: 1, match: 5)).Messages.OfType<AppendEntries>().Single();
+        AppendEntries next = core.Receive(Acknowledge(3, term: 1, match: 5)).Sent.OfType<AppendEntries>().Single();
 
         Assert.Equal((Id(1, 5), new LogIndex(6)), (next.PrevLogId, next.LastIndex));
     }
@@ -94,10 +94,10 @@ public class SnapshotPaperTests
         SingleCore core = LeaderThatCompacted();
         core.Receive(Refuse(3, term: 1, refused: 5, Id(0, 0)));
 
-        Assert.Empty(core.Step(new SnapshotEnded(new NodeId(3))).Messages);
+        Assert.Empty(core.Step(new SnapshotEnded(new NodeId(3))).Sent);
         core.Wait(100);
         Assert.Contains(
-            core.Receive(BeatReply(3, term: 1, round: 1)).Messages,
+            core.Receive(BeatReply(3, term: 1, round: 1)).Sent,
             message => message is AppendEntries { To.Value: 3, PrevLogId.Index.Value: 5 });
         Assert.Equal([new NodeId(3)], core.Receive(Refuse(3, term: 1, refused: 5, Id(0, 0))).SnapshotsWanted);
     }
@@ -116,8 +116,8 @@ public class SnapshotPaperTests
             (core.Status.LastLogId, core.Status.CommitIndex, core.Status.CompactedIndex));
         Assert.Equal(Group([1, 2, 4]), core.Status.Membership);
         Assert.Equal(LogIndex.Zero, core.Status.DurableIndex);
-        Assert.Empty(output.Messages);
-        RaftMessage answer = Assert.Single(output.MessagesAfterPersist);
+        Assert.Empty(output.Sent);
+        RaftMessage answer = Assert.Single(output.SentAfterPersist);
         Assert.Equal(new LogIndex(3), Assert.IsType<AppendEntriesReply>(answer).MatchIndex);
         core.Persist();
         Assert.Equal(new LogIndex(3), core.Status.DurableIndex);
@@ -135,7 +135,7 @@ public class SnapshotPaperTests
 
         Assert.Equal(LogId.Zero, output.SnapshotId);
         Assert.Equal((Id(2, 4), new LogIndex(3)), (core.Status.LastLogId, core.Status.CommitIndex));
-        RaftMessage answer = Assert.Single(output.MessagesAfterPersist);
+        RaftMessage answer = Assert.Single(output.SentAfterPersist);
         Assert.Equal(new LogIndex(3), Assert.IsType<AppendEntriesReply>(answer).MatchIndex);
     }
 

@@ -318,7 +318,7 @@ internal sealed partial class ScenarioWorld : IDisposable
 
         if (node.Disk.PendingCount > 0)
         {
-            _trace.AddRange(output.MessagesAfterPersist.Select(message =>
+            _trace.AddRange(output.SentAfterPersist.Select(message =>
                 $"{node.Id}: after #{output.PersistSequence}: {Describe.Message(message)}"));
         }
     }

@@ -1,0 +1,122 @@
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+
+namespace Replication.Raft.Messages;
+
+/// <summary>A message in the output of a step. It is a value, so that a step of the steady state allocates nothing;
+/// the driver makes the <see cref="RaftMessage"/> of it, once, with the entries that it names.</summary>
+/// <remarks>Immutable: it may be kept beyond the next step, and given to other threads. Only the core makes
+/// them.</remarks>
+public readonly struct OutgoingMessage
+{
+    private readonly OutgoingKind _kind;
+    private readonly RaftMessage? _made;
+
+    internal OutgoingMessage(OutgoingKind kind) => _kind = kind;
+
+    // Votes, hand-overs and refusals are rare, and objects from the start.
+    internal OutgoingMessage(RaftMessage message) => (_made, To) = (message, message.To);
+
+    /// <inheritdoc cref="RaftMessage.To"/>
+    public NodeId To { get; internal init; }
+
+    /// <summary>Gets whether it is an <see cref="AppendEntries"/> whose range isn't empty: the driver then reads
+    /// <see cref="FirstIndex"/> to <see cref="LastIndex"/> from its log, for <see cref="WithEntries"/>.</summary>
+    public bool NamesEntries => LastIndex > PrevLogId.Index;
+
+    /// <inheritdoc cref="AppendEntries.FirstIndex"/>
+    public LogIndex FirstIndex => PrevLogId.Index.Next();
+
+    /// <inheritdoc cref="AppendEntries.LastIndex"/>
+    public LogIndex LastIndex { get; internal init; }
+
+    /// <inheritdoc cref="AppendEntries.MayShorten"/>
+    public bool MayShorten { get; internal init; }
+
+    /// <inheritdoc cref="AppendEntries.IsForWitness"/>
+    public bool IsForWitness { get; internal init; }
+
+    internal NodeId From { get; init; }
+
+    internal Term Term { get; init; }
+
+    internal LogId PrevLogId { get; init; }
+
+    internal Membership? Base { get; init; }
+
+    internal LogIndex CommitIndex { get; init; }
+
+    internal LogIndex CompactionFloor { get; init; }
+
+    internal LogIndex MatchIndex { get; init; }
+
+    internal long Round { get; init; }
+
+    internal TimeSpan Pause { get; init; }
+
+    internal long ReadId { get; init; }
+
+    internal bool Confirmed { get; init; }
+
+    internal LogIndex Index { get; init; }
+
+    /// <summary>Makes the message.</summary>
+    /// <returns>The message; an <see cref="AppendEntries"/> names its range, and has no entries yet.</returns>
+    /// <exception cref="InvalidOperationException">It is the default value, which no core puts out.</exception>
+    public RaftMessage ToMessage() => _kind switch
+    {
+        OutgoingKind.AppendEntries => Append(LastIndex, default),
+        OutgoingKind.Acknowledgement =>
+            new AppendEntriesReply { From = From, To = To, Term = Term, Success = true, MatchIndex = MatchIndex },
+        OutgoingKind.Heartbeat => new Heartbeat
+        {
+            From = From, To = To, Term = Term, CommitIndex = CommitIndex, Round = Round,
+            CompactionFloor = CompactionFloor, Pause = Pause,
+        },
+        OutgoingKind.HeartbeatReply => new HeartbeatReply { From = From, To = To, Term = Term, Round = Round },
+        OutgoingKind.ReadIndexRequest => new ReadIndexRequest { From = From, To = To, Term = Term, ReadId = ReadId },
+        OutgoingKind.ReadIndexReply => new ReadIndexReply
+        {
+            From = From, To = To, Term = Term, ReadId = ReadId, Confirmed = Confirmed, Index = Index,
+        },
+        _ => _made ?? throw new InvalidOperationException("This is no message of a core, but a default value."),
+    };
+
+    /// <summary>Makes the message of one that <see cref="NamesEntries"/>.</summary>
+    /// <param name="entries">The headers from <see cref="FirstIndex"/> on: all that it names or, if it
+    /// <see cref="MayShorten"/>, at least one. Not changed afterwards.</param>
+    /// <returns>The message, which ends with the last of them.</returns>
+    /// <exception cref="ArgumentException">It names no entries, or they are too many or too few.</exception>
+    public AppendEntries WithEntries(ReadOnlyMemory<EntryHeader> entries)
+    {
+        LogIndex last = PrevLogId.Index + entries.Length;
+        return !entries.IsEmpty && (last == LastIndex || (MayShorten && last < LastIndex))
+            ? Append(last, entries)
+            : throw new ArgumentException($"{entries.Length} entries are not those of {this}.", nameof(entries));
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() => _kind == OutgoingKind.Made && _made is null ? "nothing" : $"{ToMessage()}";
+
+    private AppendEntries Append(LogIndex last, ReadOnlyMemory<EntryHeader> entries) => new()
+    {
+        From = From, To = To, Term = Term, PrevLogId = PrevLogId, LastIndex = last, CommitIndex = CommitIndex,
+        CompactionFloor = CompactionFloor, MayShorten = MayShorten, IsForWitness = IsForWitness, Base = Base,
+        Entries = entries,
+    };
+}
+
+/// <summary>What an <see cref="OutgoingMessage"/> becomes.</summary>
+internal enum OutgoingKind : byte
+{
+    /// <summary>The object that it holds.</summary>
+    Made,
+    AppendEntries,
+
+    /// <summary>An <see cref="AppendEntriesReply"/> that tells of success.</summary>
+    Acknowledgement,
+    Heartbeat,
+    HeartbeatReply,
+    ReadIndexRequest,
+    ReadIndexReply,
+}
