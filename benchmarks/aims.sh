@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# Measures the aims of README.md, one after the other, and writes a report of each into a directory; about 45 minutes for all.
+# Usage: benchmarks/aims.sh DIRECTORY [NAME...], with DIRECTORY from the root of the repository and the names below; none means all.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
+shift
+(($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups gets gets-absent follower-gets history failover failover-leases \
+    memory embedded embedded-one embedded-groups idle restart snapshot
+node=$(mktemp -d)
+trap 'rm -rf "$node"' EXIT
+mkdir -p "$output"
+
+load() {
+    benchmarks/load.sh "$@" --output "$output"
+    for ending in md json; do mv "$output"/load-*."$ending" "$output/$name.$ending"; done
+}
+
+puts() { load --systems replication,etcd,bound --operations put --passes 5 --seconds 1 --failovers 0 "$@"; }
+gets() { load --clients 256,4x64 --passes 5 --seconds 1 --failovers 0 "$@"; }
+failover() { load --operations put --clients 256 --passes 1 --seconds 1 --warm-up 10 --failovers 20 "$@"; }
+
+# What a program prints, below what it depends on.
+printed() {
+    local project=benchmarks/$1
+    shift
+    dotnet build -c Release --disable-build-servers --verbosity quiet "$project"
+    {
+        echo -e "# $name, $(date -u +%F)\n"
+        echo "Commit $(git describe --always --abbrev=12 --dirty --exclude '*'); $(nproc) cores, $(free -g | awk 'NR == 2 { print $2 }') GiB, $(. /etc/os-release && echo "$PRETTY_NAME")."
+        echo -e "Command: \`benchmarks/aims.sh DIRECTORY $name\`\n"
+        dotnet run -c Release --no-build --project "$project" -- "$@" | sed '/^|/! s/^/- /'
+    } | tee "$output/$name.md"
+}
+
+# A node as it is deployed: its code is compiled beforehand.
+recovery() {
+    [[ -f $node/KvNode.dll ]] || dotnet publish samples/KvNode -c Release --use-current-runtime --self-contained \
+        --disable-build-servers --verbosity quiet -o "$node"
+    printed Replication.Recovery "$@" "$node"
+}
+
+for name in "$@"; do
+    case $name in
+        puts) puts --clients 1x1,256,4x1x64 --warm-up 54 ;;
+        flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 1000 ;;
+        flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 5000 ;;
+        sizes) puts --systems replication,etcd,redis,bound --clients 256,4x64 --warm-up 16 --value-size 16,128,256,1024 ;;
+        groups) puts --clients 256,4x64 --warm-up 20 --value-size 16,256 --groups 48 ;;
+        gets) gets --systems replication,etcd --operations get --warm-up 18 ;;
+        gets-absent) gets --systems replication,etcd --operations get --warm-up 18 --stored-keys 0 ;;
+        follower-gets) gets --systems replication --operations get,follower-get,local-get --warm-up 30 ;;
+        history) gets --systems replication --operations put,get --warm-up 20 --passes 25 ;;
+        failover) failover --systems replication,etcd ;;
+        failover-leases) failover --systems replication --lease-duration 250 ;;
+        memory) printed Replication.Embedded memory ;;
+        embedded) printed Replication.Embedded ;;
+        embedded-one) printed Replication.Embedded 8 1 256 ;;
+        embedded-groups) printed Replication.Embedded 8 48 4096 ;;
+        idle) printed Replication.Embedded idle 10000 ;;
+        restart) recovery 1000000 256 5 ;;
+        snapshot) recovery 1000000 1000 1 ;;
+        *)
+            echo "There is no measurement '$name': see the list in $0." >&2
+            exit 2
+            ;;
+    esac
+done
