@@ -14,7 +14,7 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
     // When each node appended the entry that it has at an index.
     private readonly Dictionary<(int Node, long Index), long> _appendedAt = [];
 
-    // For a peer that gets a snapshot a witness does not wait: it lacks more than messages bring.
+    // A witness waits neither for a peer that is silent, nor for one that lacks more than messages bring.
     private const long Behind = -1;
 
     // What each leader knew of a peer when its last turn ended.
@@ -26,7 +26,8 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
         for (int at = 0; at < peers.Count && cluster.Config.Witnesses > 0; at++)
         {
             PeerStatus peer = peers[at];
-            _matched[(node, peer.Peer)] = peer.Mode == ProgressMode.Snapshot ? Behind : peer.MatchIndex.Value;
+            _matched[(node, peer.Peer)] =
+                peer.Mode == ProgressMode.Snapshot || !peer.IsActive ? Behind : peer.MatchIndex.Value;
         }
     }
 
