@@ -12,8 +12,9 @@ trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
 
 load() {
-    benchmarks/load.sh "$@" --output "$output"
-    for ending in md json; do mv "$output"/load-*."$ending" "$output/$name.$ending"; done
+    benchmarks/load.sh "$@" --output "$output/$name"
+    for ending in md json; do mv "$output/$name"/load-*."$ending" "$output/$name.$ending"; done
+    rmdir "$output/$name"
 }
 
 puts() { load --systems replication,etcd,bound --operations put --passes 5 --seconds 1 --failovers 0 "$@"; }
