@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Measures the aims of README.md, one after the other, and writes a report of each into a directory; about 45 minutes for all.
-# Usage: benchmarks/aims.sh DIRECTORY [NAME...], with DIRECTORY from the root of the repository and the names below; none means all.
+# Measures the aims of README.md, one after the other, and writes a report of each into a directory; about an hour and a half for all.
+# Usage: benchmarks/aims.sh DIRECTORY [NAME...], with a new DIRECTORY from the root of the repository and the names below; none means all.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups gets gets-absent follower-gets history failover failover-leases \
-    memory embedded embedded-one embedded-groups idle restart snapshot
+    memory embedded embedded-one embedded-groups idle restart snapshot half-hour
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -54,6 +54,7 @@ for name in "$@"; do
         history) gets --systems replication --operations put,get --warm-up 20 --passes 25 ;;
         failover) failover --systems replication,etcd ;;
         failover-leases) failover --systems replication --lease-duration 250 ;;
+        half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
         memory) printed Replication.Embedded memory ;;
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;

@@ -225,7 +225,7 @@ internal sealed class LeaderRules(RaftState state)
     {
         _quiescence.Decide();
         _reads.SendRound(_quiescence.Pause);
-        _heartbeatAt = state.Now + state.Config.HeartbeatInterval + _quiescence.Pause;
+        _heartbeatAt = HeartbeatTimes.Next(state.Now, state.Config.HeartbeatInterval, _quiescence.Pause);
     }
 
     private void ServeReads()

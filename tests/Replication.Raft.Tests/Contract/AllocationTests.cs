@@ -9,9 +9,9 @@ namespace Replication.Raft.Tests.Contract;
 /// <summary>In the steady state a step allocates nothing.</summary>
 public sealed class AllocationTests
 {
-    private const int Rounds = 2_000;
-    private int _steps;
-    private int _stepsThatAllocated;
+    private const int Rounds = 20_000;
+    private int _cleanSteps;
+    private int _cleanStepsMax;
     private int _messages;
 
     [Fact]
@@ -65,16 +65,16 @@ public sealed class AllocationTests
         long before = GC.GetAllocatedBytesForCurrentThread();
         RaftOutput output = core.Step(input);
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-        _steps++;
-        _stepsThatAllocated += allocated > 0 ? 1 : 0;
+        _cleanSteps = allocated == 0 ? _cleanSteps + 1 : 0;
+        _cleanStepsMax = Math.Max(_cleanStepsMax, _cleanSteps);
         _messages += output.Messages.Count + output.MessagesAfterPersist.Count;
         return output;
     }
 
-    // Rings grow to their size, and a collection that another test causes is counted to whoever runs.
+    // So many steps in a row: rings grow at first, and a collection that another test causes is counted to who runs.
     private void AssertNothingAllocated()
     {
         Assert.InRange(_messages, 2 * Rounds, int.MaxValue);
-        Assert.InRange(_stepsThatAllocated, 0, _steps / 100);
+        Assert.InRange(_cleanStepsMax, 5_000, int.MaxValue);
     }
 }

@@ -1,3 +1,4 @@
+using Replication.Raft.Inputs;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Raft.Tests.Clusters;
@@ -47,6 +48,24 @@ public class PriorityTests
     {
         Assert.Equal(1, Asked(LeaderWith(priority: 2), timeouts: 9, match: true));
         Assert.Equal(2, Asked(LeaderWith(priority: 2), timeouts: 15, match: true));
+    }
+
+    [Fact]
+    public void Reads_that_never_pause_do_not_keep_the_lead_from_a_preferred_voter()
+    {
+        SingleCore core = LeaderWith(priority: 2);
+        core.Receive(Acknowledge(3, term: 1, match: 1));
+
+        for (int read = 1; read <= 120 && core.Status.TransferTarget.IsNone; read++)
+        {
+            Answer(core.Wait(10));
+            Answer(core.Step(new ReadRequested(read)));
+        }
+
+        Assert.Equal(new NodeId(3), core.Status.TransferTarget);
+
+        void Answer(RaftOutput output) => output.Sent.OfType<Heartbeat>().Where(beat => beat.Round > Heartbeat.NoRound)
+            .ToList().ForEach(beat => core.Receive(BeatReply(beat.To.Value, term: 1, beat.Round)));
     }
 
     private static SingleCore LeaderWith(int priority)

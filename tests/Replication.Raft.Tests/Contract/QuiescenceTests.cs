@@ -19,7 +19,7 @@ public class QuiescenceTests
 
         Heartbeat next = NextBeat(core);
 
-        Assert.Equal(Idle, core.Now - before);
+        Assert.InRange(core.Now - before, Idle - (Idle / 32), Idle);
         Assert.Equal(Idle - core.Config.HeartbeatInterval, next.Pause);
         Assert.All(core.Core.Peers, peer => Assert.True(peer.IsActive));
     }

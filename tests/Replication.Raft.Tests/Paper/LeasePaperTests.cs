@@ -170,7 +170,7 @@ public class LeasePaperTests
         long round = Heartbeat.NoRound;
         while (round == Heartbeat.NoRound)
         {
-            round = core.WaitForDeadline().Sent.OfType<Heartbeat>().First().Round;
+            round = core.WaitForDeadline().Sent.OfType<Heartbeat>().FirstOrDefault()?.Round ?? round;
         }
 
         return round;
