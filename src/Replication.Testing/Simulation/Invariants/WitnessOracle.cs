@@ -19,6 +19,22 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
 
     // What each leader knew of a peer when its last turn ended.
     private readonly Dictionary<(int Node, NodeId Peer), long> _matched = [];
+    private readonly Dictionary<(int Node, NodeId Peer), long> _answeredAt = [];
+
+    /// <summary>A message reaches a node. A peer that answers after a long silence may have been given up a moment
+    /// ago, since the last turn.</summary>
+    public void Arrived(int node, RaftMessage message)
+    {
+        if (cluster.Config.Witnesses > 0 && message is HeartbeatReply or AppendEntriesReply)
+        {
+            if (!IsRecent(_answeredAt.GetValueOrDefault((node, message.From), long.MinValue / 2)))
+            {
+                _matched[(node, message.From)] = Behind;
+            }
+
+            _answeredAt[(node, message.From)] = cluster.Now;
+        }
+    }
 
     /// <summary>A turn of a leader ended.</summary>
     public void TurnEnded(int node, IReadOnlyList<PeerStatus> peers)
@@ -146,10 +162,10 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
     }
 
     private bool LacksNothingOld(int node, long match) =>
-        AgeOf(node, match + 1) < cluster.Config.ElectionTimeoutMinMilliseconds * 800_000;
+        IsRecent(_appendedAt.GetValueOrDefault((node, match + 1), long.MinValue / 2));
 
-    private long AgeOf(int node, long index) =>
-        cluster.Now - _appendedAt.GetValueOrDefault((node, index), long.MinValue / 2);
+    private bool IsRecent(long moment) =>
+        cluster.Now - moment < cluster.Config.ElectionTimeoutMinMilliseconds * 800_000;
 
     private static bool IsVoterWithData(Membership membership, NodeId node) =>
         membership.Members.Concat(membership.Outgoing).Any(member =>
