@@ -4,6 +4,7 @@ using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Probes;
+using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Invariants;
 
@@ -23,9 +24,10 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
 
     /// <summary>A message reaches a node. A peer that answers after a long silence may have been given up a moment
     /// ago, since the last turn.</summary>
-    public void Arrived(int node, RaftMessage message)
+    public void Arrived(int node, PeerMessage arrived)
     {
-        if (cluster.Config.Witnesses > 0 && message is HeartbeatReply or AppendEntriesReply)
+        if (cluster.Config.Witnesses > 0
+            && arrived is RaftPeerMessage { Message: (HeartbeatReply or AppendEntriesReply) and var message })
         {
             if (!IsRecent(_answeredAt.GetValueOrDefault((node, message.From), long.MinValue / 2)))
             {

@@ -88,7 +88,9 @@ internal sealed class SimulatedNetwork
         }
 
         Delivered++;
-        _cluster.Group(message.Group).Scenarios.Arrived(receiver, message);
+        SimulatedGroup group = _cluster.Group(message.Group);
+        group.Scenarios.Arrived(receiver, message);
+        group.Oracle.Witnesses.Arrived(receiver.Number, message);
         _cluster.Recording?.Arrived(Now, message);
         receiver.Receive(link.From, message);
         return true;
