@@ -60,6 +60,10 @@ internal sealed record SimulationConfig
     /// share entries.</summary>
     public bool IsMostlyPuts { get; init; }
 
+    /// <summary>Gets whether snapshots travel in small ranges, and a silent end of a transfer is soon given up: by the
+    /// defaults they are one range or two, and no fault lasts that long.</summary>
+    public bool HasSmallSnapshotRanges { get; init; }
+
     public long HeartbeatMilliseconds { get; init; } = 50;
 
     /// <summary>Gets the time between two heartbeats of an idle group; 0 as of others.</summary>

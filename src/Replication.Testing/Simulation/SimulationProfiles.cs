@@ -116,6 +116,7 @@ internal static class SimulationProfiles
             SessionTimeoutMilliseconds = random.Chance(0.5) ? random.LogBetween(1_000, 60_000) : 600_000,
             IsDeep = seed % 20 == 0,
             IsMostlyPuts = random.Chance(0.1),
+            HasSmallSnapshotRanges = seed % 3 == 0,
             LogFlushesMax = random.Chance(0.6) ? (int)random.Between(2, 4) : 1,
         };
         config = HasNoVersionWindow(seed) ? config with { VersionWindowMilliseconds = 0 } : config;

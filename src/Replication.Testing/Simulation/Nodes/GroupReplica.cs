@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Snapshots;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
@@ -112,5 +113,12 @@ internal sealed class GroupReplica
         TrailingEntries = config.TrailingEntries,
         MergedBytesMax = 1 << (config.PageSizeBits - 1),
         ApplyEntriesMax = config.ApplyEntriesMax,
+        Snapshots = !config.HasSmallSnapshotRanges ? new() : new SnapshotSettings
+        {
+            ChunkBytes = 1 << 10,
+            StepBytes = 8 << 10,
+            OfferInterval = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),
+            SilenceMax = TimeSpan.FromMilliseconds(3 * config.ElectionTimeoutMaxMilliseconds),
+        },
     };
 }
