@@ -88,7 +88,9 @@ static async Task IdleAsync(int groups)
     long start = Stopwatch.GetTimestamp();
     await using EmbeddedCluster cluster = await EmbeddedCluster.StartAsync(groups, leadsAll: false);
     Console.WriteLine($"{groups} groups have leaders after {Stopwatch.GetElapsedTime(start).TotalSeconds:N0} s.");
-    await Task.Delay(TimeSpan.FromSeconds(10));
+
+    // Until each group has had a slow heartbeat.
+    await Task.Delay(TimeSpan.FromSeconds(40));
     GC.Collect();
     TimeSpan before = Environment.CpuUsage.TotalTime;
     long bytesBefore = LoopbackBytes();

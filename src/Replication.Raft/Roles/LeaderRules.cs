@@ -29,6 +29,9 @@ internal sealed class LeaderRules(RaftState state)
     /// <summary>Gets until when this leader may serve reads without asking; zero without a lease.</summary>
     public Instant LeaseUntil => _reads.LeaseUntil;
 
+    private Instant QuorumEnd =>
+        state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + _quiescence.Pause;
+
     /// <summary>Takes the lead of the current term with a no-op, by which everything before it is committed.</summary>
     /// <remarks>Paper §8; thesis §6.4.</remarks>
     public void Lead()
@@ -132,6 +135,12 @@ internal sealed class LeaderRules(RaftState state)
         peer.HeardAt = state.Now;
         peer.Pause = _quiescence.Pause;
         peer.RoundAnswered = Math.Max(peer.RoundAnswered, reply.Round);
+        if (_quiescence.Pause > TimeSpan.Zero)
+        {
+            // An idle group is not woken for it in between.
+            _quorumCheckAt = QuorumEnd;
+        }
+
         _reads.RenewLease();
         _replicator.Retry(peer);
         ServeReads();
@@ -216,8 +225,7 @@ internal sealed class LeaderRules(RaftState state)
 
     private bool HasQuorum()
     {
-        _quorumCheckAt =
-            state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + _quiescence.Pause;
+        _quorumCheckAt = QuorumEnd;
         return _quorumCheckAt > state.Now;
     }
 

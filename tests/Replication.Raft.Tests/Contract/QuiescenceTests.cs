@@ -24,6 +24,15 @@ public class QuiescenceTests
         Assert.All(core.Core.Peers, peer => Assert.True(peer.IsActive));
     }
 
+    [Fact]
+    public void It_wants_no_step_between_two_heartbeats()
+    {
+        SingleCore core = IdleLeader();
+        NextBeat(core);
+
+        Assert.Contains(core.WaitForDeadline().Sent, message => message is Heartbeat { Round: > Heartbeat.NoRound });
+    }
+
     [Theory]
     [InlineData("proposal")]
     [InlineData("read")]
