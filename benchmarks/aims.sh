@@ -36,7 +36,7 @@ printed() {
 
 # A node as it is deployed: its code is compiled beforehand.
 recovery() {
-    [[ -f $node/KvNode.dll ]] || dotnet publish samples/KvNode -c Release --use-current-runtime --self-contained \
+    [[ -f $node/KvNode.dll ]] || dotnet publish samples/KvNode -c Release -r linux-x64 --self-contained \
         --disable-build-servers --verbosity quiet -o "$node"
     printed Replication.Recovery "$@" "$node"
 }
