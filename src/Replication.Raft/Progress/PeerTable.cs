@@ -109,9 +109,12 @@ internal sealed class PeerTable(RaftConfig config)
     /// <param name="now">The current moment.</param>
     public void ForgetRemoved(Instant now)
     {
-        if (Array.Exists(_peers, HasGone))
+        for (int at = _peers.Length - 1; at >= 0; at--)
         {
-            _peers = Array.FindAll(_peers, peer => !HasGone(peer));
+            if (HasGone(_peers[at]))
+            {
+                _peers = [.. _peers[..at], .. _peers[(at + 1)..]];
+            }
         }
 
         bool HasGone(PeerProgress peer) =>

@@ -240,7 +240,8 @@ internal sealed class LeaderRules(RaftState state)
     {
         if (_reads.NeedsRound)
         {
-            SendHeartbeats();
+            // It puts no heartbeat off: more is done when one is due.
+            _reads.SendRound(_quiescence.Pause);
         }
 
         _reads.Serve();

@@ -198,9 +198,12 @@ internal sealed class SingleCore
 
     public RaftOutput Tick() => Step(TimePassed.Instance);
 
+    /// <summary>Lets time pass without a step.</summary>
+    public void Pass(double milliseconds) => Now += TimeSpan.FromMilliseconds(milliseconds);
+
     public RaftOutput Wait(double milliseconds)
     {
-        Now += TimeSpan.FromMilliseconds(milliseconds);
+        Pass(milliseconds);
         return Tick();
     }
 

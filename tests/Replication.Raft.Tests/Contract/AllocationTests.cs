@@ -15,13 +15,19 @@ public sealed class AllocationTests
     private int _messages;
 
     [Fact]
-    public void A_leader_that_replicates_commits_and_confirms_reads()
+    public void A_leader_that_beats_replicates_commits_and_confirms_reads()
     {
         SingleCore core = SettledLeader();
         Propose propose = new() { Entries = new EntryHeader[] { new(default, EntryKind.Command, 100) } };
 
         for (int round = 1; round <= Rounds; round++)
         {
+            core.Pass(10);
+            if (Step(core, TimePassed.Instance).Sent is [.., Heartbeat { Round: > Heartbeat.NoRound and long due }])
+            {
+                Step(core, new MessageReceived(BeatReply(3, core.Term.Value, due)));
+            }
+
             Step(core, new Persisted(Step(core, propose).PersistSequence));
             long last = core.Status.LastLogId.Index.Value;
             Step(core, new MessageReceived(Acknowledge(2, core.Term.Value, last)));
@@ -46,6 +52,8 @@ public sealed class AllocationTests
 
         for (int round = 1; round <= Rounds; round++)
         {
+            core.Pass(10);
+            Step(core, TimePassed.Instance);
             RaftOutput output = Step(core, new MessageReceived(Append(2, 1, Id(1, round), [1], commit: round)));
             Step(core, new Persisted(output.PersistSequence));
             Step(core, new MessageReceived(Beat(2, 1, commit: round + 1, round)));

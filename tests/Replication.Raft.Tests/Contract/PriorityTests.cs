@@ -58,8 +58,10 @@ public class PriorityTests
 
         for (int read = 1; read <= 120 && core.Status.TransferTarget.IsNone; read++)
         {
-            Answer(core.Wait(10));
+            // As a driver does: what has arrived comes before the time.
+            core.Pass(10);
             Answer(core.Step(new ReadRequested(read)));
+            Answer(core.Tick());
         }
 
         Assert.Equal(new NodeId(3), core.Status.TransferTarget);
