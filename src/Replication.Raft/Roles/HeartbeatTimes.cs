@@ -6,7 +6,7 @@ namespace Replication.Raft.Roles;
 /// groups that a node leads beat at the same moments, and their heartbeats share a write to each peer.</summary>
 internal static class HeartbeatTimes
 {
-    /// <summary>Over how many moments the heartbeats of idle groups are spread, at least.</summary>
+    /// <summary>How many such moments a pause has, at least: an idle group beats early by at most one.</summary>
     private const int IdleMoments = 32;
 
     /// <summary>Gets the last such moment that is no later than the followers were told.</summary>
