@@ -38,6 +38,9 @@ internal sealed partial class ReplicaGroup : ISnapshotOwner
     /// <inheritdoc/>
     void ISnapshotOwner.SnapshotReceived(ReceivedSnapshot snapshot) => _received = snapshot;
 
+    /// <inheritdoc cref="SnapshotSender.IsSendingTo"/>
+    public bool IsSendingSnapshotTo(NodeId follower) => _sender.IsSendingTo(follower);
+
     /// <summary>Keeps an item that reads the state machine until the machine is whole again.</summary>
     /// <param name="item">The item.</param>
     /// <returns>False if it is whole.</returns>

@@ -226,7 +226,7 @@ internal sealed partial class ClusterOracle
         view.IsLeader = status.Role == RaftRole.Leader;
         if (view.IsLeader)
         {
-            _leader.TurnEnded(node, status, replica.Group.Peers);
+            _leader.TurnEnded(node, replica.Group);
             Witnesses.TurnEnded(node.Number, replica.Group.Peers);
         }
 

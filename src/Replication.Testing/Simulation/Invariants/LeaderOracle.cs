@@ -1,3 +1,4 @@
+using Replication.Groups;
 using Replication.Raft;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
@@ -30,8 +31,10 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
     }
 
     /// <summary>A turn of a leader ended.</summary>
-    public void TurnEnded(SimulatedNode node, in RaftStatus status, IReadOnlyList<PeerStatus> peers)
+    public void TurnEnded(SimulatedNode node, ReplicaGroup group)
     {
+        RaftStatus status = group.Raft;
+        IReadOnlyList<PeerStatus> peers = group.Peers;
         LeaderView view = _nodes[node.Number];
         if (view.Term != status.CurrentTerm)
         {
@@ -41,6 +44,22 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
         CheckMatches(node.Number, view, peers);
         CheckTransfer(node, view, status.TransferTarget);
         CheckSilence(node, view, peers.Count);
+        CheckSnapshots(node.Number, group, peers);
+    }
+
+    // The core sends nothing to a member that waits for a snapshot: if none is brought, it waits until the next term.
+    private void CheckSnapshots(int node, ReplicaGroup group, IReadOnlyList<PeerStatus> peers)
+    {
+        for (int i = 0; i < peers.Count; i++)
+        {
+            NodeId peer = peers[i].Peer;
+            if (peers[i].Mode == ProgressMode.Snapshot && !group.IsSendingSnapshotTo(peer)
+                && group.Raft.Membership.Find(peer) is not null)
+            {
+                oracle.Violate("snapshot-under-way", $"node {node} leads term {group.Raft.CurrentTerm} and lets "
+                    + $"node {peer} wait for a snapshot that it doesn't send");
+            }
+        }
     }
 
     // Its followers wait as long as its last heartbeat said. A process may stand still, so only turns count: one in

@@ -52,6 +52,10 @@ internal sealed class SnapshotSender
     public LogIndex CompactionLimit =>
         _followers.Count == 0 ? new LogIndex(long.MaxValue) : _writing ?? _file?.Id.Index ?? _owner.AppliedId.Index;
 
+    /// <summary>Tells whether a follower is being brought a snapshot.</summary>
+    /// <param name="follower">The follower.</param>
+    public bool IsSendingTo(NodeId follower) => _followers.Exists(known => known.Id == follower);
+
     /// <summary>A follower needs a snapshot: the next <see cref="Run"/> sees to it. Harmless to repeat.</summary>
     /// <param name="follower">The follower.</param>
     /// <param name="term">The term in which this node leads.</param>
@@ -59,7 +63,7 @@ internal sealed class SnapshotSender
     public void Send(NodeId follower, Term term, LogIndex floor)
     {
         (_term, _floor) = (term, floor);
-        if (!_followers.Exists(known => known.Id == follower))
+        if (!IsSendingTo(follower))
         {
             _followers.Add(new Follower(follower) { HeardAt = _turn.Now });
         }
