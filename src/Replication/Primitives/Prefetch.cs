@@ -74,6 +74,11 @@ internal static class Prefetch
         }
     }
 
+    /// <summary>Keeps the compiler from dropping reads that are made only to bring memory into the caches.</summary>
+    /// <param name="read">A number that depends on them all.</param>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    public static void Keep(int read) => _ = read;
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static unsafe void Lines(nint address, int bytes)
     {

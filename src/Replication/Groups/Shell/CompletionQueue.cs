@@ -230,7 +230,7 @@ internal sealed class CompletionQueue
 internal interface IEndedCall
 {
     /// <summary>About the bytes that a method takes which awaits a call.</summary>
-    const int CallerBytes = 128;
+    const int CallerBytes = 256;
 
     /// <summary>Hands the result over.</summary>
     /// <param name="runsAtOnce">Whether the caller's continuation runs here; a work item of its own otherwise.</param>

@@ -58,6 +58,15 @@ internal sealed class KeyCache
             Prefetch.Object(key?.Bytes);
             Prefetch.Object(key?.Newest, KeyVersion.ObjectBytes);
         }
+
+        // What has not arrived is waited for here, for all keys at once, and not by each write in turn.
+        int read = 0;
+        foreach (TreeKey? key in keys)
+        {
+            read += key?.Newest is { } newest ? key.Bytes.Length + newest.ValueBytes : 0;
+        }
+
+        Prefetch.Keep(read);
     }
 
     /// <summary>Takes a key in, or another object for it in the place of the one before.</summary>

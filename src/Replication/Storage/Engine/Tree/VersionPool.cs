@@ -23,6 +23,7 @@ internal sealed class VersionPool(long bytesMax)
     // As much as a copy would take besides the value: the head of an array, and padding.
     private const int KeptBesideMin = 32;
 
+    private const int VersionsAhead = 8;
     private const int ValuesAhead = 3;
     private const int Lengths = (ValueBytesMax / StepBytes) + 1;
 
@@ -53,10 +54,7 @@ internal sealed class VersionPool(long bytesMax)
             version = last;
             free.RemoveAt(free.Count - 1);
             Bytes -= BytesOf(steps);
-            if (free.Count >= ValuesAhead)
-            {
-                free[^ValuesAhead].FetchValue();
-            }
+            FetchNext(free);
         }
         else
         {
@@ -114,6 +112,20 @@ internal sealed class VersionPool(long bytesMax)
     /// <summary>Everything up to an entry may be seen from now on for as long as somebody likes.</summary>
     /// <param name="index">The last entry.</param>
     public void Freeze(LogIndex index) => _frozenAt = index;
+
+    // A value is found by its version, and not every version that was fetched with many others has arrived.
+    private static void FetchNext(List<KeyVersion> free)
+    {
+        if (free.Count >= VersionsAhead)
+        {
+            Prefetch.Object(free[^VersionsAhead], KeyVersion.ObjectBytes);
+        }
+
+        if (free.Count >= ValuesAhead)
+        {
+            free[^ValuesAhead].FetchValue();
+        }
+    }
 
     private static int StepsOf(int valueBytes) => (valueBytes + StepBytes - 1) / StepBytes;
 
