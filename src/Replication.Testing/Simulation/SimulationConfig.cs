@@ -60,8 +60,8 @@ internal sealed record SimulationConfig
     /// share entries.</summary>
     public bool IsMostlyPuts { get; init; }
 
-    /// <summary>Gets whether snapshots travel in small ranges, and a silent end of a transfer is soon given up: by the
-    /// defaults they are one range or two, and no fault lasts that long.</summary>
+    /// <summary>Gets whether snapshots travel slowly, in small ranges, and a silent end of a transfer is soon given
+    /// up: by the defaults they are one range or two, over before a fault comes, and no fault lasts that long.</summary>
     public bool HasSmallSnapshotRanges { get; init; }
 
     public long HeartbeatMilliseconds { get; init; } = 50;

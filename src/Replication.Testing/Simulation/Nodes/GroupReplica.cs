@@ -115,6 +115,8 @@ internal sealed class GroupReplica
         ApplyEntriesMax = config.ApplyEntriesMax,
         Snapshots = !config.HasSmallSnapshotRanges ? new() : new SnapshotSettings
         {
+            // The state grows with its values: a transfer takes about as long whatever their size.
+            BytesPerSecondMax = (8 << 10) + (256L * config.PaddingBytes),
             ChunkBytes = 1 << 10,
             StepBytes = 8 << 10,
             OfferInterval = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),
