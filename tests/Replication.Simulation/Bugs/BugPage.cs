@@ -15,7 +15,7 @@ internal static class BugPage
         is built and searched by the ordinary search (`find --profile mixed`) from seed 1 on: a quarter of the
         seeds each as swarm, sparse and restless draw them, an eighth each with leases and with members that change
         (simulation.md). The search knows neither that there is a bug nor which. Nothing in the product is a switch for
-        it. A bug in what `mixed` never draws names the profile that does, and its row says so beside the seed.
+        it. A bug in what `mixed` never or seldom draws names another profile, and its row says so beside the seed.
 
         A bug that the search does not find stays here, with *not found* in its row. Changes that can have no effect are
         no bugs; they stand [below](#changes-without-effect), each with its proof.
