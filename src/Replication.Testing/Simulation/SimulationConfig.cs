@@ -61,7 +61,7 @@ internal sealed record SimulationConfig
     public bool IsMostlyPuts { get; init; }
 
     /// <summary>Gets whether snapshots travel slowly, in small ranges, and a silent end of a transfer is soon given
-    /// up: by the defaults they are one range or two, over before a fault comes, and no fault lasts that long.</summary>
+    /// up: by the defaults they are one range or two, over before faults come, and no fault lasts that long.</summary>
     public bool HasSmallSnapshotRanges { get; init; }
 
     public long HeartbeatMilliseconds { get; init; } = 50;

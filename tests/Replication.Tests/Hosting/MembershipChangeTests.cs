@@ -57,6 +57,13 @@ public sealed class MembershipChangeTests
 
         Assert.Equal(2, members.Members.Count);
         ReplicaHost other = cluster.Hosts.First(host => host != leader);
+
+        // A write that is forwarded to the one who leaves has no known outcome.
+        while (other.Status(Store).Raft.Leader == leader.NodeId)
+        {
+            await Task.Delay(5, patience.Token);
+        }
+
         Assert.Equal(WriteOutcome.Committed,
             (await other.KeyValueStore(Store).PutAsync(Bytes("a"), Bytes("1"))).Outcome);
         Assert.NotEqual(RaftRole.Leader, leader.Status(Store).Raft.Role);
