@@ -9,6 +9,10 @@ namespace Replication.Embedded;
 /// <summary>Callers that make one call after the other, many at once.</summary>
 internal static class Loads
 {
+    /// <summary>How many puts a new store takes until it grows no more: each key is there, and so are the older
+    /// versions that checkpoints hold.</summary>
+    public const int PutsToFill = 10 * Keys;
+
     // In all groups together.
     private const int Keys = 100_000;
     private const int CallsForEachTimed = 8;
@@ -33,7 +37,7 @@ internal static class Loads
     }
 
     public static async Task<LoadResult> RunAsync<TTarget, TResult>(
-        IReadOnlyList<TTarget> targets, int inFlight, TimeSpan duration, Call<TTarget, TResult> call)
+        IReadOnlyList<TTarget> targets, int inFlight, TimeSpan duration, int callsMin, Call<TTarget, TResult> call)
     {
         LatencyHistogram latencies = new();
         int groups = targets.Count;
@@ -57,7 +61,8 @@ internal static class Loads
         {
             int made = 0;
             int wellMade = 0;
-            while (Stopwatch.GetTimestamp() is long begun && Stopwatch.GetElapsedTime(start, begun) < duration)
+            while (Stopwatch.GetTimestamp() is long begun
+                && (Stopwatch.GetElapsedTime(start, begun) < duration || number < callsMin))
             {
                 for (int i = 0; i < CallsForEachTimed; i++, made++, number += inFlight)
                 {

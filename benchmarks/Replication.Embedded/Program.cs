@@ -41,11 +41,12 @@ if (args is [_, var groupsOfOne, var inFlightOfOne])
 {
     int count = int.Parse(groupsOfOne, CultureInfo.InvariantCulture);
     await using EmbeddedCluster cluster = await EmbeddedCluster.StartAsync(count);
-    foreach (string name in (string[])["warm-up", "put", "put", "put"])
+    int inFlight = int.Parse(inFlightOfOne, CultureInfo.InvariantCulture);
+    Call<KeyValueStore, KeyValueWriteResult> put = Loads.Put(count == 1 ? 256 : 16);
+    await ShowAsync("warm-up", cluster.Stores, inFlight, put, Loads.PutsToFill);
+    for (int load = 0; load < 3; load++)
     {
-        await ShowAsync(
-            name, cluster.Stores, int.Parse(inFlightOfOne, CultureInfo.InvariantCulture),
-            Loads.Put(count == 1 ? 256 : 16));
+        await ShowAsync("put", cluster.Stores, inFlight, put);
     }
 
     return;
@@ -53,7 +54,7 @@ if (args is [_, var groupsOfOne, var inFlightOfOne])
 
 await using (EmbeddedCluster one = await EmbeddedCluster.StartAsync(groups: 1))
 {
-    await ShowAsync("warm-up, put 256 B", one.Stores, 256, Loads.Put(256));
+    await ShowAsync("warm-up, put 256 B", one.Stores, 256, Loads.Put(256), Loads.PutsToFill);
     foreach (int inFlight in (int[])[1, 64, 256, 1024, 4096])
     {
         await ShowAsync("put 256 B", one.Stores, inFlight, Loads.Put(256));
@@ -67,15 +68,15 @@ await using (EmbeddedCluster one = await EmbeddedCluster.StartAsync(groups: 1))
 
 await using (EmbeddedCluster many = await EmbeddedCluster.StartAsync(groups: 48))
 {
-    await ShowAsync("warm-up, put 16 B", many.Stores, 4096, Loads.Put(16));
+    await ShowAsync("warm-up, put 16 B", many.Stores, 4096, Loads.Put(16), Loads.PutsToFill);
     await ShowAsync("put 16 B", many.Stores, 4096, Loads.Put(16));
 }
 
 async Task ShowAsync<TTarget, TResult>(
-    string name, IReadOnlyList<TTarget> targets, int inFlight, Call<TTarget, TResult> call)
+    string name, IReadOnlyList<TTarget> targets, int inFlight, Call<TTarget, TResult> call, int callsMin = 0)
 {
     StealTime before = StealTime.Read();
-    LoadResult result = await Loads.RunAsync(targets, inFlight, duration, call);
+    LoadResult result = await Loads.RunAsync(targets, inFlight, duration, callsMin, call);
     Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
         $"| {name} | {targets.Count} | {inFlight} | {result.PerSecond:N0} "
             + $"| {result.P50.TotalMicroseconds:N0} µs | {result.P99.TotalMicroseconds:N0} µs "

@@ -19,9 +19,10 @@ public sealed class EmbeddedAllocationTests
         string[][] rows = [.. result.Lines.Select(line => line.Split('|', StringSplitOptions.TrimEntries))];
         int column = Array.IndexOf(rows.First(row => row is [_, "Load", ..]), "Allocated");
 
-        // The least of the loads: keys that are new to the store take memory that stays.
-        int bytes = rows.Where(row => row is [_, "put", ..]).Min(row =>
-            int.Parse(row[column].TrimEnd(' ', 'B'), NumberStyles.AllowThousands, CultureInfo.InvariantCulture));
+        // The median of three loads. The warm-up before them has filled the store, however slow the machine is.
+        int bytes = rows.Where(row => row is [_, "put", ..]).Select(row =>
+            int.Parse(row[column].TrimEnd(' ', 'B'), NumberStyles.AllowThousands, CultureInfo.InvariantCulture))
+            .Order().ElementAt(1);
         Assert.InRange(bytes, 1, 500);
     }
 }
