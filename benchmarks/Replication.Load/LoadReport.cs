@@ -79,6 +79,10 @@ internal sealed record LoadReport
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture, $"New terms of {name} while nobody was killed: {system.NewTerms}.");
+            if (system is { NewTerms: > 0, ElectionLog.Count: > 0 })
+            {
+                text.AppendLine().AppendLine("```").AppendJoin('\n', system.ElectionLog).AppendLine("\n```");
+            }
         }
 
         AppendFailovers(text);
@@ -142,6 +146,10 @@ internal sealed class SystemReport
     /// <summary>Gets or sets how many terms began while the system was loaded and nobody was killed, one at least for
     /// each election; null if it knows none.</summary>
     public long? NewTerms { get; set; }
+
+    /// <summary>Gets or sets what its nodes had logged of elections and of trouble by then, since their
+    /// start.</summary>
+    public IReadOnlyList<string> ElectionLog { get; set; } = [];
 
     public List<FailoverResult> Failovers { get; } = [];
 

@@ -30,9 +30,11 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
                 await MeasureThroughputAsync(pass);
             }
 
-            foreach (((_, SystemReport measured), long? before, long? after) in _systems.Zip(terms, await TermsAsync()))
+            foreach (((ILoadedSystem system, SystemReport measured), long? before, long? after) in
+                _systems.Zip(terms, await TermsAsync()))
             {
                 measured.NewTerms = after - before;
+                measured.ElectionLog = system is IElectedSystem elected ? [.. elected.ElectionLog()] : [];
             }
 
             foreach ((ILoadedSystem system, SystemReport measured) in _systems)

@@ -9,6 +9,10 @@ internal interface IElectedSystem : ILoadedSystem
     /// <summary>Gets the leader's term: it grows with each election.</summary>
     Task<long> TermAsync();
 
+    /// <summary>Gets what the nodes have logged of elections and of trouble, node by node; none if it isn't
+    /// known.</summary>
+    IEnumerable<string> ElectionLog() => [];
+
     /// <summary>Finds the leader and readies the client to do without it; the returned act kills it and ends
     /// when its process is gone.</summary>
     Task<Func<Task>> PrepareKillAsync();

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Grpc.Api.V1;
@@ -9,7 +10,7 @@ using WriteOutcome = Replication.Primitives.WriteOutcome;
 namespace Replication.Load.Systems;
 
 /// <summary>Three KvNode processes and the remote client.</summary>
-internal sealed class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
+internal sealed partial class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private NodeCluster? _cluster;
@@ -39,7 +40,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             Directory = directory,
             Options =
             [
-                "--log-level", "Warning", "--stores", string.Join(',', Stores),
+                "--log-level", "Information", "--stores", string.Join(',', Stores),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms",
             ],
             Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
@@ -100,6 +101,11 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
         (await _client!.ViewAsync(await _client.WaitForLeaderAsync(Patience)))?.Term
             ?? throw new InvalidOperationException("The leader doesn't tell its term.");
 
+    public IEnumerable<string> ElectionLog() =>
+        from id in _cluster!.NodeIds
+        from line in File.ReadLines(_cluster.LogFile(id)).Where(line => ElectionOrTrouble().IsMatch(line)).TakeLast(20)
+        select $"node {id}: {line}";
+
     public async Task<Func<Task>> PrepareKillAsync()
     {
         _killed = await _client!.WaitForLeaderAsync(Patience);
@@ -131,6 +137,9 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             await _cluster.DisposeAsync();
         }
     }
+
+    [GeneratedRegex(@"^(warn|fail|crit): |\[100[1-3]\]")]
+    private static partial Regex ElectionOrTrouble();
 
     /// <summary>Finds the node that leads a store, or the first that doesn't.</summary>
     private async Task<Uri> TargetAsync(string store, bool isAtFollower)
