@@ -155,6 +155,9 @@ public sealed class RaftCore
             case TransferLeadership transfer when _state.Role == RaftRole.Leader:
                 _leader.OnTransferLeadership(transfer.Target);
                 break;
+            case DiskHung when _state.Role == RaftRole.Leader:
+                _leader.OnDiskHung();
+                break;
             case ChangeMembership change:
                 OnChangeMembership(change.Members);
                 break;
@@ -329,8 +332,11 @@ public sealed class RaftCore
         if (_state.Role == RaftRole.Leader)
         {
             _leader.OnTimePassed();
+            return;
         }
-        else if (_state.Clock.Deadline <= _state.Now && _candidate.MayStand)
+
+        _state.Clock.RestartIfOverslept(_state.Now);
+        if (_state.Clock.Deadline <= _state.Now && _candidate.MayStand)
         {
             _candidate.StartPreVote();
         }

@@ -90,6 +90,17 @@ public sealed class TransferLeadership(NodeId target) : RaftInput
     public NodeId Target { get; } = target;
 }
 
+/// <summary>This node's disk has finished nothing for an election timeout. Ignored by a node that doesn't
+/// lead.</summary>
+/// <remarks>A leader appends a no-op. It hands over if that is not durable here
+/// <see cref="RaftConfig.ElectionTimeoutMax"/> after it was on a voter. May be given again while the disk
+/// hangs.</remarks>
+public sealed class DiskHung : RaftInput
+{
+    /// <summary>Gets the only instance.</summary>
+    public static DiskHung Instance { get; } = new();
+}
+
 /// <summary>The host wants the group to have other members (thesis §4.3). Accepted by a leader only; the output says
 /// how it fared.</summary>
 /// <remarks>

@@ -4,7 +4,8 @@ namespace Replication.Raft.Primitives;
 public enum EntryKind : byte
 {
     /// <summary>
-    /// Nothing: the first entry of each new leader, by which it commits what came before (thesis §6.4).
+    /// Nothing: the first entry of each new leader, by which it commits what came before (thesis §6.4); and
+    /// that by which a leader whose disk hangs tries those of the others.
     /// </summary>
     NoOp = 1,
 

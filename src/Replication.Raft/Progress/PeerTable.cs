@@ -15,6 +15,7 @@ internal sealed class PeerTable(RaftConfig config)
     private VoterSet _voters = new([], config.NodeId, []);
     private VoterSet? _outgoing;
     private CopySet[] _copies = [];
+    private bool _mayLead;
 
     // What callers ask for beyond that: a handful of rules, again and again.
     private readonly Dictionary<CopyRule, CopySet[]> _rules = [];
@@ -84,6 +85,7 @@ internal sealed class PeerTable(RaftConfig config)
         _voters = new VoterSet(membership.Members, config.NodeId, _peers);
         _outgoing = membership.IsJoint ? new VoterSet(membership.Outgoing, config.NodeId, _peers) : null;
         _members = membership.Members;
+        _mayLead = membership.MayLead(config.NodeId);
         _rules.Clear();
         HasWitness = Array.Exists(_peers, peer => peer.IsWitness);
         _copies =
@@ -160,7 +162,7 @@ internal sealed class PeerTable(RaftConfig config)
     /// <param name="now">The current moment.</param>
     /// <remarks>A witness refuses its vote to who has less than itself. Had it more than all who hold data, nobody
     /// could lead any more; had it more than the one that is left, that one would have to wait for another's
-    /// return.</remarks>
+    /// return. The copy of a leader that is being removed doesn't count: it never returns as a voter.</remarks>
     public LogIndex WitnessLimit(LogIndex own, RaftLog log, LogIndex commit, Instant now)
     {
         LogIndex limit = own;
@@ -172,7 +174,7 @@ internal sealed class PeerTable(RaftConfig config)
             }
         }
 
-        return limit;
+        return _mayLead ? limit : LogIndex.Min(limit, MatchedByBestVoter());
     }
 
     /// <summary>Gets on how many nodes that may lead an entry is known to be durable, this one included.</summary>
@@ -218,6 +220,18 @@ internal sealed class PeerTable(RaftConfig config)
         }
 
         return lowest;
+    }
+
+    /// <summary>Gets the highest index that is durable on a peer that could be given the lead.</summary>
+    public LogIndex MatchedByBestVoter()
+    {
+        LogIndex highest = LogIndex.Zero;
+        foreach (PeerProgress peer in _peers)
+        {
+            highest = peer.IsVoter ? LogIndex.Max(highest, peer.MatchIndex) : highest;
+        }
+
+        return highest;
     }
 
     private static LogIndex ReachedIn(CopySet[] copies, LogIndex own)

@@ -18,6 +18,7 @@ internal sealed class ElectionClock
     private TimeSpan _timeout;
     private Instant _heardAt;
     private bool _hasHeard;
+    private bool _hasOverslept;
     private TimeSpan _leaseDuration;
     private TimeSpan _pause;
     private Instant _deadline;
@@ -100,8 +101,22 @@ internal sealed class ElectionClock
         _pause = pause;
         _heardAt = now;
         _hasHeard = true;
+        _hasOverslept = false;
         _promisedUntil = now + _leaseDuration;
         Restart(now);
+    }
+
+    /// <summary>Waits for the leader for one more timeout if this node has not run when the first one ended: what came
+    /// meanwhile may be unread, or the leader may have stood still with it. Once for each silence (decision
+    /// 0038).</summary>
+    /// <param name="now">The current moment.</param>
+    public void RestartIfOverslept(Instant now)
+    {
+        if (_hasHeard && !_hasOverslept && now - Deadline > _config.HeartbeatInterval)
+        {
+            _hasOverslept = true;
+            _deadline = now + _timeout;
+        }
     }
 
     /// <summary>Gets whether this node promised a leader to vote for nobody yet, itself included, unless that leader

@@ -13,24 +13,22 @@ internal sealed class LeaderRules(RaftState state)
     private readonly Replicator _replicator = new(state);
     private readonly LeaderReads _reads = new(state);
     private readonly HandOver _handOver = new(state);
+    private readonly DiskTrial _diskTrial = new(state);
+    private readonly QuorumCheck _quorumCheck = new(state);
     private readonly MembershipRules _membership = new(state);
     private readonly Quiescence _quiescence = new(state);
     private Instant _heartbeatAt;
-    private Instant _quorumCheckAt;
     private Instant _tellCommitAt = Instant.Never;
     private Instant _resignAt = Instant.Never;
     private LogIndex _noOp;
 
     /// <summary>Gets when the leader has something to do by the clock.</summary>
     public Instant Deadline => Instant.Min(
-        Instant.Min(Instant.Min(_heartbeatAt, _quorumCheckAt), Instant.Min(_tellCommitAt, _resignAt)),
-        Instant.Min(state.Transfer.Deadline, state.Reads.Deadline));
+        Instant.Min(Instant.Min(_heartbeatAt, _quorumCheck.Deadline), Instant.Min(_tellCommitAt, _resignAt)),
+        Instant.Min(Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline), state.Reads.Deadline));
 
     /// <summary>Gets until when this leader may serve reads without asking; zero without a lease.</summary>
     public Instant LeaseUntil => _reads.LeaseUntil;
-
-    private Instant QuorumEnd =>
-        state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + _quiescence.Pause;
 
     /// <summary>Takes the lead of the current term with a no-op, by which everything before it is committed.</summary>
     /// <remarks>Paper §8; thesis §6.4.</remarks>
@@ -39,7 +37,8 @@ internal sealed class LeaderRules(RaftState state)
         state.BecomeLeader();
         Instant now = state.Now;
         _heartbeatAt = now + state.Config.HeartbeatInterval;
-        _quorumCheckAt = now + state.Config.ElectionTimeoutMax;
+        _quorumCheck.Begin();
+        _diskTrial.End();
         _tellCommitAt = Instant.Never;
         _resignAt = Instant.Never;
         foreach (PeerProgress peer in state.Peers.All)
@@ -138,7 +137,7 @@ internal sealed class LeaderRules(RaftState state)
         if (_quiescence.Pause > TimeSpan.Zero)
         {
             // An idle group is not woken for it in between.
-            _quorumCheckAt = QuorumEnd;
+            _quorumCheck.Renew(_quiescence.Pause);
         }
 
         _reads.RenewLease();
@@ -168,6 +167,16 @@ internal sealed class LeaderRules(RaftState state)
         }
     }
 
+    /// <summary>Begins to find out whether the disk of another voter does better.</summary>
+    public void OnDiskHung()
+    {
+        if (_diskTrial.TryBegin())
+        {
+            Wake();
+            _replicator.SendToAll();
+        }
+    }
+
     /// <summary>Ends the slow heartbeats of an idle group: something happens, or may have happened to a
     /// follower.</summary>
     public void Wake()
@@ -175,7 +184,7 @@ internal sealed class LeaderRules(RaftState state)
         if (_quiescence.Wake())
         {
             _heartbeatAt = Instant.Min(_heartbeatAt, state.Now + state.Config.HeartbeatInterval);
-            _quorumCheckAt = state.Now + state.Config.ElectionTimeoutMax;
+            _quorumCheck.Begin();
         }
     }
 
@@ -193,7 +202,12 @@ internal sealed class LeaderRules(RaftState state)
     /// <summary>Does what is due.</summary>
     public void OnTimePassed()
     {
-        if (_quorumCheckAt <= state.Now && !HasQuorum())
+        if (state.Now - _heartbeatAt > state.Config.HeartbeatInterval)
+        {
+            _quorumCheck.Overslept();
+        }
+
+        if (_quorumCheck.Fails(_quiescence.Pause))
         {
             // Nobody may be left to hear this leader; its clients should look for another (thesis §6.2).
             state.BecomeFollower(NodeId.None);
@@ -208,6 +222,11 @@ internal sealed class LeaderRules(RaftState state)
         }
 
         _handOver.GiveUpIfDue();
+        if (_diskTrial.Fails())
+        {
+            OnTransferLeadership(NodeId.None);
+        }
+
         _reads.FailExpired();
         if (_tellCommitAt <= state.Now)
         {
@@ -221,12 +240,6 @@ internal sealed class LeaderRules(RaftState state)
             state.Peers.ForgetRemoved(state.Now);
             _handOver.PreferHigherPriority(_noOp);
         }
-    }
-
-    private bool HasQuorum()
-    {
-        _quorumCheckAt = QuorumEnd;
-        return _quorumCheckAt > state.Now;
     }
 
     private void SendHeartbeats()
@@ -250,6 +263,7 @@ internal sealed class LeaderRules(RaftState state)
     // Paper §5.4.2: only entries of the leader's own term are committed by counting; those before them follow.
     private void Commit()
     {
+        _diskTrial.Compare();
         LogIndex own = state.Ledger.DurableIndex;
         LogIndex reached = state.Peers.MatchedByQuorum(own);
         bool rose = reached > state.CommitIndex

@@ -47,7 +47,7 @@ internal static partial class RaftEvents
     [LoggerMessage(1010, LogLevel.Error, "Node {NodeId}: closing the connections of the faulted host failed.")]
     public static partial void CloseFailed(this ILogger logger, Exception error, int nodeId);
 
-    [LoggerMessage(1013, LogLevel.Error, "Node {NodeId} could not note that its data directory is an older copy: it "
+    [LoggerMessage(1016, LogLevel.Error, "Node {NodeId} could not note that its data directory is an older copy: it "
         + "must not be started again.")]
     public static partial void RollbackNotNoted(this ILogger logger, Exception error, int nodeId);
 

@@ -32,7 +32,7 @@ internal static partial class StorageEvents
     public static partial void TornTailCut(this ILogger logger, string file, long offset, long bytes);
 
     [LoggerMessage(3008, LogLevel.Warning, "The disk has finished none of {Batches} writes for {Milliseconds} ms; "
-        + "until it does, this node gives away what it leads.")]
+        + "this node gives what it leads to others whose disks do better.")]
     public static partial void DiskFinishesNothing(this ILogger logger, int batches, long milliseconds);
 
     [LoggerMessage(3009, LogLevel.Warning, "The cluster was recovered from the loss of a majority: node {NodeId} is "

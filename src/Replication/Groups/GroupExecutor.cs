@@ -397,8 +397,11 @@ internal sealed class GroupExecutor
             Turn.Logger.DiskFinishesNothing(_batchesUnderWay, (long)_patience.TotalMilliseconds);
         }
 
-        // Each time anew: an election may have brought the lead back.
-        GiveLeadershipAway();
+        // Each time anew: a leader that is handing over doesn't take it up.
+        foreach (ReplicaGroup group in _groups)
+        {
+            group.DiskHangs();
+        }
     }
 
     private void GiveLeadershipAway()

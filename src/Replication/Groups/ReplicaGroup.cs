@@ -216,6 +216,13 @@ internal sealed partial class ReplicaGroup : IDisposable
         Step(new TransferLeadership(target));
     }
 
+    /// <summary>The disk has finished nothing for an election timeout.</summary>
+    public void DiskHangs()
+    {
+        Executor.MarkReady(this);
+        Step(DiskHung.Instance);
+    }
+
     /// <summary>Steps the core with everything that waits: durable sequences, time, proposals, reads,
     /// compaction.</summary>
     public void StepCore()

@@ -207,6 +207,18 @@ internal sealed class SingleCore
         return Tick();
     }
 
+    /// <summary>Lets time pass with a step at each deadline, where <see cref="Wait"/> is a pause.</summary>
+    public void RunFor(double milliseconds)
+    {
+        Instant end = Now + TimeSpan.FromMilliseconds(milliseconds);
+        while (_output.NextDeadline <= end)
+        {
+            WaitForDeadline();
+        }
+
+        Now = end;
+    }
+
     public RaftOutput WaitForDeadline()
     {
         Now = _output.NextDeadline;

@@ -63,7 +63,7 @@ public class QuiescenceTests
     {
         SingleCore core = IdleLeader();
         core.Step(new PeerDisconnected(new NodeId(2)));
-        core.Wait(core.Config.ElectionTimeoutMax.TotalMilliseconds);
+        core.RunFor(core.Config.ElectionTimeoutMax.TotalMilliseconds);
         Assert.Equal(RaftRole.Follower, core.Status.Role);
     }
 
@@ -78,7 +78,7 @@ public class QuiescenceTests
 
         core.Step(new PeerDisconnected(new NodeId(2)));
         Assert.True(IsGranted(core));
-        core.Wait(core.Config.ElectionTimeoutMax.TotalMilliseconds);
+        core.RunFor(core.Config.ElectionTimeoutMax.TotalMilliseconds);
         Assert.Equal(RaftRole.PreCandidate, core.Status.Role);
     }
 

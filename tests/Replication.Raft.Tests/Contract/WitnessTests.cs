@@ -120,6 +120,23 @@ public class WitnessTests
         Assert.Equal([(3, true)], EntriesTo(3, core.Receive(Acknowledge(4, term: 1, match: 3))));
     }
 
+    // Found by a random schedule: the only voter left lacked what the witness had, and nobody could ever lead.
+    [Fact]
+    public void A_leader_on_its_way_out_sends_it_only_what_a_voter_that_stays_has()
+    {
+        SingleCore core = SettledLeader(Config(TwoAndOne));
+        core.Change(new Membership([.. TwoAndOne.Members.Skip(1)]));
+        core.AcknowledgeAll(2, 3);
+        Assert.False(core.Status.Membership.MayLead(new NodeId(1)));
+        core.Propose(count: 2);
+        core.Persist();
+
+        Assert.Empty(EntriesTo(3, Beat(core, 700)));
+        Assert.Equal([(3, true)], EntriesTo(3, core.Receive(Acknowledge(2, term: 1, match: 3))));
+        Assert.Empty(EntriesTo(3, Beat(core, 700)));
+        Assert.Equal(RaftRole.Leader, core.Status.Role);
+    }
+
     [Fact]
     public void It_never_stands_for_election_or_gets_the_lead()
     {

@@ -234,9 +234,9 @@ public class LeaderPaperTests
     public void A_leader_without_a_majority_steps_down()
     {
         SingleCore core = SettledLeader(voters: 5);
-        core.Wait(400);
+        core.RunFor(400);
         core.Receive(BeatReply(2, term: 1, round: 1));
-        core.Wait(199);
+        core.RunFor(199);
         Assert.Equal(RaftRole.Leader, core.Status.Role);
 
         core.Wait(1);

@@ -92,6 +92,7 @@ internal sealed partial class RandomSchedule
             (4, () => Read(PickUp())),
             (2, Compact),
             (1, Transfer),
+            (1, () => PickUp()?.Step(DiskHung.Instance)),
             (1, Disconnect),
             (2, ChangeCuts),
             (2, Restart),

@@ -35,6 +35,22 @@ public sealed class ElectionScenarios
     }
 
     [Fact]
+    public void Nodes_that_stand_still_together_go_on_without_an_election()
+    {
+        SimulationResult result = (Base with
+        {
+            Faults =
+            [
+                .. from at in (int[])[2_000, 4_000, 6_000]
+                   from node in Enumerable.Range(1, 3)
+                   select new PlannedFault(at, FaultKind.Pause, node, 0, 1_000 + (30 * node), 0),
+            ],
+        }).Reach(Probe.LeaderPaused);
+
+        Assert.Equal(1, result.Elections);
+    }
+
+    [Fact]
     public void A_transfer_to_a_node_that_does_not_answer_ends_and_writes_go_on()
     {
         int target = Base.FollowerAt(2_000);

@@ -26,4 +26,20 @@ public sealed class GrayDiskScenarios
         // Every third attempt meets the node with the slow disk and waits in vain there.
         Assert.True(reads > 20 && writes > 40, $"{reads} reads, {writes} writes, {result.Elections} elections");
     }
+
+    [Fact]
+    public void Disks_that_stall_together_cost_no_election()
+    {
+        SimulationResult result = new Script
+        {
+            Faults =
+            [
+                .. Enumerable.Range(1, 3)
+                    .Select(node => new PlannedFault(2_000, FaultKind.StalledDisk, node, 0, 2_000 + (100 * node), 0)),
+            ],
+        }.Reach(Probe.LeaderDiskSlow, Probe.DiskStalled);
+
+        Assert.Equal(1, result.Elections);
+        Assert.InRange(Script.Succeeded(result, 4_400, 5_400, operation => operation.IsWrite), 20, int.MaxValue);
+    }
 }

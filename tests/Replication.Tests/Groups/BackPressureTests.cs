@@ -29,7 +29,9 @@ public sealed class BackPressureTests
         SteppedCluster cluster = new(settings: boot => new() { BootId = boot, PendingBytesMax = 10_000 });
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
-        leader.IsFlushStalled = true;
+
+        // All disks: else the leader would give way.
+        cluster.Nodes.ToList().ForEach(node => node.IsFlushStalled = true);
 
         TestProposal[] proposals = [.. Enumerable.Range(0, 11).Select(_ => leader.Propose(Kilobyte))];
         cluster.RunFor(11);
@@ -38,7 +40,7 @@ public sealed class BackPressureTests
             Assert.Equal(WriteOutcome.Indeterminate, proposal.Result!.Value.Outcome));
         Assert.Equal(WriteOutcome.Rejected, proposals[10].Result!.Value.Outcome);
         Assert.Equal(RejectReason.Overloaded, proposals[10].Result!.Value.Reason);
-        leader.IsFlushStalled = false;
+        cluster.Nodes.ToList().ForEach(node => node.IsFlushStalled = false);
         cluster.RunFor(1);
         Assert.Equal(10, leader.Machine.Commands.Count);
         Assert.All(proposals, proposal => Assert.Equal(1, proposal.Ends));
