@@ -43,7 +43,9 @@ if (args is [_, var groupsOfOne, var inFlightOfOne])
     await using EmbeddedCluster cluster = await EmbeddedCluster.StartAsync(count);
     int inFlight = int.Parse(inFlightOfOne, CultureInfo.InvariantCulture);
     Call<KeyValueStore, KeyValueWriteResult> put = Loads.Put(count == 1 ? 256 : 16);
-    await ShowAsync("warm-up", cluster.Stores, inFlight, put, Loads.PutsToFill);
+
+    // Few callers would take many minutes to fill the store.
+    await ShowAsync("warm-up", cluster.Stores, inFlight, put, inFlight < 256 ? 0 : Loads.PutsToFill);
     for (int load = 0; load < 3; load++)
     {
         await ShowAsync("put", cluster.Stores, inFlight, put);

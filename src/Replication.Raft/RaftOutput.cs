@@ -53,7 +53,7 @@ public sealed class RaftOutput
     /// <remarks>
     /// For a <see cref="Inputs.Propose"/> the range is the proposed entries in order. For a received AppendEntries it
     /// is a suffix of that message's entries. Otherwise it is one entry of the core's own: <see cref="Membership"/>, or
-    /// the no-op of a new leader.
+    /// the no-op of a leader that is new, or whose disk hangs.
     /// </remarks>
     public LogIndex AppendLast { get; internal set; }
 

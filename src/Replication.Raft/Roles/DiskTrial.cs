@@ -50,8 +50,8 @@ internal sealed class DiskTrial(RaftState state)
         }
     }
 
-    /// <summary>Looks whether the time is over. It is so again after each election timeout: a hand-over may
-    /// fail.</summary>
+    /// <summary>Looks whether the time is over. A hand-over may fail: it is so again an election timeout after
+    /// that one's end.</summary>
     /// <returns>Whether the leader must give way.</returns>
     public bool Fails()
     {
@@ -60,7 +60,7 @@ internal sealed class DiskTrial(RaftState state)
             return false;
         }
 
-        Deadline = state.Now + state.Config.ElectionTimeoutMax;
+        Deadline = state.Now + (2 * state.Config.ElectionTimeoutMax);
         return true;
     }
 }

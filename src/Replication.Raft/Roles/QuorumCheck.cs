@@ -6,7 +6,7 @@ namespace Replication.Raft.Roles;
 /// <remarks>Nothing that a read or a write promises rests on it: it only sends clients on to another node.</remarks>
 internal sealed class QuorumCheck(RaftState state)
 {
-    private Instant _oversleptAt;
+    private Instant _oversleptAt = new(long.MinValue);
 
     /// <summary>Gets when it is looked at next.</summary>
     public Instant Deadline { get; private set; }
@@ -16,8 +16,8 @@ internal sealed class QuorumCheck(RaftState state)
 
     /// <summary>Puts the next look off until the answers so far are too old.</summary>
     /// <param name="pause">How much later than usual the followers are asked again.</param>
-    public void Renew(TimeSpan pause) =>
-        Deadline = state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + pause;
+    public void Renew(TimeSpan pause) => LookAt(
+        state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + pause);
 
     /// <summary>The leader has not run when heartbeats were due: its followers were not asked, and get time to answer.
     /// Once for each silence, so that a leader who is always late gives up too (decision 0038).</summary>
@@ -26,8 +26,7 @@ internal sealed class QuorumCheck(RaftState state)
         if (state.Peers.HeardFromMajority(state.Now) >= _oversleptAt)
         {
             _oversleptAt = state.Now;
-            Instant answered = state.Now + state.Config.ElectionTimeoutMin;
-            Deadline = answered > Deadline ? answered : Deadline;
+            LookAt(Deadline);
         }
     }
 
@@ -42,5 +41,11 @@ internal sealed class QuorumCheck(RaftState state)
         }
 
         return Deadline <= state.Now;
+    }
+
+    private void LookAt(Instant moment)
+    {
+        Instant answered = _oversleptAt + state.Config.ElectionTimeoutMin;
+        Deadline = moment > answered ? moment : answered;
     }
 }

@@ -21,7 +21,9 @@ public class DiskTrialTests
         core.Receive(Acknowledge(3, term: 1, match: NoOp.Value));
         Assert.Empty(Asked(core, 550));
         Assert.Equal([new NodeId(3)], Asked(core, 50));
-        Assert.Equal([new NodeId(3)], Asked(core, 600));
+        Assert.Empty(Asked(core, 1_150));
+        Assert.True(core.Status.TransferTarget.IsNone);
+        Assert.Equal([new NodeId(3)], Asked(core, 50));
     }
 
     [Fact]
@@ -42,6 +44,16 @@ public class DiskTrialTests
         core.Step(DiskHung.Instance);
         core.Receive(Acknowledge(3, term: 1, match: 2));
         Assert.Empty(Asked(core, 5_000));
+    }
+
+    [Fact]
+    public void What_a_learner_writes_shows_nothing()
+    {
+        SingleCore core = LeaderWithLearner();
+        core.Step(DiskHung.Instance);
+        core.Receive(Acknowledge(4, term: 1, match: core.Status.LastLogId.Index.Value));
+        Asked(core, 1_000);
+        Assert.True(core.Status.TransferTarget.IsNone);
     }
 
     [Fact]

@@ -25,6 +25,20 @@ public class OversleptTests
     }
 
     [Fact]
+    public void The_leader_of_an_idle_group_waits_for_a_majority_of_the_answers()
+    {
+        SingleCore core = SettledLeader(NewConfig(5, idleHeartbeat: TimeSpan.FromSeconds(1)));
+        for (int beat = 0; beat < 2; beat++)
+        {
+            core.Wait(5_000);
+            core.Receive(BeatReply(2, term: 1, round: 1));
+            core.Wait(299);
+            Assert.Equal(RaftRole.Leader, core.Status.Role);
+            core.Receive(BeatReply(3, term: 1, round: 1));
+        }
+    }
+
+    [Fact]
     public void A_leader_that_nobody_answers_then_gives_up()
     {
         SingleCore core = SettledLeader();
