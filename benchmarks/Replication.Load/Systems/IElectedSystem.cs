@@ -9,8 +9,8 @@ internal interface IElectedSystem : ILoadedSystem
     /// <summary>Gets the leader's term: it grows with each election.</summary>
     Task<long> TermAsync();
 
-    /// <summary>Gets what the nodes have logged of elections and of trouble, node by node; none if it isn't
-    /// known.</summary>
+    /// <summary>Gets what the nodes have logged of elections and of trouble, node by node, without stack traces; none
+    /// if it isn't known.</summary>
     IEnumerable<string> ElectionLog() => [];
 
     /// <summary>Finds the leader and readies the client to do without it; the returned act kills it and ends

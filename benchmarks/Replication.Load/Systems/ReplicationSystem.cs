@@ -104,7 +104,7 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
     public IEnumerable<string> ElectionLog() =>
         from id in _cluster!.NodeIds
         from line in File.ReadLines(_cluster.LogFile(id)).Where(line => ElectionOrTrouble().IsMatch(line)).TakeLast(99)
-        select $"node {id}: {line}";
+        select $"node {id}: {line.Split("   at ")[0].TrimEnd()}";
 
     public async Task<Func<Task>> PrepareKillAsync()
     {
