@@ -139,6 +139,9 @@ internal sealed class GroupExecutor
     /// <summary>Gets how many flushes the log's writer has under way at most, on a slow disk.</summary>
     public int FlushesMax { get; init; } = 1;
 
+    /// <summary>Gets the log's writer; null where it has no thread of its own.</summary>
+    public IPollingWriter? Writer { get; init; }
+
     /// <summary>Gets whether another batch of this executor would have to wait for a flush under way.</summary>
     public bool IsFlushing => _batchesUnderWay >= (FlushesOverlap ? FlushesMax : 1);
 
@@ -198,10 +201,7 @@ internal sealed class GroupExecutor
             group.StepCore();
         }
 
-        // The peers' disks work beside this node's, and have the longer way.
-        Turn.Messages.Leave();
-        _cleaner.Run();
-        HandOverBatch();
+        SendAndHandOver();
         foreach (ReplicaGroup group in _stepping)
         {
             group.ApplyCommitted(isAlone: _stepping.Count == 1);
@@ -362,8 +362,26 @@ internal sealed class GroupExecutor
         }
     }
 
+    // The peers' disks work beside this node's and have the longer way, so they come first; unless this one's writer
+    // needs no waking, and can begin while the messages are sent (decision 0034).
+    private void SendAndHandOver()
+    {
+        if (Writer is { IsPolling: true }
+            && Turn.Batch.Wal is { IsEmpty: false, PayloadBytes: <= GroupSettings.SmallBatchBytesMax })
+        {
+            HandOverBatch();
+            Turn.Messages.Leave(Writer);
+        }
+        else
+        {
+            Turn.Messages.Leave();
+            HandOverBatch();
+        }
+    }
+
     private void HandOverBatch()
     {
+        _cleaner.Run();
         if (Turn.Batch.Wal.IsEmpty)
         {
             return;

@@ -22,6 +22,10 @@ internal sealed class GroupSettings
     /// these.</summary>
     public const int JoinMax = 150;
 
+    /// <summary>The log's writer polls only behind a batch of at most so many bytes of entries, and gets only such a
+    /// one before the peers: more keeps the processors awake by itself, and needs them.</summary>
+    public const int SmallBatchBytesMax = 2 << 10;
+
     /// <summary>From so many bytes of entries on, a batch <see cref="PersistBatch.GoesFirst"/> only if its turn has
     /// entries to apply.</summary>
     public const int LargeBatchBytesMin = 32 << 10;

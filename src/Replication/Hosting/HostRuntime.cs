@@ -392,7 +392,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
                 Logger = _logger,
             };
             GroupExecutor executor = new(turn, _logLoop.Batches, _log, _parts.Files, _parts.Options.DiskReserveBytes,
-                inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax };
+                inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax, Writer = _logLoop };
             loops[i] = new ExecutorLoop(i, executor, inbox, _clock, _logLoop,
                 _parts.Options.AllowSynchronousContinuations, Failed);
         }

@@ -64,11 +64,13 @@ public sealed class BusyPollTests
         _yields = 0;
         _poll.Begin();
         _poll.End(bytes);
+        Assert.False(_poll.IsLooking);
         return _yields;
     }
 
     private void Yield()
     {
+        Assert.True(_poll.IsLooking);
         _yields++;
         _time.Advance(TimeSpan.FromMicroseconds(_yieldMicroseconds));
     }

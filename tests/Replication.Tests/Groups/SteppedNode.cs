@@ -74,6 +74,8 @@ internal sealed class SteppedNode : ITransport
     /// <summary>Gets a batch that was handed to the log's writer, which has not looked yet.</summary>
     public PersistBatch? HandedOver => (PersistBatch?)_logInbox.First;
 
+    public SteppedWriter Writer { get; } = new();
+
     public long WrittenBytes => _log.RetainedBytes;
 
     /// <summary>Gets when something is to be done here; the past if at once.</summary>
@@ -162,7 +164,10 @@ internal sealed class SteppedNode : ITransport
             Metrics = _metrics,
             Logger = Logger,
         };
-        Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
+        Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes)
+        {
+            Writer = Writer,
+        };
         GroupOrigin origin = Origin();
         origin.FinishInstallation(_log);
         Group = new ReplicaGroup(origin, _cluster.Settings(_boots), turn, _log.Read);

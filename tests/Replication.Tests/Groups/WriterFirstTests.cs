@@ -9,27 +9,29 @@ public sealed class WriterFirstTests
     private const int Large = GroupSettings.LargeBatchBytesMin;
 
     [Theory]
+    [InlineData(false, 1)]
+    [InlineData(false, Large)]
+    [InlineData(true, GroupSettings.SmallBatchBytesMax + 1)]
+    public void Entries_are_sent_before_they_go_to_the_own_log(bool polls, int bytes) =>
+        Assert.Equal([(false, 0), (false, 0)], Sends(polls, bytes));
+
+    [Theory]
     [InlineData(1)]
-    [InlineData(Large)]
-    public void Entries_are_sent_before_they_go_to_the_own_log(int bytes)
+    [InlineData(GroupSettings.SmallBatchBytesMax)]
+    public void A_writer_that_polls_gets_a_small_batch_first_and_the_processor_between_the_followers(int bytes) =>
+        Assert.Equal([(true, 0), (true, 1)], Sends(polls: true, bytes));
+
+    [Fact]
+    public void Heartbeats_dont_wait_for_a_writer_that_polls()
     {
         SteppedCluster cluster = new();
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
-        List<PersistBatch?> handedOver = [];
-        cluster.Loses = (_, _, message) =>
-        {
-            if (message is RaftPeerMessage { EntrySpan.IsEmpty: false })
-            {
-                handedOver.Add(leader.HandedOver);
-            }
+        leader.Writer.IsPolling = true;
 
-            return false;
-        };
+        cluster.RunFor(1);
 
-        cluster.Commit(leader, new string('x', bytes));
-
-        Assert.Equal([null, null], handedOver);
+        Assert.Equal(0, leader.Writer.Offers);
     }
 
     [Theory]
@@ -60,5 +62,27 @@ public sealed class WriterFirstTests
 
         Assert.True(cluster.RunUntil(() => follower.HandedOver is { Wal.PayloadBytes: >= Large }));
         Assert.True(follower.HandedOver!.GoesFirst);
+    }
+
+    // For each message with the entry: whether the leader's writer had it by then, and the offers so far.
+    private static List<(bool IsHandedOver, int Offers)> Sends(bool polls, int bytes)
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        leader.Writer.IsPolling = polls;
+        List<(bool, int)> sends = [];
+        cluster.Loses = (_, _, message) =>
+        {
+            if (message is RaftPeerMessage { EntrySpan.IsEmpty: false })
+            {
+                sends.Add((leader.HandedOver is not null, leader.Writer.Offers));
+            }
+
+            return false;
+        };
+
+        cluster.Commit(leader, new string('x', bytes));
+        return sends;
     }
 }

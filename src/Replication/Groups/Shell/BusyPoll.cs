@@ -9,9 +9,6 @@ internal sealed class BusyPoll
     /// <summary>How often it looks for work at most: a clock that is not the system's may stand still.</summary>
     public const int LooksMax = 10_000;
 
-    // More work keeps the processors awake by itself, and needs them.
-    private const int BytesMax = 2 << 10;
-
     // Less than an offer may take: a poll that takes longer has lost its processor to a stranger.
     private static readonly TimeSpan Limit = ProcessorOffer.LongWait * 0.8;
 
@@ -21,6 +18,7 @@ internal sealed class BusyPoll
     private readonly ProcessorOffer _offer;
     private Instant _endsAt;
     private bool _cameSoon;
+    private volatile bool _isLooking;
 
     /// <summary>Creates a poll.</summary>
     /// <param name="clock">Tells how soon work comes.</param>
@@ -34,6 +32,9 @@ internal sealed class BusyPoll
         _offer = new ProcessorOffer(clock, Look);
     }
 
+    /// <summary>Gets whether the thread looks for work just now; for any thread.</summary>
+    public bool IsLooking => _isLooking;
+
     /// <summary>Work has come.</summary>
     public void Begin() => _cameSoon = _clock.Now < _endsAt;
 
@@ -42,7 +43,7 @@ internal sealed class BusyPoll
     public void End(long bytes)
     {
         _endsAt = _clock.Now + Limit;
-        if (_cameSoon && bytes <= BytesMax)
+        if (_cameSoon && bytes <= GroupSettings.SmallBatchBytesMax)
         {
             _offer.Make();
         }
@@ -50,9 +51,12 @@ internal sealed class BusyPoll
 
     private void Look()
     {
+        _isLooking = true;
         for (int looks = 0; looks < LooksMax && !_hasWork() && _clock.Now < _endsAt; looks++)
         {
             _yield();
         }
+
+        _isLooking = false;
     }
 }

@@ -7,7 +7,7 @@ namespace Replication.Groups.Shell;
 
 /// <summary>The write-ahead log's writer on a thread of its own, and the threads that wait for flushes that
 /// overlap: no others wait for the log's flushes.</summary>
-internal sealed class WalLoop
+internal sealed class WalLoop : IPollingWriter
 {
     private readonly WalWriter _writer;
     private readonly WriteAheadLog _log;
@@ -15,6 +15,7 @@ internal sealed class WalLoop
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
     private readonly StepLoop[] _syncers;
+    private readonly ProcessorOffer _offer;
     private readonly BusyPoll? _poll;
     private Instant _hintAt = Instant.Never;
     private IReadOnlyList<LoopInbox> _executors = [];
@@ -30,7 +31,8 @@ internal sealed class WalLoop
         _syncers = [.. syncers.Select(inbox => new StepLoop("replication log sync", inbox, Sync, failed))];
         _writer = new WalWriter(log, Inbox, syncers);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);
-        Batches = new BatchInbox(_loop, Inbox, new ProcessorOffer(clock, static () => Thread.Yield()));
+        _offer = new ProcessorOffer(clock, static () => Thread.Yield());
+        Batches = new BatchInbox(_loop, Inbox, _offer);
         _poll = polls ? new BusyPoll(clock, () => !Inbox.IsEmpty, static () => Thread.Yield()) : null;
     }
 
@@ -41,6 +43,12 @@ internal sealed class WalLoop
 
     /// <summary>Gets whether the calling thread has a batch to write: what can be done elsewhere should be.</summary>
     public bool IsAwaited => !Inbox.IsEmpty && _loop.IsOwnThread;
+
+    /// <inheritdoc/>
+    public bool IsPolling => _poll is { IsLooking: true };
+
+    /// <inheritdoc/>
+    public void OfferProcessor() => _offer.Make();
 
     /// <summary>Starts the thread.</summary>
     /// <param name="executors">The inboxes of the executors whose batches come here.</param>
