@@ -62,6 +62,26 @@ internal sealed class ServedStream(IFeatureCollection features)
         Append(target, metadata);
     }
 
+    /// <summary>Tells whether the caller's side has broken off; a reader learns that before <see cref="Aborted"/>
+    /// fires. For after the handler.</summary>
+    public bool IsInputBroken()
+    {
+        try
+        {
+            if (Input.TryRead(out ReadResult result))
+            {
+                Input.AdvanceTo(result.Buffer.Start);
+            }
+
+            return false;
+        }
+        catch (Exception e) when (e is IOException or OperationCanceledException or InvalidOperationException)
+        {
+            // The last: the handler has left a read open.
+            return e is not InvalidOperationException;
+        }
+    }
+
     private static void Append(IHeaderDictionary target, Metadata? metadata)
     {
         if (metadata is null)

@@ -89,7 +89,7 @@ internal sealed class ServerCallContext
             return new Status(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
         }
 
-        if (Stream.Aborted.IsCancellationRequested)
+        if (Stream.Aborted.IsCancellationRequested || (failure is IOException && Stream.IsInputBroken()))
         {
             // Nobody is left to read a status.
             return new Status(StatusCode.Cancelled, "The caller went away.");
