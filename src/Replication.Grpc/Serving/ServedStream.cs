@@ -75,9 +75,9 @@ internal sealed class ServedStream(IFeatureCollection features)
 
             return false;
         }
-        catch (Exception e) when (e is IOException or OperationCanceledException or InvalidOperationException)
+        catch (Exception e)
         {
-            // The last: the handler has left a read open.
+            // Whatever ended the stream is thrown again; unless the handler has left a read open.
             return e is not InvalidOperationException;
         }
     }
