@@ -24,10 +24,9 @@ public class ThroughputMeasurementTests
             return true;
         });
 
-        await Measurement(system, "20000/s").WarmUpAsync(TimeSpan.FromMilliseconds(300));
+        // More in one measurement than there are clients: they take turns.
+        await WarmUpUntilAsync(Measurement(system, "20000/s"), () => Interlocked.Exchange(ref calls, 0) > 256);
 
-        // More than there are clients: they take turns.
-        Assert.InRange(calls, 257, int.MaxValue);
         Assert.False(isShared);
     }
 
@@ -36,10 +35,15 @@ public class ThroughputMeasurementTests
     [InlineData("4")]
     public async Task An_error_that_no_client_expects_ends_the_measurement(string shape)
     {
-        AnsweringSystem system = new((_, _) => throw new InvalidOperationException("unexpected"));
+        bool isCalled = false;
+        AnsweringSystem system = new((_, _) =>
+        {
+            isCalled = true;
+            throw new InvalidOperationException("unexpected");
+        });
 
         await Assert.ThrowsAsync<InvalidOperationException>(
-            () => Measurement(system, shape).WarmUpAsync(TimeSpan.FromMilliseconds(50)));
+            () => WarmUpUntilAsync(Measurement(system, shape), () => isCalled));
     }
 
     [Fact]
@@ -53,11 +57,13 @@ public class ThroughputMeasurementTests
             return false;
         });
 
-        ThroughputResult result = await Measurement(system, "1x1x10").RunAsync(pass: 0);
+        long failed = 0;
+
+        await RepeatAsync(async () => failed = (await Measurement(system, "1x1x10").RunAsync(pass: 0)).Failed,
+            () => failed > 0);
 
         Assert.True(areDistinct);
-        Assert.InRange(result.Failed, 10, long.MaxValue);
-        Assert.Equal(0, result.Failed % 10);
+        Assert.Equal(0, failed % 10);
     }
 
     // Else the store would never hold more keys than one of them writes.
@@ -100,10 +106,9 @@ public class ThroughputMeasurementTests
         };
 
         await new LoadKeys(gets, options).StoreAsync(system);
-        await new ThroughputMeasurement(system, gets, options).WarmUpAsync(TimeSpan.FromMilliseconds(600));
+        await WarmUpUntilAsync(new ThroughputMeasurement(system, gets, options), () => asked.Count >= keys);
 
         Assert.Equal((keys, keys), (written.Count, written.Distinct().Count()));
-        Assert.NotEmpty(asked);
         Assert.Empty(asked.Keys.Except(written));
     }
 
@@ -111,6 +116,25 @@ public class ThroughputMeasurementTests
     public Task Gets_are_not_measured_if_a_key_could_not_be_written() => Assert.ThrowsAsync<InvalidOperationException>(
         () => new LoadKeys(new Workload(StoreCall.Get, new ClientShape(1, 0), 256), LoadOptions.Parse([]))
             .StoreAsync(new AnsweringSystem((_, _) => Task.FromResult(false))));
+
+    // A warm-up shorter than one of its measurements makes just one.
+    private static Task WarmUpUntilAsync(ThroughputMeasurement measurement, Func<bool> isReached) =>
+        RepeatAsync(() => measurement.WarmUpAsync(TimeSpan.FromMilliseconds(50)), isReached);
+
+    // A measurement ends by the clock: on a busy machine also before a client has had a thread.
+    private static async Task RepeatAsync(Func<Task> measure, Func<bool> isReached)
+    {
+        for (int round = 0; round < 100; round++)
+        {
+            await measure();
+            if (isReached())
+            {
+                return;
+            }
+        }
+
+        Assert.Fail("A hundred measurements did not make the calls that the test needs.");
+    }
 
     private static ThroughputMeasurement Measurement(AnsweringSystem system, string shape)
     {
