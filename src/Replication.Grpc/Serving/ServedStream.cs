@@ -70,7 +70,7 @@ internal sealed class ServedStream(IFeatureCollection features)
         {
             if (Input.TryRead(out ReadResult result))
             {
-                Input.AdvanceTo(result.Buffer.Start);
+                Input.AdvanceTo(result.Buffer.Start, result.Buffer.End);
             }
 
             return false;

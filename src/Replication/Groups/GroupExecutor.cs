@@ -366,7 +366,7 @@ internal sealed class GroupExecutor
     // needs no waking, and can begin while the messages are sent (decision 0034).
     private void SendAndHandOver()
     {
-        if (Writer is { IsPolling: true }
+        if (Writer is { IsPolling: true } && _cleaner.IsIdle
             && Turn.Batch.Wal is { IsEmpty: false, PayloadBytes: <= GroupSettings.SmallBatchBytesMax })
         {
             HandOverBatch();
@@ -375,13 +375,13 @@ internal sealed class GroupExecutor
         else
         {
             Turn.Messages.Leave();
+            _cleaner.Run();
             HandOverBatch();
         }
     }
 
     private void HandOverBatch()
     {
-        _cleaner.Run();
         if (Turn.Batch.Wal.IsEmpty)
         {
             return;
