@@ -69,7 +69,7 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
     }
 
     /// <summary>A leader sends entries: a witness must not get what no node with data has, nor what one lacks that
-    /// would take over and is well.</summary>
+    /// would take over and is well; from a leader that is being removed, nothing that no voter with data has.</summary>
     public void Sending(int node, AppendEntries append, in RaftStatus status, IReadOnlyList<PeerStatus> peers)
     {
         if (append.Entries.IsEmpty || !cluster.Config.IsWitness(append.To.Value))
@@ -87,6 +87,11 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
         {
             // Messages leave at the end of a turn: who could lead when this one was made isn't known any more.
             return;
+        }
+
+        if (!IsVoterWithData(status.Membership, append.From) && !WasOnAVoter(append, status.Membership))
+        {
+            oracle.Violate("witness", $"node {node} is being removed and sends {append}, which no voter with data has");
         }
 
         for (int at = 0; at < peers.Count; at++)
@@ -168,6 +173,12 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
 
     private bool IsRecent(long moment) =>
         cluster.Now - moment < cluster.Config.ElectionTimeoutMinMilliseconds * 800_000;
+
+    // By the voters' disks: a leader that steps down in the same turn has forgotten what it knew of them.
+    private bool WasOnAVoter(AppendEntries append, Membership membership) =>
+        membership.Members.Any(member => member.Role == MemberRole.Voter
+            && (oracle.LogOf(member.Id.Value).DurablePeak(append.Term) >= append.LastIndex.Value
+                || cluster.Nodes[member.Id.Value - 1].Disk.IsDamaged));
 
     private static bool IsVoterWithData(Membership membership, NodeId node) =>
         membership.Members.Concat(membership.Outgoing).Any(member =>
