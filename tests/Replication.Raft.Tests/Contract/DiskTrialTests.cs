@@ -37,6 +37,21 @@ public class DiskTrialTests
     }
 
     [Fact]
+    public void A_trial_of_an_earlier_term_does_not_cost_it_a_later_one()
+    {
+        SingleCore core = Hung();
+        core.Receive(Acknowledge(3, term: 1, match: NoOp.Value));
+        core.Receive(Beat(3, term: 2));
+        core.Persist();
+        core.Wait(600);
+        core.Win();
+
+        core.Tick();
+        Assert.Equal(RaftRole.Leader, core.Status.Role);
+        Assert.True(core.Status.TransferTarget.IsNone);
+    }
+
+    [Fact]
     public void What_a_voter_wrote_before_the_hang_shows_nothing()
     {
         SingleCore core = SettledLeader();

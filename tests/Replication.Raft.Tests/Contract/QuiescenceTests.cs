@@ -37,6 +37,7 @@ public class QuiescenceTests
     [InlineData("proposal")]
     [InlineData("read")]
     [InlineData("vote request")]
+    [InlineData("hanging disk")]
     [InlineData("lost connection")]
     public void Whatever_happens_wakes_it(string what)
     {
@@ -47,6 +48,7 @@ public class QuiescenceTests
             "proposal" => core.Propose(),
             "read" => core.Step(new ReadRequested(1)),
             "vote request" => core.Receive(VoteRequest(3, 2, Id(1, 1), isPreVote: true)),
+            "hanging disk" => core.Step(DiskHung.Instance),
             _ => core.Step(new PeerDisconnected(new NodeId(3))),
         };
         Instant before = core.Now;
