@@ -33,6 +33,9 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
     /// <summary>Gets a token that fires when the client is gone or the server stops.</summary>
     public CancellationToken Ended { get; }
 
+    /// <summary>Gets how many calls of this client are under way.</summary>
+    public int Calls => Volatile.Read(ref _calls);
+
     /// <summary>Serves a connection with its output gathered.</summary>
     /// <param name="connection">The connection.</param>
     /// <param name="next">What serves it.</param>
@@ -72,7 +75,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
     /// <inheritdoc/>
     public override void Schedule(Action<object?> action, object? state)
     {
-        if (Volatile.Read(ref _calls) > 1)
+        if (Calls > 1)
         {
             // Behind the work that waits for the pool now: more answers may come of it.
             System.Threading.ThreadPool.UnsafeQueueUserWorkItem(action, state, preferLocal: false);
@@ -83,7 +86,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe
         }
     }
 
-    private bool HasLoneCall() => Volatile.Read(ref _calls) == 1;
+    private bool HasLoneCall() => Calls == 1;
 
     private async Task SendAllAsync()
     {

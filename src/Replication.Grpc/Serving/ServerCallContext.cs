@@ -89,7 +89,7 @@ internal sealed class ServerCallContext
             return new Status(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
         }
 
-        if (Stream.Aborted.IsCancellationRequested || (failure is IOException && Stream.IsInputBroken()))
+        if (Stream.Aborted.IsCancellationRequested || ComesOfHangUp(failure))
         {
             // Nobody is left to read a status.
             return new Status(StatusCode.Cancelled, "The caller went away.");
@@ -104,6 +104,15 @@ internal sealed class ServerCallContext
         _settings.Logger.HandlerFailed(Stream.Request.Path, failure);
         return new Status(StatusCode.Unknown, "The handler failed.");
     }
+
+    // The server breaks a read, and ends the connection, before it tells the call that it is aborted.
+    private bool ComesOfHangUp(Exception failure) => failure switch
+    {
+        IOException => Stream.IsInputBroken(),
+        OperationCanceledException =>
+            Stream.Connection.Ended.IsCancellationRequested && !_settings.Stopping.IsCancellationRequested,
+        _ => false,
+    };
 
     private CallTokens Watch() => new(Timeout, _settings.Time, Stream.Aborted, _settings.Stopping);
 
