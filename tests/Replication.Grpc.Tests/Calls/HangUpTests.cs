@@ -53,13 +53,14 @@ public sealed class HangUpTests
     {
         using RecordingLog log = new();
         TaskCompletionSource<ServerCallContext> working = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using GrpcListener server = await StartAsync(log, new ServiceTable().Add(Listen, async (request, context) =>
+        ServiceTable methods = new ServiceTable().Add(Listen, async (request, context) =>
         {
             MakeTokenLate(context);
             working.SetResult(context);
             await Task.Delay(Timeout.Infinite, context.ShortWorkToken);
             return request;
-        }));
+        });
+        await using GrpcListener server = await StartAsync(log, methods);
         GatheredOutput connection;
         using (GrpcChannel channel = ChannelTo(server))
         {
