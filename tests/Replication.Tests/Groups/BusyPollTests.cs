@@ -41,7 +41,7 @@ public sealed class BusyPollTests
     [Fact]
     public void It_pauses_where_others_keep_the_processor()
     {
-        _yieldMicroseconds = 3000;
+        _yieldMicroseconds = 8000;
 
         int[] yields = [.. Enumerable.Range(0, 8).Select(_ => Work(bytes: 1))];
         _time.Advance(TimeSpan.FromMilliseconds(150));

@@ -17,10 +17,13 @@ internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
     // The three offers before the last: one long wait among many short ones is a checkpoint or a collection.
     private const int Recent = 0b1110;
 
+    // Time without a pause counts towards the next ones, up to this: a virtual machine stands still in short bursts.
+    private const long CreditNanoseconds = 250_000_000;
+
     // The process itself may have stood still.
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(1);
 
-    private long _pausedUntil;
+    private long _pausedUntil = long.MinValue;
 
     // A bit for each offer, the last one lowest: whether it took long. Threads that meet here may lose one.
     private int _longWaits;
@@ -29,18 +32,21 @@ internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
     public void Make()
     {
         Instant begun = clock.Now;
-        if (begun.Nanoseconds < Volatile.Read(ref _pausedUntil))
+        long pausedUntil = Volatile.Read(ref _pausedUntil);
+        if (begun.Nanoseconds < pausedUntil)
         {
             return;
         }
 
         yield();
-        TimeSpan waited = clock.Now - begun;
+        Instant ended = clock.Now;
+        TimeSpan waited = ended - begun;
         int longWaits = _longWaits = (_longWaits << 1) | (waited > LongWait ? 1 : 0);
         if (waited > LongWait && (longWaits & Recent) != 0)
         {
             TimeSpan pause = waited < PauseMax / PauseFactor ? waited * PauseFactor : PauseMax;
-            Volatile.Write(ref _pausedUntil, (begun + waited + pause).Nanoseconds);
+            Instant from = new(Math.Max(pausedUntil, ended.Nanoseconds - CreditNanoseconds));
+            Volatile.Write(ref _pausedUntil, (from + pause).Nanoseconds);
         }
     }
 }
