@@ -393,8 +393,10 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             };
             GroupExecutor executor = new(turn, _logLoop.Batches, _log, _parts.Files, _parts.Options.DiskReserveBytes,
                 inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax, Writer = _logLoop };
+
+            // A user's machine must not run inside a call of the user's, who may hold a lock that it takes.
             loops[i] = new ExecutorLoop(i, executor, inbox, _clock, _logLoop,
-                _parts.Options.AllowSynchronousContinuations, Failed);
+                _parts.Options.AllowSynchronousContinuations, Failed) { CallersStep = !_parts.RunsUserCode };
         }
 
         return loops;
@@ -433,8 +435,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         GroupSettings settings = _parts.Settings(_bootId, Math.Max(placed, _parts.Groups.Count));
         ReplicaGroup group = new(origin, settings, loop.Executor.Turn, _log.Read);
 
-        // A user's machine must not run inside a call of the user's, who may hold a lock that it takes.
-        HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, !_parts.RunsUserCode, Refusal);
+        HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, loop.CallersStep, Refusal);
         hosted.Attach(client, _parts.Options);
         return new GroupPlace(group, loop);
     }

@@ -276,6 +276,37 @@ public sealed class StepLoopTests
     }
 
     [Fact]
+    public async Task What_a_step_leaves_for_afterwards_is_done_once_while_other_steps_may_run()
+    {
+        int here = Environment.CurrentManagedThreadId;
+        int steps = 0;
+        List<bool> foundFree = [];
+        LoopInbox inbox = new(_clock);
+        Instant Step(InboxItem? items)
+        {
+            Interlocked.Increment(ref steps);
+            if (Environment.CurrentManagedThreadId == here && foundFree.Count == 0)
+            {
+                inbox.AfterStep = () =>
+                {
+                    int before = Volatile.Read(ref steps);
+                    inbox.Post(new Numbered(0));
+                    foundFree.Add(SpinWait.SpinUntil(() => Volatile.Read(ref steps) > before, Patience));
+                };
+            }
+
+            return Instant.Never;
+        }
+
+        StepLoop loop = new("test", inbox, Step, _ => { }, stepsInPlace: true);
+        loop.Start();
+        RunUntil(inbox, () => foundFree.Count > 0);
+        RunUntil(inbox, () => Volatile.Read(ref steps) > 1000);
+        await loop.StopAsync().WaitAsync(Patience);
+        Assert.Equal([true], foundFree);
+    }
+
+    [Fact]
     public async Task What_is_posted_after_the_end_is_refused_at_once()
     {
         int refused = 0;

@@ -45,6 +45,20 @@ internal sealed class CompletionQueue
         Add(read);
     }
 
+    /// <summary>Takes a call out that would go on at once, and alone; whoever takes it publishes it.</summary>
+    /// <returns>Null, with nothing taken, if there is no such call.</returns>
+    public IEndedCall? TakeLone()
+    {
+        if (_batch.Calls is not [IEndedCall call] || _reads > ReadsAtOnceMax)
+        {
+            return null;
+        }
+
+        _reads = 0;
+        _batch.Calls.Clear();
+        return call;
+    }
+
     /// <summary>Publishes what was added since the last time.</summary>
     /// <param name="runsAtOnce">Whether callers have promised not to block: their continuations run within this call,
     /// those of many that take long or read on pool threads.</param>

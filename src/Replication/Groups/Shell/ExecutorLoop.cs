@@ -10,9 +10,13 @@ internal sealed class ExecutorLoop
     private readonly bool _allowsContinuations;
     private readonly WalLoop _log;
     private readonly Action<Exception> _failed;
+    private readonly Action _publishLone;
     private readonly StepLoop _loop;
     private readonly TaskCompletionSource _handedOver = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // From the turn that ended it until its caller has gone on; one at a time, so that such callers don't nest.
+    private volatile IEndedCall? _lone;
 
     public ExecutorLoop(int number, GroupExecutor executor, LoopInbox inbox, MonotonicClock clock,
         WalLoop log, bool allowsContinuations, Action<Exception> failed)
@@ -22,6 +26,7 @@ internal sealed class ExecutorLoop
         _allowsContinuations = allowsContinuations;
         _log = log;
         _failed = failed;
+        _publishLone = PublishLone;
         Inbox = inbox;
         inbox.MayStepAgain = () => !log.IsAwaited;
         Completions = new CompletionQueue(clock);
@@ -35,6 +40,10 @@ internal sealed class ExecutorLoop
     public CompletionQueue Completions { get; }
 
     public GroupExecutor Executor => _executor;
+
+    /// <summary>Gets whether callers may run steps; if not, the next call of one who goes on is best found by the step
+    /// that ended the last.</summary>
+    public bool CallersStep { get; init; }
 
     /// <summary>Gets a task that completes when the executor, told to hand leadership over, has done so or found nobody
     /// to take it.</summary>
@@ -80,7 +89,41 @@ internal sealed class ExecutorLoop
     private void RunTurn(InboxItem? items)
     {
         _executor.RunTurn(_clock.Now, _clock.UtcUnixMilliseconds, items);
-        Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
+        if (MayPublishAfterStep() && Completions.TakeLone() is { } call)
+        {
+            _lone = call;
+            Inbox.AfterStep = _publishLone;
+        }
+        else
+        {
+            Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
+        }
+    }
+
+    // Whoever an answer wakes may take this thread's processor, and call again before it has it back: that call should
+    // find the executor free (decision 0034). No answer waits for a further turn that is known to come.
+    private bool MayPublishAfterStep() =>
+        _allowsContinuations && CallersStep && _lone is null && !_loop.IsOwnThread && Inbox.IsEmpty
+        && !_executor.HasPaused;
+
+    private void PublishLone()
+    {
+        try
+        {
+            // What the caller calls next starts together.
+            CallHold.Begin();
+            _lone!.Publish(runsAtOnce: true);
+        }
+        catch (Exception error)
+        {
+            // As if it had thrown within the step: the thread is a stranger's.
+            _failed(error);
+        }
+        finally
+        {
+            CallHold.End();
+            _lone = null;
+        }
     }
 
     // The executor has failed, so that a turn only refuses.

@@ -52,6 +52,10 @@ internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
     /// never has.</summary>
     public Func<bool>? MayStepAgain { get; set; }
 
+    /// <summary>Sets what the thread that runs this step in place does when it owns the inbox no longer. Only within
+    /// such a step.</summary>
+    public Action? AfterStep { private get; set; }
+
     /// <summary>Gets whether nothing waits.</summary>
     public bool IsEmpty => Volatile.Read(ref _newest) is null;
 
@@ -109,12 +113,17 @@ internal sealed class LoopInbox : IInbox, IThreadPoolWorkItem
 
         // What came meanwhile are mostly the next calls of those whom the step answered: they are in this cache.
         Instant due = StepInPlace!();
-        Release(!IsEmpty && MayStepAgain?.Invoke() == true ? StepInPlace() : due);
+        due = !IsEmpty && MayStepAgain?.Invoke() == true ? StepInPlace() : due;
+        Action? afterStep = AfterStep;
+        AfterStep = null;
+        Release(due);
         Notify();
         if (Volatile.Read(ref _isWoken) != 0 || Volatile.Read(ref _due) < Volatile.Read(ref _sleepsUntil))
         {
             _signal.Set();
         }
+
+        afterStep?.Invoke();
     }
 
     /// <summary>Has a pool thread call <see cref="Run"/> when the work that waits there now has had its turn.</summary>

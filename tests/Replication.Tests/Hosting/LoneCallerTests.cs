@@ -1,0 +1,82 @@
+using System.Diagnostics;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using Replication.Groups.Shell;
+using Replication.Hosting;
+using Replication.Kv;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Hosting;
+
+/// <summary>A caller that is alone and has promised not to block goes on behind the step that ended its call.</summary>
+public sealed class LoneCallerTests
+{
+    // The executor's own thread may run a step too, or something may wait for the next.
+    private const int Calls = 200;
+
+    [Fact]
+    public async Task It_goes_on_when_the_executor_is_free()
+    {
+        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
+        int behindAStep = 0;
+
+        for (int i = 0; i < Calls; i++)
+        {
+            await PutAsync(store, () => behindAStep += IsBehindAStep() ? 1 : 0);
+        }
+
+        Assert.True(behindAStep > 1, $"{behindAStep} of {Calls} did.");
+    }
+
+    [Fact]
+    public async Task If_it_throws_there_the_host_is_faulted_as_within_a_step()
+    {
+        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        ReplicaHost leader = await cluster.LeaderAsync();
+        KeyValueStore store = leader.KeyValueStore(Store);
+        InvalidOperationException thrown = new("The caller's code has thrown.");
+        bool throws = false;
+
+        for (int i = 0; i < Calls && !throws; i++)
+        {
+            await PutAsync(store, () => _ = (throws = IsBehindAStep()) ? throw thrown : 0);
+        }
+
+        Assert.True(throws);
+        Assert.True(SpinWait.SpinUntil(() => leader.Fault is not null, Patience));
+        Assert.Same(thrown, leader.Fault);
+    }
+
+    // No async method in between: it would keep what is thrown.
+    private static Task<KeyValueWriteResult> PutAsync(KeyValueStore store, Action goOn) =>
+        GoOnAfterAsync(store.PutAsync(Bytes("k"), Bytes("v")), goOn).WaitAsync(Patience);
+
+    private static Task<KeyValueWriteResult> GoOnAfterAsync(ValueTask<KeyValueWriteResult> call, Action goOn)
+    {
+        TaskCompletionSource<KeyValueWriteResult> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        ConfiguredValueTaskAwaitable<KeyValueWriteResult>.ConfiguredValueTaskAwaiter put =
+            call.ConfigureAwait(false).GetAwaiter();
+        put.UnsafeOnCompleted(() =>
+        {
+            try
+            {
+                goOn();
+            }
+            finally
+            {
+                ended.SetResult(put.GetResult());
+            }
+        });
+
+        return ended.Task;
+    }
+
+    // Both frames catch, and so are there in optimized code too.
+    private static bool IsBehindAStep()
+    {
+        MethodBase?[] methods = [.. new StackTrace().GetFrames().Select(frame => frame.GetMethod())];
+        return methods.Any(method => method?.DeclaringType == typeof(ExecutorLoop))
+            && !methods.Any(method => method?.DeclaringType == typeof(StepLoop) && method.Name == "RunStep");
+    }
+}
