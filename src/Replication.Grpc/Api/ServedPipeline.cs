@@ -26,6 +26,9 @@ internal sealed class ServedPipeline
     private volatile bool _isEnding;
     private volatile bool _answersInPlace;
     private int _underWay;
+
+    // Fewer than are under way while an answer leaves: the client's next call may come before that write returns.
+    private int _unanswered;
     private int _awaitedCount;
     private TaskCompletionSource? _awaited;
 
@@ -86,7 +89,7 @@ internal sealed class ServedPipeline
 
     // A read may wait for the disk.
     private bool IsLoneWrite(List<PipelinedCall> calls) =>
-        calls is [{ RequestCase: not PipelinedCall.RequestOneofCase.Get }] && Volatile.Read(ref _underWay) == 0;
+        calls is [{ RequestCase: not PipelinedCall.RequestOneofCase.Get }] && Volatile.Read(ref _unanswered) == 0;
 
     private async Task EndAllAsync()
     {
@@ -124,6 +127,7 @@ internal sealed class ServedPipeline
             _underWay += calls.Count;
         }
 
+        Interlocked.Add(ref _unanswered, calls.Count);
         using HeldCalls held = ReplicaHost.HoldCalls();
         for (ReadOnlySpan<PipelinedCall> rest = CollectionsMarshal.AsSpan(calls); !rest.IsEmpty;)
         {
@@ -220,7 +224,8 @@ internal sealed class ServedPipeline
             call.Release();
         }
 
-        _answers.Add(answers, KeyValueMethods.Pipeline.ResponseMarshaller, Volatile.Read(ref _underWay) == 1);
+        bool isLone = Interlocked.Add(ref _unanswered, -calls.Length) == 0 && calls.Length == 1;
+        _answers.Add(answers, KeyValueMethods.Pipeline.ResponseMarshaller, isLone);
         lock (_lock)
         {
             _underWay -= calls.Length;

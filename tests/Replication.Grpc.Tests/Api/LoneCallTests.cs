@@ -1,4 +1,6 @@
+using System.IO.Pipelines;
 using Google.Protobuf;
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
@@ -76,6 +78,47 @@ public sealed class LoneCallTests
         }
 
         Assert.True(hasLeftInPlace);
+    }
+
+    [Fact]
+    public async Task A_write_is_alone_if_it_comes_before_the_last_answer_has_returned_from_being_sent()
+    {
+        MemoryHost host = new(1, 1);
+        TaskCompletionSource end = new();
+        List<bool> kept = [];
+        host.AfterWrite = _ =>
+        {
+            kept.Add(Trampoline.IsOpen);
+            return end.Task;
+        };
+        PipeOptions inline = new(readerScheduler: PipeScheduler.Inline, useSynchronizationContext: false);
+        (Pipe calls, Pipe answers) = (new(inline), new(inline));
+        Task serving = PipedPipeline.ServeAsync(host, calls.Reader, answers.Writer);
+        async Task CallAgainAsync()
+        {
+            await answers.Reader.ReadAsync().ConfigureAwait(false);
+            await PutAsync(calls.Writer, id: 2).ConfigureAwait(false);
+        }
+
+        Task calling = CallAgainAsync();
+        await Task.Run(() => PutAsync(calls.Writer, id: 1));
+        await Task.Run(end.SetResult);
+        await calling;
+        await calls.Writer.CompleteAsync();
+        await serving.WaitAsync(TimeSpan.FromSeconds(60));
+
+        Assert.Equal([true, true], kept);
+    }
+
+    // As the thread of a socket does.
+    private static Task<FlushResult> PutAsync(PipeWriter calls, ulong id)
+    {
+        PipelinedCall call = new() { Id = id, Put = new PutRequest { Group = MemoryHost.Group, Key = Key } };
+        MessageFrame.Write(call, KeyValueMethods.Pipeline.RequestMarshaller, calls);
+        using (Trampoline.Open())
+        {
+            return calls.FlushAsync().AsTask();
+        }
     }
 
     // Within a scope of the test's own, what is kept on this thread has to wait for it: a pool thread would send it.

@@ -1,12 +1,10 @@
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
 using Google.Protobuf;
-using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
-using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Tests.Api;
 
@@ -117,14 +115,7 @@ public sealed class SharedGetsTests
         }
 
         await input.Writer.CompleteAsync();
-        (NodeId self, NodeAddresses addresses) = (new(1), new());
-        KeyValueApi api = new(self, addresses, new ApiErrors(self, addresses), TimeProvider.System, NullLogger.Instance)
-        {
-            Host = _host,
-        };
-        ServedPipeline pipeline = new(api, TimeProvider.System, NullLogger.Instance,
-            new(input.Reader, method.RequestMarshaller, 1000), new(output.Writer, method.ResponseMarshaller));
-        await pipeline.ServeAsync(CancellationToken.None).WaitAsync(Patience);
+        await PipedPipeline.ServeAsync(_host, input.Reader, output.Writer).WaitAsync(Patience);
         await output.Writer.CompleteAsync();
 
         List<PipelinedAnswer> answers = [];
