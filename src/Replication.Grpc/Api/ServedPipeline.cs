@@ -224,8 +224,8 @@ internal sealed class ServedPipeline
             call.Release();
         }
 
-        bool isLone = Interlocked.Add(ref _unanswered, -calls.Length) == 0 && calls.Length == 1;
-        _answers.Add(answers, KeyValueMethods.Pipeline.ResponseMarshaller, isLone);
+        Interlocked.Add(ref _unanswered, -calls.Length);
+        _answers.Add(answers, KeyValueMethods.Pipeline.ResponseMarshaller, Volatile.Read(ref _underWay) == 1);
         lock (_lock)
         {
             _underWay -= calls.Length;

@@ -133,11 +133,12 @@ public sealed class ReplicaHostOptions
     public TimeSpan SessionTimeout { get; set; } = TimeSpan.FromHours(1);
 
     /// <summary>Gets or sets whether what callers do after their calls may run on a thread of the host, or within
-    /// another caller's call, one after the other, which spares waking others. Those that take long run on pool threads
-    /// the next time; so, once confirmed, do reads of several keys or records, a get of a value that only the disk has,
-    /// and 16 or more reads together.</summary>
+    /// another caller's call, which spares waking others. Those that take long run on pool threads the next time; so,
+    /// once confirmed, do reads of several keys or records, a get of a value that only the disk has, and 16 or more
+    /// reads together.</summary>
     /// <value>The default value is false. If true, code after an awaited call must not block: the host and other
-    /// callers wait for it.</value>
+    /// callers wait for it, and the calls that it makes, to any host, may begin only when it awaits or returns. Callers
+    /// may still go on at the same time, and in any order.</value>
     public bool AllowSynchronousContinuations { get; set; }
 
     /// <summary>Gets or sets the seed of the host's random numbers; 0 draws one, which is logged at start.</summary>

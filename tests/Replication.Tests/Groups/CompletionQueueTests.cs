@@ -30,6 +30,31 @@ public class CompletionQueueTests
     }
 
     [Fact]
+    public void A_lone_caller_that_throws_is_not_told_again()
+    {
+        Call call = Begin();
+        int told = 0;
+        call.Going = () => throw new FormatException($"Told {++told} times.");
+        call.Proposal.Complete(Committed);
+
+        Assert.Throws<FormatException>(() => _queue.Send(runsAtOnce: true));
+        _queue.Send();
+
+        Assert.Equal(1, told);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Who_reads_as_much_as_many_is_not_alone(bool isForMany)
+    {
+        PooledRead read = new();
+        _queue.AddRead(read, isForMany);
+
+        Assert.Same(isForMany ? null : read, _queue.TakeLone());
+    }
+
+    [Fact]
     public async Task Without_that_promise_no_call_goes_on_within_the_step()
     {
         Call call = Begin();

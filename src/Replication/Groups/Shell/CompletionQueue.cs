@@ -45,7 +45,7 @@ internal sealed class CompletionQueue
         Add(read);
     }
 
-    /// <summary>Takes a call out that would go on at once, and alone; whoever takes it publishes it.</summary>
+    /// <summary>Takes the only call out, unless it reads as much as many; whoever takes it publishes it.</summary>
     /// <returns>Null, with nothing taken, if there is no such call.</returns>
     public IEndedCall? TakeLone()
     {
@@ -65,19 +65,18 @@ internal sealed class CompletionQueue
     /// <param name="isAwaited">Whether this thread has something else to do: many continuations go to the pool.</param>
     public void Send(bool runsAtOnce = false, bool isAwaited = false)
     {
-        Batch batch = _batch;
-        int count = batch.Calls.Count;
-        bool hasManyReads = _reads > ReadsAtOnceMax;
-        _reads = 0;
-        if (count == 0)
+        // A lone call saves the hop of the batch: its continuation runs here, or is queued to the pool from here.
+        if (TakeLone() is { } lone)
         {
+            lone.Publish(runsAtOnce);
             return;
         }
 
-        if (count == 1 && !hasManyReads)
+        Batch batch = _batch;
+        bool hasManyReads = _reads > ReadsAtOnceMax;
+        _reads = 0;
+        if (batch.Calls.Count == 0)
         {
-            // A lone call saves the hop of the batch: its continuation runs here, or is queued to the pool from here.
-            batch.PublishLone(runsAtOnce);
             return;
         }
 
@@ -201,12 +200,6 @@ internal sealed class CompletionQueue
                 Interlocked.Decrement(ref owner._publishing);
                 Volatile.Write(ref owner._spare, this);
             }
-        }
-
-        public void PublishLone(bool runsAtOnce)
-        {
-            Publish(0, 1, runsAtOnce);
-            Clear();
         }
 
         private void Publish(int first, int end, bool runsAtOnce)

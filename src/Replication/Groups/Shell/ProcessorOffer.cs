@@ -32,8 +32,7 @@ internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
     public void Make()
     {
         Instant begun = clock.Now;
-        long pausedUntil = Volatile.Read(ref _pausedUntil);
-        if (begun.Nanoseconds < pausedUntil)
+        if (begun.Nanoseconds < Volatile.Read(ref _pausedUntil))
         {
             return;
         }
@@ -45,8 +44,8 @@ internal sealed class ProcessorOffer(MonotonicClock clock, Action yield)
         if (waited > LongWait && (longWaits & Recent) != 0)
         {
             TimeSpan pause = waited < PauseMax / PauseFactor ? waited * PauseFactor : PauseMax;
-            Instant from = new(Math.Max(pausedUntil, ended.Nanoseconds - CreditNanoseconds));
-            Volatile.Write(ref _pausedUntil, (from + pause).Nanoseconds);
+            Instant from = new(Math.Max(Volatile.Read(ref _pausedUntil), ended.Nanoseconds - CreditNanoseconds));
+            Volatile.Write(ref _pausedUntil, Instant.Min(from + pause, ended + PauseMax).Nanoseconds);
         }
     }
 }
