@@ -48,6 +48,36 @@ public sealed class LoneCallerTests
         Assert.Same(thrown, leader.Fault);
     }
 
+    [Fact]
+    public async Task One_whose_calls_end_in_the_steps_that_they_start_does_not_nest()
+    {
+        await using HostCluster cluster = await StartAsync(
+            options => (options.AllowSynchronousContinuations, options.ForwardWrites) = (true, false));
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
+        KeyValueStore rejecting = (await cluster.FollowerAsync()).KeyValueStore(Store);
+        int behindAStep = 0;
+        int framesMax = 0;
+
+        async Task CallAsync()
+        {
+            await store.PutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
+            behindAStep += IsBehindAStep() ? 1 : 0;
+            for (int puts = 0; puts < 100; puts++)
+            {
+                await rejecting.PutAsync(Bytes("k"), Bytes("v")).ConfigureAwait(false);
+                framesMax = Math.Max(framesMax, new StackTrace().FrameCount);
+            }
+        }
+
+        for (int i = 0; i < Calls && behindAStep < 3; i++)
+        {
+            await Task.Run(CallAsync).WaitAsync(Patience);
+        }
+
+        Assert.Equal(3, behindAStep);
+        Assert.InRange(framesMax, 1, 200);
+    }
+
     // No async method in between: it would keep what is thrown.
     private static Task<KeyValueWriteResult> PutAsync(KeyValueStore store, Action goOn) =>
         GoOnAfterAsync(store.PutAsync(Bytes("k"), Bytes("v")), goOn).WaitAsync(Patience);
