@@ -78,6 +78,35 @@ public sealed class LoneCallerTests
         Assert.InRange(framesMax, 1, 200);
     }
 
+    [Fact]
+    public async Task What_it_calls_there_starts_when_it_has_returned()
+    {
+        await using HostCluster cluster = await StartAsync(options => options.AllowSynchronousContinuations = true);
+        await using HostCluster idle = await StartAsync(options => options.ForwardWrites = false);
+        KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
+        KeyValueStore rejecting = (await idle.FollowerAsync()).KeyValueStore(Store);
+        List<bool> endedAtOnce = [];
+
+        for (int i = 0; i < 10 * Calls && endedAtOnce.Count < 20; i++)
+        {
+            Task rejected = Task.CompletedTask;
+            await PutAsync(store, () =>
+            {
+                if (IsBehindAStep())
+                {
+                    ValueTask<KeyValueWriteResult> call = rejecting.PutAsync(Bytes("k"), Bytes("v"));
+                    endedAtOnce.Add(call.IsCompleted);
+                    rejected = call.AsTask();
+                }
+            });
+            await rejected.WaitAsync(Patience);
+        }
+
+        // Now and then the step of a heartbeat may find the call.
+        Assert.Equal(20, endedAtOnce.Count);
+        Assert.InRange(endedAtOnce.Count(ended => ended), 0, 5);
+    }
+
     // No async method in between: it would keep what is thrown.
     private static Task<KeyValueWriteResult> PutAsync(KeyValueStore store, Action goOn) =>
         GoOnAfterAsync(store.PutAsync(Bytes("k"), Bytes("v")), goOn).WaitAsync(Patience);
