@@ -9,6 +9,8 @@ internal sealed class HeldBackCollections : IDisposable
     // What a node with two million keys allocates.
     private const long BytesMax = 512L << 20;
 
+    private const int TriesMax = 3;
+
     // Between two pauses the node answers its peers.
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(750);
 
@@ -45,10 +47,16 @@ internal sealed class HeldBackCollections : IDisposable
     // that nobody waits for, than when the node next allocates much: as it takes the lead in a rolling restart.
     private static async Task AgeAsync()
     {
+        object young = new();
         for (int generation = 0; generation < GC.MaxGeneration; generation++)
         {
             await Task.Delay(Rest).ConfigureAwait(false);
-            GC.Collect(generation, GCCollectionMode.Forced, blocking: true, compacting: false);
+
+            // The runtime may start a background collection instead, which moves nothing up.
+            for (int tries = 0; tries < TriesMax && GC.GetGeneration(young) <= generation; tries++)
+            {
+                GC.Collect(generation, GCCollectionMode.Forced, blocking: true, compacting: false);
+            }
         }
     }
 }
