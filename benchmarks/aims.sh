@@ -60,7 +60,7 @@ for name in "$@"; do
         embedded-one) printed Replication.Embedded 8 1 256 ;;
         embedded-groups) printed Replication.Embedded 8 48 4096 ;;
         idle) printed Replication.Embedded idle 10000 ;;
-        restart) recovery 1000000 256 5 ;;
+        restart) recovery 1000000 256 20 ;;
         snapshot) recovery 1000000 1000 1 ;;
         *)
             echo "There is no measurement '$name': see the list in $0." >&2
