@@ -47,7 +47,7 @@ for name in "$@"; do
         flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 1000 ;;
         flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 5000 ;;
         sizes) puts --systems replication,etcd,redis,bound --clients 256,4x64 --warm-up 16 --value-size 16,128,256,1024 ;;
-        groups) puts --clients 256,4x64 --warm-up 20 --value-size 16,256 --groups 48 ;;
+        groups) puts --clients 256,4x64 --warm-up 60 --value-size 16,256 --groups 48 ;;
         gets) gets --systems replication,etcd --operations get --warm-up 18 ;;
         gets-absent) gets --systems replication,etcd --operations get --warm-up 18 --stored-keys 0 ;;
         follower-gets) gets --systems replication --operations get,follower-get,local-get --warm-up 30 ;;
