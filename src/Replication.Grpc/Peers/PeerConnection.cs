@@ -67,8 +67,10 @@ internal sealed class PeerConnection : IDisposable
     public async Task SendAllAsync(Action lost, CancellationToken stopping)
     {
         using PooledWriter frames = new();
-        while (await _queue.WaitAsync(stopping).ConfigureAwait(false))
+        using CancellationTokenRegistration stop = stopping.Register(_queue.AskForLife);
+        while (await _queue.WaitAsync().ConfigureAwait(false))
         {
+            stopping.ThrowIfCancellationRequested();
             if (_queue.TakeLoss())
             {
                 lost();

@@ -83,9 +83,10 @@ internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMa
     public bool TakeLoss() => Interlocked.Exchange(ref _hasLost, 0) != 0;
 
     /// <summary>Waits until there is a message; false if there won't be one any more.</summary>
-    public ValueTask<bool> WaitAsync(CancellationToken cancellationToken) => _next < _taken.Length
-        ? new ValueTask<bool>(true)
-        : _channel.Reader.WaitToReadAsync(cancellationToken);
+    /// <remarks>A wait that can be cancelled would be an object for each write: <see cref="AskForLife"/> ends
+    /// it.</remarks>
+    public ValueTask<bool> WaitAsync() =>
+        _next < _taken.Length ? new ValueTask<bool>(true) : _channel.Reader.WaitToReadAsync();
 
     /// <summary>Has the peer asked for a sign of life.</summary>
     public void AskForLife() => _channel.Writer.TryWrite([]);

@@ -18,10 +18,10 @@ public sealed class LogAllocationTests : IDisposable
     public void Dispose() => _directory.Delete(recursive: true);
 
     [Theory]
-    [InlineData(false, false, 256)]
-    [InlineData(false, true, 256)]
-    [InlineData(true, false, 768)]
-    [InlineData(true, true, 768)]
+    [InlineData(false, false, 0)]
+    [InlineData(false, true, 0)]
+    [InlineData(true, false, 576)]
+    [InlineData(true, true, 576)]
     public void Nothing_for_an_entry_and_little_for_a_flush(bool isFaster, bool isDirect, long flushBytesMax)
     {
         using WriteAheadLog log = WriteAheadLog.Open(

@@ -55,13 +55,13 @@ public class PeerQueueTests
     public async Task Who_waits_hears_once_of_what_is_added_together()
     {
         PeerQueue queue = new(PeerStream.Control, 100, long.MaxValue);
-        ValueTask<bool> wait = queue.WaitAsync(CancellationToken.None);
+        ValueTask<bool> wait = queue.WaitAsync();
         queue.Add([Message, Message]);
         Assert.True(await wait);
         Assert.True(queue.TryTake(out _));
-        Assert.True(await queue.WaitAsync(CancellationToken.None));
+        Assert.True(await queue.WaitAsync());
         Assert.True(queue.TryTake(out _));
-        Assert.False(queue.WaitAsync(CancellationToken.None).AsTask().IsCompleted);
+        Assert.False(queue.WaitAsync().AsTask().IsCompleted);
     }
 
     [Fact]

@@ -53,6 +53,13 @@ internal static class CallHold
         }
 
         // What a caller does after a call that ends within this one may hold calls itself.
+        if (held is [var (only, stepBy)])
+        {
+            held.Clear();
+            StartNow(only, stepBy);
+            return;
+        }
+
         _held = null;
         foreach ((LoopInbox inbox, StepBy by) in held)
         {

@@ -18,7 +18,7 @@ internal sealed class WalLoop : IPollingWriter
     private readonly ProcessorOffer _offer;
     private readonly BusyPoll? _poll;
     private Instant _hintAt = Instant.Never;
-    private IReadOnlyList<LoopInbox> _executors = [];
+    private LoopInbox[] _executors = [];
 
     public WalLoop(
         WriteAheadLog log, RecordLogOptions options, MonotonicClock clock, bool polls, Action<Exception> failed)
@@ -52,7 +52,7 @@ internal sealed class WalLoop : IPollingWriter
 
     /// <summary>Starts the thread.</summary>
     /// <param name="executors">The inboxes of the executors whose batches come here.</param>
-    public void Start(IReadOnlyList<LoopInbox> executors)
+    public void Start(LoopInbox[] executors)
     {
         _executors = executors;
         Array.ForEach(_syncers, syncer => syncer.Start());

@@ -17,7 +17,7 @@ internal sealed class SegmentFiles : IDisposable
 
     private readonly IFileSystem _files;
     private readonly string _directory;
-    private readonly SortedSet<long> _unsynced = [];
+    private readonly List<long> _unsynced = [];
     private readonly SegmentSyncHandles _syncHandles;
     private readonly byte[] _zeros;
     private readonly bool _writesDirect;
@@ -74,14 +74,14 @@ internal sealed class SegmentFiles : IDisposable
             long segment = Geometry.SegmentOf(address);
             long offset = Geometry.OffsetInSegment(address);
             int count = (int)Math.Min(source.Length, Geometry.SegmentBytes - offset);
-            IFile file = FileOf(segment);
+            IFile file = _open.GetValueOrDefault(segment) ?? Create(segment);
             if (_syncHandles.Lacks(segment))
             {
                 _syncHandles.Open(segment, FileName(segment));
             }
 
             Write(file, offset, source[..count]);
-            _unsynced.Add(segment);
+            NoteUnsynced(segment);
             GrowAhead(segment, file, offset + count, count);
             address += count;
             source = source[count..];
@@ -147,7 +147,7 @@ internal sealed class SegmentFiles : IDisposable
         {
             _open[segment].SetLength(offset);
             _tail = (-1, 0);
-            _unsynced.Add(segment);
+            NoteUnsynced(segment);
         }
     }
 
@@ -211,15 +211,11 @@ internal sealed class SegmentFiles : IDisposable
             && long.TryParse(name.AsSpan(Prefix.Length), NumberStyles.None, CultureInfo.InvariantCulture, out segment);
     }
 
-    private IFile FileOf(long segment)
+    private IFile Create(long segment)
     {
-        if (!_open.TryGetValue(segment, out IFile? file))
-        {
-            file = _files.Open(FileName(segment), FileOpenMode.ExistingOrNew);
-            _directoryUnsynced = true;
-            Replace(open => open.Add(segment, file));
-        }
-
+        IFile file = _files.Open(FileName(segment), FileOpenMode.ExistingOrNew);
+        _directoryUnsynced = true;
+        Replace(open => open.Add(segment, file));
         return file;
     }
 
@@ -232,6 +228,14 @@ internal sealed class SegmentFiles : IDisposable
         else
         {
             file.Write(offset, source);
+        }
+    }
+
+    private void NoteUnsynced(long segment)
+    {
+        if (!_unsynced.Contains(segment))
+        {
+            _unsynced.Add(segment);
         }
     }
 
