@@ -28,6 +28,8 @@ internal sealed record LoadOptions
           --warm-up SECONDS    load of each system before the first pass, from 0 to 600,
                                so that just-in-time compilers are done (default: 30)
           --value-size BYTES   from 8 to 1000000, with commas between (default: 256)
+          --put-keys NUMBER    keys that puts draw from, from 1 to 100000000, shared among the groups; with many,
+                               the stores grow all the time (default: 100000)
           --stored-keys NUMBER keys that are written first, for gets to find, from 0 to 1000000: for each value
                                size, 128 MiB at most, shared among the groups; 0: gets ask for the keys of
                                puts, which are absent without such a load (default: 100000)
@@ -65,6 +67,8 @@ internal sealed record LoadOptions
     public TimeSpan SystemWarmUp { get; private init; } = TimeSpan.FromSeconds(30);
 
     public IReadOnlyList<int> ValueBytes { get; private init; } = [256];
+
+    public int PutKeys { get; private init; } = 100_000;
 
     public int StoredKeys { get; private init; } = 100_000;
 
@@ -105,6 +109,7 @@ internal sealed record LoadOptions
                 {
                     ValueBytes = [.. value.Split(',').Select(size => Number(option, size, 8, 1_000_000))],
                 },
+                "--put-keys" => options with { PutKeys = Number(option, value, 1, 100_000_000) },
                 "--stored-keys" => options with { StoredKeys = Number(option, value, 0, 1_000_000) },
                 "--groups" => options with { Groups = Number(option, value, 1, 1000) },
                 "--lease-duration" => options with { LeaseMilliseconds = Number(option, value, 0, 1000) },

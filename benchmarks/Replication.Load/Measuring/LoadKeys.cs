@@ -4,22 +4,24 @@ using Replication.Load.Systems;
 namespace Replication.Load.Measuring;
 
 /// <summary>The keys that a load asks for, 11 bytes each. Gets have their own for each length of values, so that they
-/// find the same whatever else has run.</summary>
+/// find the same whatever else has run. The groups share them: a system with one store has as many as ours in
+/// all.</summary>
 internal sealed class LoadKeys(Workload load, LoadOptions options)
 {
-    private const int PutKeys = 100_000;
     private const int StoredBytesMax = 128 << 20;
     private const int WritersMin = 256;
-    private const int PrefixBytes = 5;
 
-    /// <summary>Gets how many there are in each store.</summary>
-    public int Count => !AreStored ? PutKeys
-        : Math.Max(1, Math.Min(options.StoredKeys, StoredBytesMax / load.ValueBytes) / options.Groups);
+    /// <summary>Gets how many there are for each group; at least a batch.</summary>
+    public int Count => Math.Max(load.Clients.BatchSize, AllCount / options.Groups);
 
     private bool AreStored => load.Operation != StoreCall.Put && options.StoredKeys > 0;
 
-    /// <summary>Makes a key that of a number below <see cref="Count"/>.</summary>
-    public static void Number(byte[] key, int number) => number.TryFormat(key.AsSpan(PrefixBytes), out _, "d6");
+    private int AllCount =>
+        AreStored ? Math.Min(options.StoredKeys, StoredBytesMax / load.ValueBytes) : options.PutKeys;
+
+    /// <summary>Makes a key that of a number below <see cref="Count"/>, in the group of a client.</summary>
+    public void Number(byte[] key, int client, int number) => ((number * options.Groups) + (client % options.Groups))
+        .TryFormat(key.AsSpan(AreStored ? ^6.. : ^8..), out _, AreStored ? "d6" : "d8");
 
     /// <summary>Gets a key, whose number <see cref="Number"/> changes.</summary>
     public byte[] NewKey() => Encoding.ASCII.GetBytes(AreStored ? $"{load.ValueBytes:x5}000000" : "key00000000");
@@ -43,7 +45,7 @@ internal sealed class LoadKeys(Workload load, LoadOptions options)
             byte[] key = NewKey();
             for (int number = client / options.Groups; number < Count; number += writersOfStore)
             {
-                Number(key, number);
+                Number(key, client, number);
                 if (!await clients.PutAsync(client, key, value))
                 {
                     throw new InvalidOperationException($"{system.Name} didn't store key {number} for the gets.");

@@ -112,7 +112,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
         KeyValuePair<byte[], byte[]>[] puts = NewPuts();
         while (!stop.IsCancellationRequested)
         {
-            Fill(puts, random);
+            Fill(client, puts, random);
             await CallAsync(clients, client, puts, Stopwatch.GetTimestamp());
         }
     }
@@ -130,7 +130,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
             int client = free.Take(CancellationToken.None);
             calls[client].GetAwaiter().GetResult();
             KeyValuePair<byte[], byte[]>[] puts = NewPuts();
-            Fill(puts, random);
+            Fill(client, puts, random);
             calls[client] = Task.Run(() => ServeAsync(client, puts, came), CancellationToken.None);
         }
 
@@ -174,12 +174,12 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
         KeyValuePair.Create(_keys.NewKey(), new byte[load.ValueBytes]))];
 
     // Each put of a batch has its own range of keys: etcd refuses a batch that sets one twice.
-    private void Fill(KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
+    private void Fill(int client, KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
     {
         int keys = _keys.Count;
         for (int i = 0; i < puts.Length; i++)
         {
-            LoadKeys.Number(puts[i].Key, random.Next(keys * i / puts.Length, keys * (i + 1) / puts.Length));
+            _keys.Number(puts[i].Key, client, random.Next(keys * i / puts.Length, keys * (i + 1) / puts.Length));
             BitConverter.TryWriteBytes(puts[i].Value, random.Next());
         }
     }

@@ -6,7 +6,7 @@ internal interface IElectedSystem : ILoadedSystem
     /// <summary>Sets a key by way of whoever leads; true if it was acknowledged.</summary>
     Task<bool> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken);
 
-    /// <summary>Gets the leader's term: it grows with each election.</summary>
+    /// <summary>Gets the leader's term, of several groups the sum: it grows with each election.</summary>
     Task<long> TermAsync();
 
     /// <summary>Gets what the nodes have logged of elections and of trouble, node by node, without stack traces; none

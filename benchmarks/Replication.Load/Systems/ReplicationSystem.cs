@@ -97,9 +97,11 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
             times.Values.Aggregate(TimeSpan.Zero, (sum, time) => sum + time), times.GetValueOrDefault(_leader));
     }
 
-    public async Task<long> TermAsync() =>
-        (await _client!.ViewAsync(await _client.WaitForLeaderAsync(Patience)))?.Term
-            ?? throw new InvalidOperationException("The leader doesn't tell its term.");
+    public async Task<long> TermAsync()
+    {
+        _leader = await _client!.WaitForLeaderAsync(Patience);
+        return (await Task.WhenAll(Stores.Select(ViewWithLeaderAsync))).Sum(view => view.Term);
+    }
 
     public IEnumerable<string> ElectionLog() =>
         from id in _cluster!.NodeIds
@@ -144,14 +146,19 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
     /// <summary>Finds the node that leads a store, or the first that doesn't.</summary>
     private async Task<Uri> TargetAsync(string store, bool isAtFollower)
     {
+        int leader = (await ViewWithLeaderAsync(store)).Leader;
+        return _cluster!.Addresses[isAtFollower ? _cluster.NodeIds.First(id => id != leader) : leader];
+    }
+
+    private async Task<NodeView> ViewWithLeaderAsync(string store)
+    {
         using CancellationTokenSource limit = new(Patience);
         using NodeApi node = new(_leader, _cluster!.Addresses[_leader], store);
         while (true)
         {
-            if (await node.TryViewAsync() is { Leader: > 0 and var leader })
+            if (await node.TryViewAsync() is { Leader: > 0 } view)
             {
-                return _cluster.Addresses[
-                    isAtFollower ? _cluster.NodeIds.First(id => id != leader) : leader];
+                return view;
             }
 
             await Task.Delay(20, limit.Token);
