@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
-(($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups gets gets-absent follower-gets history failover failover-leases \
+(($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups large growing gets gets-absent follower-gets history failover failover-leases \
     memory embedded embedded-one embedded-groups idle restart snapshot half-hour
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
@@ -48,6 +48,8 @@ for name in "$@"; do
         flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 5000 ;;
         sizes) puts --systems replication,etcd,redis,bound --clients 256,4x64 --warm-up 16 --value-size 16,128,256,1024 ;;
         groups) puts --clients 256,4x64 --warm-up 60 --value-size 16,256 --groups 48 ;;
+        large) load --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 5 --seconds 20 --warm-up 0 --failovers 0 ;;
+        growing) load --systems replication --operations put --clients 4x1x64 --put-keys 100000000 --passes 3 --seconds 20 --warm-up 0 --failovers 0 ;;
         gets) gets --systems replication,etcd --operations get --warm-up 18 ;;
         gets-absent) gets --systems replication,etcd --operations get --warm-up 18 --stored-keys 0 ;;
         follower-gets) gets --systems replication --operations get,follower-get,local-get --warm-up 30 ;;

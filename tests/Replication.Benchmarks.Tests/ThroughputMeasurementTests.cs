@@ -113,6 +113,25 @@ public class ThroughputMeasurementTests
     }
 
     [Fact]
+    public async Task Groups_share_the_keys_of_puts_and_none_is_in_two()
+    {
+        LoadOptions options = LoadOptions.Parse(["--groups", "3", "--put-keys", "12"]);
+        ConcurrentDictionary<(int Group, string Key), bool> written = new();
+        AnsweringSystem system = new(async (client, keys) =>
+        {
+            await Task.Yield();
+            return written[(client % 3, keys[0])] = true;
+        });
+
+        await WarmUpUntilAsync(
+            new ThroughputMeasurement(system, new Workload(StoreCall.Put, new ClientShape(6, 0), 16), options),
+            () => written.Count >= 12);
+
+        Assert.Equal(
+            Enumerable.Range(0, 12).Select(key => $"key{key:d8}"), written.Keys.Select(put => put.Key).Order());
+    }
+
+    [Fact]
     public Task Gets_are_not_measured_if_a_key_could_not_be_written() => Assert.ThrowsAsync<InvalidOperationException>(
         () => new LoadKeys(new Workload(StoreCall.Get, new ClientShape(1, 0), 256), LoadOptions.Parse([]))
             .StoreAsync(new AnsweringSystem((_, _) => Task.FromResult(false))));
