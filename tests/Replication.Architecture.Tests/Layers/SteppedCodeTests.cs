@@ -19,6 +19,7 @@ public sealed class SteppedCodeTests
         "Replication.Log.ReplicatedLog",
         "Replication.Sessions.ClientSession",
         "Replication.Storage.Engine.Snapshots.SnapshotGate",
+        "Replication.Storage.Engine.Snapshots.SnapshotUses",
         "Replication.Storage.Identity.DataDirectory",
     ];
 

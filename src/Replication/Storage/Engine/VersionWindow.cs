@@ -22,7 +22,7 @@ internal sealed class VersionWindow
     /// <summary>Creates a window that begins at a moment.</summary>
     /// <param name="length">How long it is.</param>
     /// <param name="begin">The moment before which nothing is known.</param>
-    /// <param name="tree">Loses the keys whose tombstones are out of the window.</param>
+    /// <param name="tree">Loses the keys whose tombstones are out of the window, and gets its nodes back.</param>
     /// <param name="ledger">Hears of versions that nobody needs.</param>
     public VersionWindow(TimeSpan length, HybridTimestamp begin, VersionTree tree, ValueLedger ledger)
     {
@@ -55,7 +55,7 @@ internal sealed class VersionWindow
             return;
         }
 
-        _retired.Enqueue(new RetiredGate(Gate, floor));
+        _retired.Enqueue(new RetiredGate(Gate, floor, _tree.Nodes.Retired));
         Gate = new SnapshotGate();
         Floor = floor;
     }
@@ -67,6 +67,7 @@ internal sealed class VersionWindow
         while (_retired.TryPeek(out RetiredGate oldest) && oldest.Gate.TryShut())
         {
             PruneFloor = oldest.FloorAfter;
+            _tree.Nodes.Release(oldest.RetiredNodes);
             _retired.Dequeue();
         }
     }
@@ -127,5 +128,5 @@ internal sealed class VersionWindow
         }
     }
 
-    private readonly record struct RetiredGate(SnapshotGate Gate, HybridTimestamp FloorAfter);
+    private readonly record struct RetiredGate(SnapshotGate Gate, HybridTimestamp FloorAfter, long RetiredNodes);
 }

@@ -9,6 +9,8 @@ namespace Replication.Tests.Storage.Engine;
 public sealed class ValueLedgerTests
 {
     private const int Writes = 200;
+    private static readonly byte[][] Values =
+        [.. Enumerable.Range(0, 256).Select(fill => Enumerable.Repeat((byte)fill, 4096).ToArray())];
 
     [Fact]
     public void Overwritten_versions_do_not_stay_in_memory_though_there_is_room_for_values()
@@ -121,26 +123,86 @@ public sealed class ValueLedgerTests
     [Fact]
     public void A_version_whose_value_a_reader_keeps_is_never_used_again()
     {
-        VersionPool pool = new(1 << 30);
-        byte[] value = new byte[96];
-        for (int round = 0; round < 3000; round++)
-        {
-            KeyVersion[] versions = [.. Enumerable.Range(0, 500).Select(
-                _ => pool.Create([1], new KeyValueMutation(default, value, false), new LogIndex(1), default))];
-            Array.ForEach(versions, version => version.Evict());
-            using Barrier together = new(2);
-            Thread reader = new(() =>
-            {
-                together.SignalAndWait();
-                Array.ForEach(versions, version => version.Keep(value));
-            });
-            reader.Start();
-            together.SignalAndWait();
+        VersionPool pool = new(1 << 20);
+        KeyVersion version = Create(pool, 1);
+        version.Evict();
+        version.Keep(new byte[4096]);
 
-            Assert.DoesNotContain(versions, pool.TryTake);
-            reader.Join();
-        }
+        pool.Evict(version);
+
+        Assert.Equal((false, 0), (pool.TryTake(version), pool.EvictedBytes));
     }
+
+    [Theory]
+    [InlineData(false, 128)]
+    [InlineData(true, 0)]
+    public void The_memory_of_an_evicted_value_is_used_again_unless_a_checkpoint_copies_it(bool isCopied, int bytes)
+    {
+        KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.3, ValueCacheBytesMax = 1 };
+        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        KeyVersion[] versions = [Write(ledger, 1), Write(ledger, 2)];
+        ValueHandOver handOver = ledger.HandOver();
+        handOver.Written = LandedChunk.Of(versions, handOver.FirstPlace);
+        ledger.Land(handOver);
+        ledger.Kill(versions[1]);
+        ledger.Compact(steps: isCopied ? 1 : 0, copyBytesMax: 1 << 20);
+
+        ledger.Evict(steps: 10);
+
+        Assert.Equal((isCopied, false), (versions[0].IsMoving, versions[0].IsCached));
+        Assert.Equal(bytes, ledger.Pool.EvictedBytes);
+    }
+
+    [Theory]
+    [InlineData(16, 16 * 4096)]
+    [InlineData(17, 0)]
+    public void Evicted_memory_that_no_write_took_goes_with_the_next_checkpoint_if_it_is_much(int values, int kept)
+    {
+        KeyValueEngineOptions options = new() { ValueCacheBytesMax = 1 };
+        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        Array.ForEach([.. Enumerable.Range(0, values).Select(_ => Create(ledger.Pool, 1))], ledger.Pool.Evict);
+
+        Land(ledger, ledger.HandOver());
+
+        Assert.Equal(kept, ledger.Pool.EvictedBytes);
+    }
+
+    [Fact]
+    public void Who_reads_a_value_while_it_is_evicted_never_gets_the_next_one_of_that_memory()
+    {
+        VersionPool pool = new(1 << 20);
+        KeyVersion newest = Create(pool, 0);
+        long reads = 0;
+        int wrong = 0;
+        bool stop = false;
+        Thread reader = new(() =>
+        {
+            while (!Volatile.Read(ref stop))
+            {
+                KeyVersion version = Volatile.Read(ref newest);
+                if (version.TryRead(out ReadOnlyMemory<byte> value))
+                {
+                    wrong += value.Span.ContainsAnyExcept((byte)version.Index.Value) ? 1 : 0;
+                    Interlocked.Increment(ref reads);
+                }
+            }
+        });
+        reader.Start();
+        for (int index = 1; index < 200_000 || (index < 100_000_000 && Volatile.Read(ref reads) < 1000); index++)
+        {
+            pool.Evict(newest);
+            Volatile.Write(ref newest, Create(pool, index));
+            Thread.SpinWait(index % 16);
+        }
+
+        Volatile.Write(ref stop, true);
+        reader.Join();
+        Assert.Equal(0, wrong);
+        Assert.InRange(reads, 1000, long.MaxValue);
+    }
+
+    private static KeyVersion Create(VersionPool pool, int index) => pool.Create(
+        [1], new KeyValueMutation(default, Values[(byte)index], false), new LogIndex(index), default);
 
     private static KeyVersion Write(ValueLedger ledger, long index)
     {

@@ -5,14 +5,15 @@ using Replication.Storage.Engine.Values;
 
 namespace Replication.Storage.Engine.Snapshots;
 
-/// <summary>A captured moment. Holds, until disposed, the addresses and versions that it may need.</summary>
+/// <summary>A captured moment. Holds the addresses, versions and nodes that it may need, until it is disposed and
+/// no read is under way.</summary>
 internal sealed class EngineSnapshot : IKeyValueSnapshot
 {
     private readonly TreeNode _root;
     private readonly ValueReader _values;
     private readonly SnapshotGate _addressGate;
     private readonly SnapshotGate? _versionGate;
-    private int _disposed;
+    private SnapshotUses _uses;
 
     /// <summary>Creates a snapshot whose gates were entered.</summary>
     /// <param name="root">The tree.</param>
@@ -42,55 +43,86 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
     /// <inheritdoc/>
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
-        ObjectDisposedException.ThrowIf(_disposed != 0, this);
+        using Read read = new(this);
         return TryRead(VersionTree.Find(_root, key), out record);
     }
 
     /// <inheritdoc/>
-    bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key) =>
-        Visible(VersionTree.Find(_root, key)) is { IsTombstone: false, IsCached: false };
+    bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key)
+    {
+        using Read read = new(this);
+        return Visible(VersionTree.Find(_root, key)) is { IsTombstone: false, IsCached: false };
+    }
 
     /// <inheritdoc/>
     public IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before)
     {
-        TreeCursor cursor = new(_root, from.Span);
-        while (MoveNext(ref cursor, before.Span))
+        TreeCursor cursor = CursorBefore(from.Span);
+        while (TryReadNext(ref cursor, before.Span, out KeyValueRecord record))
         {
-            if (TryRead(cursor.Current, out KeyValueRecord record))
-            {
-                yield return record;
-            }
+            yield return record;
         }
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
-        if (SnapshotGate.IsFirst(ref _disposed))
+        if (_uses.Close())
         {
-            _addressGate.Leave();
-            _versionGate?.Leave();
+            LeaveGates();
         }
     }
 
-    private bool TryRead(KeyVersion? head, out KeyValueRecord record)
+    private TreeCursor CursorBefore(ReadOnlySpan<byte> from)
     {
-        // A lasting state is read once, to be sent away: it must not push out what others read again and again.
-        bool found = _values.TryRead(Visible(head), out record, isKept: _versionGate is not null);
-
-        // Disposed meanwhile by another thread, it held back nothing: what was read may be of another version.
-        Volatile.ReadBarrier();
-        ObjectDisposedException.ThrowIf(_disposed != 0, this);
-        return found;
+        using Read read = new(this);
+        return new TreeCursor(_root, from);
     }
 
-    private bool MoveNext(ref TreeCursor cursor, ReadOnlySpan<byte> before)
+    private bool TryReadNext(ref TreeCursor cursor, ReadOnlySpan<byte> before, out KeyValueRecord record)
     {
-        ObjectDisposedException.ThrowIf(_disposed != 0, this);
-        return cursor.MoveNext()
-            && (before.IsEmpty || cursor.Key.SequenceCompareTo(before) < 0);
+        using Read read = new(this);
+        while (cursor.MoveNext() && (before.IsEmpty || cursor.Key.SequenceCompareTo(before) < 0))
+        {
+            if (TryRead(cursor.Current, out record))
+            {
+                return true;
+            }
+        }
+
+        record = default;
+        return false;
     }
+
+    // A lasting state is read once, to be sent away: it must not push out what others read again and again.
+    private bool TryRead(KeyVersion? head, out KeyValueRecord record) =>
+        _values.TryRead(Visible(head), out record, isKept: _versionGate is not null);
 
     // A frozen root has the versions to see. Any other goes on with the owner, who puts newer ones before them.
     private KeyVersion? Visible(KeyVersion? head) => _versionGate is null ? head : head?.At(Timestamp);
+
+    private void LeaveGates()
+    {
+        _addressGate.Leave();
+        _versionGate?.Leave();
+    }
+
+    private readonly ref struct Read
+    {
+        private readonly EngineSnapshot _snapshot;
+
+        public Read(EngineSnapshot snapshot)
+        {
+            ObjectDisposedException.ThrowIf(!snapshot._uses.TryBegin(), snapshot);
+            _snapshot = snapshot;
+        }
+
+        public void Dispose()
+        {
+            if (_snapshot._uses.End())
+            {
+                _snapshot.LeaveGates();
+            }
+        }
+    }
 }

@@ -32,10 +32,6 @@ internal sealed class SnapshotGate
     /// <summary>Leaves, once for each time it was entered.</summary>
     public void Leave() => Interlocked.Decrement(ref _inside);
 
-    /// <summary>Tells the first caller from all others, whichever threads they are on.</summary>
-    /// <param name="mark">0 before the first call.</param>
-    public static bool IsFirst(ref int mark) => Interlocked.Exchange(ref mark, 1) == 0;
-
     /// <summary>Shuts the gate if nobody is inside.</summary>
     /// <returns>Whether it is shut.</returns>
     public bool TryShut() =>

@@ -47,13 +47,8 @@ internal sealed class KeyVersion
         _isShared = true;
     }
 
-    /// <summary>Creates a version without content, for <see cref="Write"/>.</summary>
-    /// <param name="memory">Where its values will lie.</param>
-    public KeyVersion(byte[] memory)
-    {
-        Key = [];
-        _value = memory;
-    }
+    /// <summary>Creates a version without content or memory, for <see cref="Take"/> and <see cref="Write"/>.</summary>
+    public KeyVersion() => Key = [];
 
     public byte[] Key { get; private set; }
 
@@ -107,6 +102,9 @@ internal sealed class KeyVersion
 
     private int ValueLength { get; set; }
 
+    /// <summary>Gives it the memory where its values will lie; while nobody sees it.</summary>
+    public void Take(byte[] memory) => _value = memory;
+
     /// <summary>Gives it its content; while nobody sees it.</summary>
     /// <param name="key">The key; shared with the tree.</param>
     /// <param name="value">The value; copied.</param>
@@ -130,17 +128,33 @@ internal sealed class KeyVersion
     /// <summary>Has <see cref="IsShared"/> set, for good.</summary>
     public void Share() => _isShared = true;
 
-    /// <summary>Gets the value while it is in memory.</summary>
-    /// <param name="value">The value; unless this version <see cref="IsShared"/>, its bytes change once nobody sees
-    /// it.</param>
+    /// <summary>Gets the value while it is in memory, for the worker who was handed this version.</summary>
+    /// <param name="value">The value; its bytes may change once the worker is done.</param>
     /// <returns>False for a tombstone, and for a value that must be read from the log.</returns>
     public bool TryGetCached(out ReadOnlyMemory<byte> value)
     {
         byte[]? cached = Volatile.Read(ref _value);
-        value = cached is null ? default
-            : cached.Length == ValueLength ? cached
-            : new ReadOnlyMemory<byte>(cached, _offset, ValueLength);
+        value = cached is null ? default : new ReadOnlyMemory<byte>(cached, _offset, ValueLength);
         return cached is not null;
+    }
+
+    /// <summary>Reads the value while it is in memory; from any thread.</summary>
+    /// <param name="value">The value, in bytes that never change.</param>
+    /// <returns>False for a tombstone, and for a value that must be read from the log.</returns>
+    public bool TryRead(out ReadOnlyMemory<byte> value)
+    {
+        if (Volatile.Read(ref _value) is not { } cached)
+        {
+            value = default;
+            return false;
+        }
+
+        value = new ReadOnlyMemory<byte>(cached, _offset, ValueLength);
+        value = IsShared ? value : value.ToArray();
+
+        // Memory that was given up meanwhile may have got another value; it never comes back to a version that is seen.
+        Volatile.ReadBarrier();
+        return ReferenceEquals(cached, Volatile.Read(ref _value));
     }
 
     /// <summary>Has the value in memory again; from any thread.</summary>
@@ -152,7 +166,18 @@ internal sealed class KeyVersion
     }
 
     /// <summary>Lets go of the value in memory; only once it is durable at its address.</summary>
-    public void Evict() => Volatile.Write(ref _value, null);
+    /// <returns>The memory, if other values may be written into it as far as readers are concerned.</returns>
+    public byte[]? Evict()
+    {
+        // In this order: a reader that keeps the value first says that it is shared.
+        byte[]? memory = Volatile.Read(ref _value);
+        memory = IsShared ? null : memory;
+        Volatile.Write(ref _value, null);
+
+        // Whoever sees other bytes there sees this too.
+        Volatile.WriteBarrier();
+        return memory;
+    }
 
     /// <summary>Has the processor fetch the value, if that is in memory.</summary>
     public void FetchValue() => Prefetch.Bytes(_value, ValueLength);

@@ -20,13 +20,9 @@ internal sealed class TreeBranch : TreeNode
         KeysChanged(bounds.Length);
     }
 
-    private TreeBranch(long batch, TreeBranch original)
-        : base(batch, original)
-    {
-        Count = original.Count;
-        _bounds = original._bounds;
-        _children = original._children;
-    }
+    /// <summary>Creates a branch without children, for <see cref="CopyFrom"/>.</summary>
+    public TreeBranch(long batch)
+        : base(batch) => _bounds = [];
 
     /// <summary>Gets or sets a child; set by the owning batch only.</summary>
     public TreeNode this[int index]
@@ -89,5 +85,19 @@ internal sealed class TreeBranch : TreeNode
         KeysChanged(_bounds.Length);
     }
 
-    private protected override TreeNode Copy(long batch) => new TreeBranch(batch, this);
+    /// <inheritdoc/>
+    public override void CopyFrom(TreeNode original, long batch)
+    {
+        base.CopyFrom(original, batch);
+        _bounds = ((TreeBranch)original)._bounds;
+        _children = ((TreeBranch)original)._children;
+    }
+
+    /// <inheritdoc/>
+    public override void Vacate()
+    {
+        base.Vacate();
+        _bounds = [];
+        _children = default;
+    }
 }

@@ -11,13 +11,6 @@ internal sealed class TreeLeaf : TreeNode
     {
     }
 
-    private TreeLeaf(long batch, TreeLeaf original)
-        : base(batch, original)
-    {
-        Count = original.Count;
-        _keys = original._keys;
-    }
-
     /// <summary>Gets or sets the key at an index; set by the owning batch only, to one of the same bytes.</summary>
     public TreeKey this[int index]
     {
@@ -63,7 +56,19 @@ internal sealed class TreeLeaf : TreeNode
     /// <inheritdoc/>
     public override void Append(TreeNode right, byte[] bound) => Add(((TreeLeaf)right)._keys[..right.Count]);
 
-    private protected override TreeNode Copy(long batch) => new TreeLeaf(batch, this);
+    /// <inheritdoc/>
+    public override void CopyFrom(TreeNode original, long batch)
+    {
+        base.CopyFrom(original, batch);
+        _keys = ((TreeLeaf)original)._keys;
+    }
+
+    /// <inheritdoc/>
+    public override void Vacate()
+    {
+        base.Vacate();
+        _keys = default;
+    }
 
     private void Add(ReadOnlySpan<TreeKey> keys)
     {

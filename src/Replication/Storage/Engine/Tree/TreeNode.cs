@@ -3,7 +3,8 @@ using System.Runtime.CompilerServices;
 
 namespace Replication.Storage.Engine.Tree;
 
-/// <summary>A node of the tree. Written in place only by the batch that made it; frozen from then on.</summary>
+/// <summary>A node of the tree. Written in place only by the batch that made it; unchanged from then on, for as long
+/// as anybody may see it.</summary>
 /// <remarks>Each key is an object of its own, which a search would wait for. So the node holds the head of each: four
 /// bytes behind the prefix that all share (Graefe and Larson, "B-tree indexes and CPU caches", 2001).</remarks>
 internal abstract class TreeNode
@@ -16,16 +17,8 @@ internal abstract class TreeNode
 
     private protected TreeNode(long batch) => Batch = batch;
 
-    private protected TreeNode(long batch, TreeNode original)
-    {
-        Batch = batch;
-        KeyCount = original.KeyCount;
-        _prefix = original._prefix;
-        _heads = original._heads;
-    }
-
     /// <summary>Gets the batch that may write this node in place.</summary>
-    public long Batch { get; }
+    public long Batch { get; private set; }
 
     /// <summary>Gets how many keys a leaf has, or how many children a branch.</summary>
     public int Count { get; private protected set; }
@@ -39,8 +32,18 @@ internal abstract class TreeNode
     /// <summary>Gets a key of a leaf, or the bound between a branch's child of this index and the next.</summary>
     public abstract byte[] KeyAt(int index);
 
-    /// <summary>Gets a node that a batch may write in place: this one, or a copy.</summary>
-    public TreeNode Own(long batch) => Batch == batch ? this : Copy(batch);
+    /// <summary>Becomes a copy of a node of its kind; while nobody sees it.</summary>
+    /// <param name="original">The node.</param>
+    /// <param name="batch">The batch that may write the copy.</param>
+    public virtual void CopyFrom(TreeNode original, long batch)
+    {
+        (Batch, Count, KeyCount) = (batch, original.Count, original.KeyCount);
+        _prefix = original._prefix;
+        _heads = original._heads;
+    }
+
+    /// <summary>Lets go of all that it holds; once nobody sees it.</summary>
+    public virtual void Vacate() => (Count, KeyCount, _prefix) = (0, 0, default);
 
     /// <summary>Moves the upper part to a new node on the right.</summary>
     /// <param name="at">How many stay.</param>
@@ -51,8 +54,6 @@ internal abstract class TreeNode
     /// <param name="right">It.</param>
     /// <param name="bound">Its lower bound.</param>
     public abstract void Append(TreeNode right, byte[] bound);
-
-    private protected abstract TreeNode Copy(long batch);
 
     /// <summary>Gives the index of a key, or the complement of where it would be.</summary>
     private protected int Search(ReadOnlySpan<byte> key)

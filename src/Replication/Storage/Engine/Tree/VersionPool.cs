@@ -8,7 +8,8 @@ namespace Replication.Storage.Engine.Tree;
 /// <remarks>
 /// A version lives until its key is written again: by then it is old, and to collect old objects is what costs a
 /// garbage collector most. So they are used again, with the memory of their values, to which the new ones are copied.
-/// Large values are not: they cost little for each byte. For the engine's owner.
+/// So is the memory of values that are evicted. Large values are not: they cost little for each byte. For the engine's
+/// owner.
 /// </remarks>
 /// <param name="bytesMax">The most bytes of memory that wait to be used again.</param>
 internal sealed class VersionPool(long bytesMax)
@@ -29,10 +30,17 @@ internal sealed class VersionPool(long bytesMax)
 
     // By steps of memory; the last is used first.
     private readonly List<KeyVersion>?[] _free = new List<KeyVersion>?[Lengths];
+    private readonly Stack<KeyVersion> _withoutMemory = new();
+
+    // By steps; made with the first eviction, which most stores never have.
+    private Stack<byte[]>?[] _evicted = [];
     private LogIndex _frozenAt;
 
-    /// <summary>Gets the bytes of memory that wait to be used again.</summary>
+    /// <summary>Gets the bytes of versions that wait to be used again, with their memory.</summary>
     public long Bytes { get; private set; }
+
+    /// <summary>Gets the bytes of evicted values whose memory waits for new ones.</summary>
+    public long EvictedBytes { get; private set; }
 
     /// <summary>Makes a version.</summary>
     /// <param name="key">The key; shared with the tree.</param>
@@ -58,7 +66,7 @@ internal sealed class VersionPool(long bytesMax)
         }
         else
         {
-            version = new KeyVersion(new byte[steps * StepBytes]);
+            version = Assemble(steps);
         }
 
         version.Write(key, mutation.Value.Span, index, timestamp);
@@ -89,8 +97,7 @@ internal sealed class VersionPool(long bytesMax)
     /// <returns>Whether it will be used again; not if others hold on to it.</returns>
     public bool TryTake(KeyVersion version)
     {
-        // In this order: a reader that keeps the value first says that it is shared.
-        if (!version.IsCached || version.IsShared || version.Index <= _frozenAt)
+        if (version.IsShared || version.Index <= _frozenAt)
         {
             return false;
         }
@@ -99,19 +106,64 @@ internal sealed class VersionPool(long bytesMax)
         {
             // What waits mostly has lengths that are not written any more.
             Array.Clear(_free);
+            _withoutMemory.Clear();
             Bytes = 0;
         }
 
-        int steps = StepsOf(version.ValueBytes);
         version.Vacate();
+        if (!version.IsCached)
+        {
+            _withoutMemory.Push(version);
+            Bytes += VersionBytes;
+            return true;
+        }
+
+        int steps = StepsOf(version.ValueBytes);
         (_free[steps] ??= []).Add(version);
         Bytes += BytesOf(steps);
         return true;
     }
 
+    /// <summary>Evicts a value, and keeps its memory for a new one.</summary>
+    /// <param name="version">Durable, and not with the worker; readers may see it.</param>
+    public void Evict(KeyVersion version)
+    {
+        if (version.Evict() is { } memory)
+        {
+            _evicted = _evicted.Length > 0 ? _evicted : new Stack<byte[]>?[Lengths];
+            (_evicted[StepsOf(memory.Length)] ??= new()).Push(memory);
+            EvictedBytes += memory.Length;
+        }
+    }
+
+    /// <summary>A checkpoint has landed, and about as much as it wrote may be evicted: what is left of those before
+    /// goes, if it is much.</summary>
+    public void DropLeftovers()
+    {
+        if (EvictedBytes > bytesMax)
+        {
+            _evicted = [];
+            EvictedBytes = 0;
+        }
+    }
+
     /// <summary>Everything up to an entry may be seen from now on for as long as somebody likes.</summary>
     /// <param name="index">The last entry.</param>
     public void Freeze(LogIndex index) => _frozenAt = index;
+
+    private KeyVersion Assemble(int steps)
+    {
+        Bytes -= _withoutMemory.TryPop(out KeyVersion? version) ? VersionBytes : 0;
+        byte[]? memory = null;
+        if (steps < _evicted.Length && _evicted[steps]?.TryPop(out memory) == true)
+        {
+            EvictedBytes -= memory.Length;
+        }
+
+        version ??= new KeyVersion();
+        version.Take(memory ?? new byte[steps * StepBytes]);
+        return version;
+    }
 
     // A value is found by its version, and not every version that was fetched with many others has arrived.
     private static void FetchNext(List<KeyVersion> free)

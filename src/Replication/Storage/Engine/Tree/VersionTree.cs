@@ -3,9 +3,9 @@ namespace Replication.Storage.Engine.Tree;
 /// <summary>An ordered map from key to newest version: a B+tree that copies the path it writes where a reader could
 /// be hurt.</summary>
 /// <remarks>
-/// One owner writes; others read roots without locks, for as long as they hold them. A sealed root keeps its keys, but
-/// the newest version of a key is replaced in place: whoever reads a moment looks behind it. A frozen root keeps its
-/// versions too.
+/// One owner writes; others read roots without locks. A sealed root keeps its keys until its nodes are released
+/// (<see cref="Nodes"/>), but the newest version of a key is replaced in place: whoever reads a moment looks behind it.
+/// A frozen root keeps its versions too, and for good.
 /// </remarks>
 internal sealed class VersionTree
 {
@@ -30,6 +30,9 @@ internal sealed class VersionTree
 
     /// <summary>Gets what finds keys by their hash; for the owner.</summary>
     public KeyCache Cache => _cache;
+
+    /// <summary>Gets what uses replaced nodes again; for the owner.</summary>
+    public NodePool Nodes { get; } = new();
 
     /// <summary>Gets the newest root, sealed or not; for the owner.</summary>
     public TreeNode Root => _root;
@@ -177,8 +180,17 @@ internal sealed class VersionTree
     // A frozen root keeps the keys that it has, with their versions: whoever writes gets others.
     private TreeNode Own(TreeNode node)
     {
-        TreeNode own = node.Own(_batch);
-        if (node.Batch <= _frozenBatch && own is TreeLeaf leaf)
+        if (node.Batch == _batch)
+        {
+            return node;
+        }
+
+        TreeNode own = Nodes.Copy(node, _batch);
+        if (node.Batch > _frozenBatch)
+        {
+            Nodes.Retire(node);
+        }
+        else if (own is TreeLeaf leaf)
         {
             for (int i = 0; i < leaf.Count; i++)
             {

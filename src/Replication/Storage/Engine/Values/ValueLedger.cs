@@ -211,6 +211,7 @@ internal sealed class ValueLedger
             _landed.Add(chunk);
         }
 
+        Pool.DropLeftovers();
         CachedBytes += handOver.Batch.ValueBytes;
         InFlightBytes = 0;
         _lastLanded = handOver.Batch.Number;
@@ -243,14 +244,21 @@ internal sealed class ValueLedger
         Uncount(version);
         if (!Pool.TryTake(version))
         {
-            version.Evict();
+            Pool.Evict(version);
         }
     }
 
     private void Evict(KeyVersion version)
     {
         Uncount(version);
-        version.Evict();
+        if (version.IsMoving)
+        {
+            version.Evict();
+        }
+        else
+        {
+            Pool.Evict(version);
+        }
     }
 
     private void Uncount(KeyVersion version)

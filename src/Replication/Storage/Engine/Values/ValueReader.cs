@@ -24,9 +24,8 @@ internal sealed class ValueReader(IRecordLog log, string directory, ReadBackValu
             return false;
         }
 
-        ReadOnlyMemory<byte> value = !version.TryGetCached(out ReadOnlyMemory<byte> cached)
-            ? ReadFromLog(version, isKept)
-            : version.IsShared ? cached : cached.ToArray();
+        ReadOnlyMemory<byte> value =
+            version.TryRead(out ReadOnlyMemory<byte> cached) ? cached : ReadFromLog(version, isKept);
         record = new KeyValueRecord(version.Key, value, version.Index, version.Timestamp);
         return true;
     }
