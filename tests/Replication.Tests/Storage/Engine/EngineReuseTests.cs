@@ -87,6 +87,47 @@ public sealed class EngineReuseTests : IDisposable
         Assert.Equal([false, false, false, false, true, false], answers);
     }
 
+    [Fact]
+    public void A_get_that_waits_for_the_disk_holds_its_version_until_it_ends_though_its_snapshot_is_disposed()
+    {
+        InMemoryFileSystem disk = new();
+        InterceptingFileSystem files = new(disk, _ => { });
+        using EngineRig rig = new(
+            new CopyOnWriteEngineFactory(), KeyValueEngineSuite.Options(0, 1, 0.3), disk, seed: 1, files);
+        VersionPool pool = ((CopyOnWriteEngine)rig.Engine).Ledger.Pool;
+        rig.Apply(EngineRig.Put("a", "first"));
+        rig.Checkpoint();
+        rig.Engine.Publish();
+        IKeyValueSnapshot snapshot = rig.Engine.CaptureSnapshot();
+        long waitingMeanwhile = -1;
+        files.Reading = () =>
+        {
+            snapshot.Dispose();
+            rig.Apply(EngineRig.Put("a", "second"));
+            rig.Apply(EngineRig.Put("a", "third"));
+            rig.Engine.Publish();
+            waitingMeanwhile = pool.Bytes;
+        };
+
+        Assert.True(snapshot.TryGet("a"u8, out KeyValueRecord record));
+        rig.Engine.Publish();
+
+        Assert.Equal("first"u8, record.Value.Span);
+        Assert.Equal((0, 32 + 128), (waitingMeanwhile, pool.Bytes));
+    }
+
+    [Fact]
+    public void A_node_that_waits_to_be_used_again_holds_on_to_no_other()
+    {
+        NodePool pool = new();
+        TreeBranch branch = new(1, [new TreeLeaf(1)], []);
+        pool.Retire(branch);
+
+        pool.Release(pool.Retired);
+
+        Assert.Null(branch[0]);
+    }
+
     // A round is 3,000 puts and a checkpoint, which doesn't count.
     private long BytesForEachPut(int rounds, int valueBytes, Func<int> nextKey)
     {

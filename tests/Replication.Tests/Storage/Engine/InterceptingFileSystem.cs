@@ -5,6 +5,9 @@ namespace Replication.Tests.Storage.Engine;
 /// <summary>Tells of every change before it happens; what the hearer throws takes the place of the change.</summary>
 internal sealed class InterceptingFileSystem(InMemoryFileSystem inner, Action<string> before) : IFileSystem
 {
+    /// <summary>Gets or sets what happens within each read of a file.</summary>
+    public Action? Reading { get; set; }
+
     public IFile Open(string path, FileOpenMode mode)
     {
         if (mode != FileOpenMode.Existing)
@@ -12,7 +15,7 @@ internal sealed class InterceptingFileSystem(InMemoryFileSystem inner, Action<st
             before($"open {path}");
         }
 
-        return new InterceptingFile(inner.Open(path, mode), path, before);
+        return new InterceptingFile(inner.Open(path, mode), path, before, this);
     }
 
     public IReadOnlyList<string> List(string directory) => inner.List(directory);
@@ -51,11 +54,16 @@ internal sealed class InterceptingFileSystem(InMemoryFileSystem inner, Action<st
 
     public long GetFreeBytes() => inner.GetFreeBytes();
 
-    private sealed class InterceptingFile(IFile inner, string path, Action<string> before) : IFile
+    private sealed class InterceptingFile(IFile inner, string path, Action<string> before, InterceptingFileSystem files)
+        : IFile
     {
         public long Length => inner.Length;
 
-        public int Read(long offset, Span<byte> destination) => inner.Read(offset, destination);
+        public int Read(long offset, Span<byte> destination)
+        {
+            files.Reading?.Invoke();
+            return inner.Read(offset, destination);
+        }
 
         public void Write(long offset, ReadOnlySpan<byte> source)
         {

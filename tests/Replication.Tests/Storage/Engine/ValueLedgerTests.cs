@@ -133,29 +133,52 @@ public sealed class ValueLedgerTests
         Assert.Equal((false, 0), (pool.TryTake(version), pool.EvictedBytes));
     }
 
-    [Theory]
-    [InlineData(false, 128)]
-    [InlineData(true, 0)]
-    public void The_memory_of_an_evicted_value_is_used_again_unless_a_checkpoint_copies_it(bool isCopied, int bytes)
+    [Fact]
+    public void A_value_that_a_checkpoint_copies_forward_is_not_evicted_meanwhile()
     {
         KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.3, ValueCacheBytesMax = 1 };
         ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
-        KeyVersion[] versions = [Write(ledger, 1), Write(ledger, 2)];
+        KeyVersion[] versions = [Write(ledger, 1), Write(ledger, 2), Write(ledger, 3)];
         ValueHandOver handOver = ledger.HandOver();
         handOver.Written = LandedChunk.Of(versions, handOver.FirstPlace);
         ledger.Land(handOver);
         ledger.Kill(versions[1]);
-        ledger.Compact(steps: isCopied ? 1 : 0, copyBytesMax: 1 << 20);
+        ledger.Compact(steps: 1, copyBytesMax: 1 << 20);
+        Assert.Equal([versions[0]], ledger.HandOver().Relocated);
 
         ledger.Evict(steps: 10);
 
-        Assert.Equal((isCopied, false), (versions[0].IsMoving, versions[0].IsCached));
-        Assert.Equal(bytes, ledger.Pool.EvictedBytes);
+        Assert.Equal((true, false), (versions[0].IsCached, versions[2].IsCached));
+    }
+
+    [Fact]
+    public void An_evicted_version_and_its_memory_make_a_new_one_and_count_no_more()
+    {
+        VersionPool pool = new(1 << 20);
+        KeyVersion version = Create(pool, 1);
+        pool.Evict(version);
+        Assert.True(pool.TryTake(version));
+        Assert.Equal((128, 4128), (pool.Bytes, pool.EvictedBytes));
+
+        Assert.Same(version, Create(pool, 2));
+
+        Assert.Equal((0, 0), (pool.Bytes, pool.EvictedBytes));
+    }
+
+    [Fact]
+    public void Versions_without_memory_go_when_too_many_wait()
+    {
+        VersionPool pool = new(bytesMax: 200);
+        KeyVersion[] versions = [Create(pool, 1), Create(pool, 2), Create(pool, 3)];
+        Array.ForEach(versions, pool.Evict);
+        Assert.All(versions, version => Assert.True(pool.TryTake(version)));
+
+        Assert.Equal([versions[2]], versions.Intersect([Create(pool, 4), Create(pool, 5)]));
     }
 
     [Theory]
-    [InlineData(16, 16 * 4096)]
-    [InlineData(17, 0)]
+    [InlineData(15, 15 * 4128)]
+    [InlineData(16, 0)]
     public void Evicted_memory_that_no_write_took_goes_with_the_next_checkpoint_if_it_is_much(int values, int kept)
     {
         KeyValueEngineOptions options = new() { ValueCacheBytesMax = 1 };

@@ -39,7 +39,7 @@ internal sealed class VersionPool(long bytesMax)
     /// <summary>Gets the bytes of versions that wait to be used again, with their memory.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>Gets the bytes of evicted values whose memory waits for new ones.</summary>
+    /// <summary>Gets the bytes of memory that evicted values have left for new ones.</summary>
     public long EvictedBytes { get; private set; }
 
     /// <summary>Makes a version.</summary>
@@ -132,7 +132,7 @@ internal sealed class VersionPool(long bytesMax)
         {
             _evicted = _evicted.Length > 0 ? _evicted : new Stack<byte[]>?[Lengths];
             (_evicted[StepsOf(memory.Length)] ??= new()).Push(memory);
-            EvictedBytes += memory.Length;
+            EvictedBytes += memory.Length + KeptBesideMin;
         }
     }
 
@@ -157,7 +157,7 @@ internal sealed class VersionPool(long bytesMax)
         byte[]? memory = null;
         if (steps < _evicted.Length && _evicted[steps]?.TryPop(out memory) == true)
         {
-            EvictedBytes -= memory.Length;
+            EvictedBytes -= memory.Length + KeptBesideMin;
         }
 
         version ??= new KeyVersion();

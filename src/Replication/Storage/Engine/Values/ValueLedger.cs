@@ -15,7 +15,7 @@ namespace Replication.Storage.Engine.Values;
 internal sealed class ValueLedger
 {
     // At most an eighth of the memory for values is for what waits to be used again; at least a quarter is for what is
-    // read back.
+    // read back. The memory of evicted values comes on top, as the next unwritten ones will that take it.
     private const int PoolShare = 8;
     private const int PoolBytesMin = 64 << 10;
 
@@ -244,21 +244,15 @@ internal sealed class ValueLedger
         Uncount(version);
         if (!Pool.TryTake(version))
         {
-            Pool.Evict(version);
+            version.Evict();
         }
     }
 
+    // The worker reads none of these: what it copies forward lies before the place of eviction from the hand-over on.
     private void Evict(KeyVersion version)
     {
         Uncount(version);
-        if (version.IsMoving)
-        {
-            version.Evict();
-        }
-        else
-        {
-            Pool.Evict(version);
-        }
+        Pool.Evict(version);
     }
 
     private void Uncount(KeyVersion version)
