@@ -35,6 +35,7 @@ internal static partial class RunCommand
             .AddSimpleConsole(console => console.SingleLine = true)
             .AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace));
         ReplicaHost host = await StartAsync(settings, loggers, signals.Requested);
+        EarlyCollections.Start();
         return await RunAsync(host, settings, signals, loggers.CreateLogger("KvNode"));
     }
 
