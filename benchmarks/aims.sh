@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
-(($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups large growing gets gets-absent follower-gets history failover failover-leases \
+(($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover failover-leases \
     memory embedded embedded-one embedded-groups idle restart snapshot half-hour
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
@@ -20,6 +20,17 @@ load() {
 puts() { load --systems replication,etcd,bound --operations put --passes 5 --seconds 1 --failovers 0 "$@"; }
 gets() { load --clients 256,4x64 --passes 5 --seconds 1 --failovers 0 "$@"; }
 failover() { load --operations put --clients 256 --passes 1 --seconds 1 --warm-up 10 --failovers 20 "$@"; }
+
+# Beside six processes that spin, until the load ends.
+busy() {
+    dotnet build -c Release --disable-build-servers --verbosity quiet benchmarks/Replication.Load
+    load "$@" &
+    local loading=$!
+    for _ in 1 2 3 4 5 6; do timeout 900 sh -c "while kill -0 $loading 2>/dev/null; do :; done" & done
+    wait "$loading"
+    wait
+    echo -e "\nBeside six processes that spin: \`benchmarks/aims.sh DIRECTORY $name\`." >>"$output/$name.md"
+}
 
 # What a program prints, below what it depends on.
 printed() {
@@ -50,6 +61,7 @@ for name in "$@"; do
         groups) puts --clients 256,4x64 --warm-up 60 --value-size 16,256 --groups 48 ;;
         large) load --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 5 --seconds 20 --warm-up 0 --failovers 0 ;;
         growing) load --systems replication --operations put --clients 4x1x64 --put-keys 100000000 --passes 3 --seconds 20 --warm-up 0 --failovers 0 ;;
+        growing-busy) busy --systems replication --operations put --clients 4x64 --groups 48 --put-keys 100000000 --passes 8 --seconds 10 --warm-up 3 --failovers 0 ;;
         gets) gets --systems replication,etcd --operations get --warm-up 18 ;;
         gets-absent) gets --systems replication,etcd --operations get --warm-up 18 --stored-keys 0 ;;
         follower-gets) gets --systems replication --operations get,follower-get,local-get --warm-up 30 ;;

@@ -27,7 +27,9 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
     public const int CloseLooks = 500;
 
     private const long SurvivedBytesMin = 4 << 20;
-    private const long EarlyBytes = 3 << 20;
+
+    // A quarter of the budget in KvNode.csproj.
+    private const long EarlyBytes = 4 << 20;
 
     // Calls under way survive too, but they don't get old.
     private const int AgedShare = 8;
@@ -87,6 +89,7 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
 
         _collectedAt += bytes;
         collect();
-        return last().AgedBytes > bytes / AgedShare;
+        YoungCollection collection = last();
+        return collection.Pause >= PauseMin / 4 && collection.AgedBytes > bytes / AgedShare;
     }
 }

@@ -11,12 +11,13 @@ public sealed class EarlyCollectionsTests
     private YoungCollection _last;
     private long _allocated;
     private long _aging;
+    private int _pause;
     private int _collections;
 
     public EarlyCollectionsTests() => _early = new(() => _last, () => _allocated, () =>
     {
         _collections++;
-        _last = new(_last.Index + 1, TimeSpan.FromMilliseconds(5), 2 * MiB, _aging);
+        _last = new(_last.Index + 1, TimeSpan.FromMilliseconds(_pause), 2 * MiB, _aging);
     });
 
     [Theory]
@@ -27,19 +28,20 @@ public sealed class EarlyCollectionsTests
     {
         _last = new(1, TimeSpan.FromMilliseconds(pause), survived * MiB, 0);
 
-        Look(times: 10, bytesBetween: MiB);
+        Look(times: 13, bytesBetween: MiB);
 
         Assert.Equal(collections, _collections);
     }
 
     [Theory]
-    [InlineData(MiB, 4 * EarlyCollections.CloseLooks - 1)]
-    [InlineData(MiB / 4, EarlyCollections.CloseLooks)]
-    public void They_go_on_while_much_gets_old(long aging, int collections)
+    [InlineData(MiB, 5, (4 * EarlyCollections.CloseLooks) - 1)]
+    [InlineData(MiB, 4, EarlyCollections.CloseLooks)]
+    [InlineData(MiB / 2, 5, EarlyCollections.CloseLooks)]
+    public void They_go_on_while_much_gets_old_and_that_takes_time(long aging, int pause, int collections)
     {
-        (_last, _aging) = (new(1, TimeSpan.FromSeconds(1), 10 * MiB, 0), aging);
+        (_last, _aging, _pause) = (new(1, TimeSpan.FromSeconds(1), 10 * MiB, 0), aging, pause);
 
-        Look(times: 4 * EarlyCollections.CloseLooks, bytesBetween: 3 * MiB);
+        Look(times: 4 * EarlyCollections.CloseLooks, bytesBetween: 4 * MiB);
 
         Assert.Equal(collections, _collections);
     }
