@@ -176,10 +176,11 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     // Each put of a batch has its own range of keys: etcd refuses a batch that sets one twice.
     private void Fill(int client, KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
     {
-        int keys = _keys.Count;
+        long keys = _keys.Count;
         for (int i = 0; i < puts.Length; i++)
         {
-            _keys.Number(puts[i].Key, client, random.Next(keys * i / puts.Length, keys * (i + 1) / puts.Length));
+            int number = random.Next((int)(keys * i / puts.Length), (int)(keys * (i + 1) / puts.Length));
+            _keys.Number(puts[i].Key, client, number);
             BitConverter.TryWriteBytes(puts[i].Value, random.Next());
         }
     }
