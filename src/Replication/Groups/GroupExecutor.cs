@@ -142,6 +142,10 @@ internal sealed class GroupExecutor
     /// <summary>Gets the log's writer; null where it has no thread of its own.</summary>
     public IPollingWriter? Writer { get; init; }
 
+    /// <summary>Gets or sets whether callers whom the last turn answered have called again on its thread. A hint, for
+    /// speed alone.</summary>
+    public bool CallersAreBack { get; set; }
+
     /// <summary>Gets whether another batch of this executor would have to wait for a flush under way.</summary>
     public bool IsFlushing => _batchesUnderWay >= (FlushesOverlap ? FlushesMax : 1);
 
@@ -363,11 +367,16 @@ internal sealed class GroupExecutor
     }
 
     // The peers' disks work beside this node's and have the longer way, so they come first; unless this one's writer
-    // needs no waking, and can begin while the messages are sent (decision 0034).
+    // can begin while the messages are sent: it needs no waking (decision 0034), or no client needs a processor (0040).
     private void SendAndHandOver()
     {
-        if (Writer is { IsPolling: true } && _cleaner.IsIdle
-            && Turn.Batch.Wal is { IsEmpty: false, PayloadBytes: <= GroupSettings.SmallBatchBytesMax })
+        bool isWriterFirst = Turn.Batch.Wal.PayloadBytes switch
+        {
+            <= GroupSettings.SmallBatchBytesMax => Writer is { IsPolling: true } && !Turn.Batch.Wal.IsEmpty,
+            >= GroupSettings.LargeBatchBytesMin => CallersAreBack,
+            _ => false,
+        };
+        if (isWriterFirst && _cleaner.IsIdle)
         {
             HandOverBatch();
             Turn.Messages.Leave(Writer);
@@ -398,7 +407,7 @@ internal sealed class GroupExecutor
 
         // Behind much that was sent, and with nothing left to do, this thread would only give way to others than the
         // writer, and keep the peers' answers waiting for it.
-        Turn.Batch.GoesFirst = Turn.Batch.Wal.PayloadBytes < GroupSettings.LargeBatchBytesMin
+        Turn.Batch.GoesFirst = CallersAreBack || Turn.Batch.Wal.PayloadBytes < GroupSettings.LargeBatchBytesMin
             || _stepping.Exists(static group => group.HasMoreToApply);
         _log.Post(Turn.Batch);
         Turn.Batch = _batches.Count > 0 ? _batches.Pop() : new PersistBatch(_durable);

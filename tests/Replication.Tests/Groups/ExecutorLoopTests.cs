@@ -6,7 +6,8 @@ using Replication.Storage.Wal;
 
 namespace Replication.Tests.Groups;
 
-/// <summary>When a lone caller is told within the step that ended its call, and not behind it.</summary>
+/// <summary>When a lone caller is told within the step that ended its call, and not behind it; what the executor learns
+/// of callers.</summary>
 public sealed class ExecutorLoopTests
 {
     private readonly SteppedCluster _cluster = new() { AppendBytesMax = 1 << 20 };
@@ -44,9 +45,25 @@ public sealed class ExecutorLoopTests
         Assert.Equal(3, _leader.Machine.Published.Count);
     }
 
-    /// <summary>Runs a step of the leader in place, in whose first turn one call ends.</summary>
-    /// <returns>How many commands were applied when its caller was told; null if it was not told yet.</returns>
-    private int? Step(bool allowsContinuations = true, bool callersStep = true, Action<LoopInbox>? inTurn = null)
+    [Theory]
+    [InlineData(2, true, true)]
+    [InlineData(2, false, false)]
+    [InlineData(1, true, false)]
+    [InlineData(0, true, false)]
+    public void Callers_are_back_only_if_several_were_told_in_the_last_turn_and_called_again(
+        int calls, bool callAgain, bool areBack)
+    {
+        _leader.Executor.CallersAreBack = !areBack;
+
+        Step(calls: calls, whenTold: callAgain ? inbox => CallHold.Start(inbox, StepBy.Owner) : null);
+
+        Assert.Equal(areBack, _leader.Executor.CallersAreBack);
+    }
+
+    /// <summary>Runs a step of the leader in place, in whose first turn calls end.</summary>
+    /// <returns>How many commands were applied when a caller was told; null if none was told yet.</returns>
+    private int? Step(bool allowsContinuations = true, bool callersStep = true, Action<LoopInbox>? inTurn = null,
+        int calls = 1, Action<LoopInbox>? whenTold = null)
     {
         TurnTime time = new();
         MonotonicClock clock = new(time);
@@ -61,7 +78,14 @@ public sealed class ExecutorLoopTests
             CallersStep = callersStep,
         };
         int? applied = null;
-        loop.Completions.Add(new EndedCall(() => applied = _leader.Machine.Published.Count));
+        for (int i = 0; i < calls; i++)
+        {
+            loop.Completions.Add(new EndedCall(() =>
+            {
+                applied = _leader.Machine.Published.Count;
+                whenTold?.Invoke(inbox);
+            }));
+        }
 
         inbox.StepInPlace!();
         return applied;

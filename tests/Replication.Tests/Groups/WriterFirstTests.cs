@@ -21,6 +21,13 @@ public sealed class WriterFirstTests
     public void A_writer_that_polls_gets_a_small_batch_first_and_the_processor_between_the_followers(int bytes) =>
         Assert.Equal([(true, 0), (true, 1)], Sends(polls: true, bytes));
 
+    [Theory]
+    [InlineData(Large, true)]
+    [InlineData(Large - 1, false)]
+    [InlineData(1, false)]
+    public void A_large_batch_of_callers_who_came_back_goes_to_the_own_log_first(int bytes, bool first) =>
+        Assert.Equal([(first, 0), (first, first ? 1 : 0)], Sends(polls: false, bytes, callersAreBack: true));
+
     [Fact]
     public void Heartbeats_dont_wait_for_a_writer_that_polls()
     {
@@ -35,13 +42,16 @@ public sealed class WriterFirstTests
     }
 
     [Theory]
-    [InlineData(Large - 1, true)]
-    [InlineData(Large, false)]
-    public void A_leader_with_nothing_to_apply_gives_way_only_behind_a_small_batch(int bytes, bool goesFirst)
+    [InlineData(Large - 1, false, true)]
+    [InlineData(Large, false, false)]
+    [InlineData(Large, true, true)]
+    public void A_leader_with_nothing_to_apply_gives_way_only_behind_a_small_batch_or_callers_who_came_back(
+        int bytes, bool callersAreBack, bool goesFirst)
     {
         SteppedCluster cluster = new();
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
+        leader.Executor.CallersAreBack = callersAreBack;
 
         leader.Propose(new string('x', bytes));
 
@@ -65,12 +75,13 @@ public sealed class WriterFirstTests
     }
 
     // For each message with the entry: whether the leader's writer had it by then, and the offers so far.
-    private static List<(bool IsHandedOver, int Offers)> Sends(bool polls, int bytes)
+    private static List<(bool IsHandedOver, int Offers)> Sends(bool polls, int bytes, bool callersAreBack = false)
     {
         SteppedCluster cluster = new();
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
         leader.Writer.IsPolling = polls;
+        leader.Executor.CallersAreBack = callersAreBack;
         List<(bool, int)> sends = [];
         cluster.Loses = (_, _, message) =>
         {

@@ -93,10 +93,11 @@ internal sealed class ExecutorLoop
         {
             _lone = call;
             Inbox.AfterStep = _publishLone;
+            _executor.CallersAreBack = false;
         }
         else
         {
-            Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
+            _executor.CallersAreBack = Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
         }
     }
 
