@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Globalization;
 using System.Text;
 using Replication.Load;
 using Replication.Load.Measuring;
@@ -64,6 +65,27 @@ public class ThroughputMeasurementTests
 
         Assert.True(areDistinct);
         Assert.Equal(0, failed % 10);
+    }
+
+    [Fact]
+    public async Task The_puts_of_a_batch_share_the_keys_evenly_also_if_there_are_a_hundred_million()
+    {
+        LoadOptions options = LoadOptions.Parse(["--clients", "1x1x64", "--put-keys", "100000000"]);
+        string[]? batch = null;
+        AnsweringSystem system = new(async (_, keys) =>
+        {
+            batch = keys;
+            await Task.Yield();
+            return true;
+        });
+
+        await WarmUpUntilAsync(
+            new ThroughputMeasurement(system, new Workload(StoreCall.Put, options.Clients[0], 16), options),
+            () => batch is not null);
+
+        Assert.Equal(
+            Enumerable.Range(0, 64),
+            batch!.Select(key => int.Parse(key[3..], CultureInfo.InvariantCulture) / (100_000_000 / 64)));
     }
 
     // Else the store would never hold more keys than one of them writes.
