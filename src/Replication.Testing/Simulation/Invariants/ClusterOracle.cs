@@ -29,6 +29,7 @@ internal sealed partial class ClusterOracle
     private readonly Dictionary<(int Node, long Term), LogId> _asked = [];
     private readonly ApplyOracle _applied;
     private readonly LeaderOracle _leader;
+    private readonly StepDownOracle _stepDown;
     private readonly MembershipOracle _members;
     private readonly LeaseOracle _leases;
     private long _acknowledged;
@@ -43,6 +44,7 @@ internal sealed partial class ClusterOracle
         _group = group;
         _applied = new ApplyOracle(this, cluster);
         _leader = new LeaderOracle(this, cluster);
+        _stepDown = new StepDownOracle(this, cluster);
         _members = new MembershipOracle(this, cluster);
         _leases = new LeaseOracle(this, cluster);
         Proposals = new ProposalOracle(this);
@@ -133,7 +135,14 @@ internal sealed partial class ClusterOracle
     public void Flushing(int node) => _nodes[node].Log.Flushing();
 
     /// <summary>What a node flushed is durable.</summary>
-    public void Flushed(int node) => _nodes[node].Log.Flushed();
+    public void Flushed(int node)
+    {
+        _nodes[node].Log.Flushed();
+        _stepDown.Flushed(node);
+    }
+
+    /// <summary>A message has arrived at a node.</summary>
+    public void Received(int node, NodeId from) => _stepDown.Received(node, from.Value);
 
     /// <summary>A node is about to send a message: what it speaks of must be durable here.</summary>
     public void Sending(int node, PeerMessage message)
@@ -227,6 +236,7 @@ internal sealed partial class ClusterOracle
         if (view.IsLeader)
         {
             _leader.TurnEnded(node, replica.Group);
+            _stepDown.TurnEnded(node, replica.Group);
             Witnesses.TurnEnded(node.Number, replica.Group.Peers);
         }
 

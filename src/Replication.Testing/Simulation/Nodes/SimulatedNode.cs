@@ -128,8 +128,12 @@ internal sealed partial class SimulatedNode : SimulationActor
     /// <summary>Ends a pause.</summary>
     public void Resume() => _pausedUntil = 0;
 
-    public void Receive(NodeId from, PeerMessage message) => Process!.Home.Post(
-        new PeerArrival(Process.Replicas[Cluster.Group(message.Group).Index].Group, from, message));
+    public void Receive(NodeId from, PeerMessage message)
+    {
+        SimulatedGroup group = Cluster.Group(message.Group);
+        group.Oracle.Received(Number, from);
+        Process!.Home.Post(new PeerArrival(Process.Replicas[group.Index].Group, from, message));
+    }
 
     /// <summary>Has the process hear, after a while, that the way to a peer broke.</summary>
     /// <param name="peer">The peer.</param>
