@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Replication.SystemTests.Nodes;
 
 /// <summary>The heap of a real node; needs Linux 6.1 on x64, with transparent huge pages.</summary>
-public sealed class HugePagesTests
+public sealed class NodeHeapTests
 {
     private const int Node = 1;
 
@@ -36,6 +36,17 @@ public sealed class HugePagesTests
         await cluster.LeaderAsync();
 
         Assert.DoesNotContain("huge pages", ThreadsOf(cluster.Nodes[Node].ProcessId));
+    }
+
+    // Linux keeps fifteen characters of a thread's name.
+    [Fact]
+    public async Task A_node_looks_whether_to_collect_early()
+    {
+        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync();
+        await cluster.Nodes.StartAllAsync();
+
+        await LoadedCluster.EventuallyAsync("the node has the thread for it",
+            () => Task.FromResult(ThreadsOf(cluster.Nodes[Node].ProcessId).Contains("early collectio")));
     }
 
     private static long HugeKibibytesOf(int process) => long.Parse(
