@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Measures the aims of README.md, one after the other, and writes a report of each into a directory; about an hour and a half for all.
+# Measures the aims of README.md, one after the other, and writes a report of each into a directory; about two hours for all.
 # Usage: benchmarks/aims.sh DIRECTORY [NAME...], with a new DIRECTORY from the root of the repository and the names below; none means all.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover failover-leases \
-    memory embedded embedded-one embedded-groups idle restart snapshot half-hour
+    memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -69,6 +69,7 @@ for name in "$@"; do
         failover) failover --systems replication,etcd ;;
         failover-leases) failover --systems replication --lease-duration 250 ;;
         half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
+        half-hour-large) load --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
         memory) printed Replication.Embedded memory ;;
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;
