@@ -60,6 +60,20 @@ public sealed class ExecutorLoopTests
         Assert.Equal(areBack, _leader.Executor.CallersAreBack);
     }
 
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(2, false)]
+    [InlineData(1, true)]
+    public void Callers_who_were_back_are_not_after_a_turn_whose_callers_did_not_call_again(
+        int calls, bool allowsContinuations)
+    {
+        Step(calls: 2, whenTold: inbox => CallHold.Start(inbox, StepBy.Owner));
+
+        Step(allowsContinuations, callersStep: false, calls: calls);
+
+        Assert.False(_leader.Executor.CallersAreBack);
+    }
+
     /// <summary>Runs a step of the leader in place, in whose first turn calls end.</summary>
     /// <returns>How many commands were applied when a caller was told; null if none was told yet.</returns>
     private int? Step(bool allowsContinuations = true, bool callersStep = true, Action<LoopInbox>? inTurn = null,

@@ -128,6 +128,19 @@ public sealed class EngineReuseTests : IDisposable
         Assert.Null(branch[0]);
     }
 
+    [Fact]
+    public void A_leaf_that_waits_to_be_used_again_holds_on_to_no_key()
+    {
+        NodePool pool = new();
+        TreeLeaf leaf = new(1);
+        leaf.Insert(0, new TreeKey([1], hash: 0, freezes: 0));
+        pool.Retire(leaf);
+
+        pool.Release(pool.Retired);
+
+        Assert.Null(leaf[0]);
+    }
+
     // A round is 3,000 puts and a checkpoint, which doesn't count.
     private long BytesForEachPut(int rounds, int valueBytes, Func<int> nextKey)
     {
