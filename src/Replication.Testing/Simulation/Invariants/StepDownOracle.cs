@@ -6,11 +6,11 @@ using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Testing.Simulation.Invariants;
 
-/// <summary>Checks, while the fault lasts, that a leader who is of no use gives way: one that no majority answers
+/// <summary>Checks, while the fault lasts, that a leader who is of no use gives way: one that hears no majority
 /// (thesis section 6.2), and one whose disk alone hangs (decision 0038).</summary>
 internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster cluster)
 {
-    // Each needs two at most: the second for a leader who has overslept, or who tries another hand-over.
+    // Each may need two: the second for a leader who has overslept, or who tries another hand-over.
     private const int TimeoutsMax = 3;
 
     private readonly LeaderView[] _nodes =
@@ -48,12 +48,13 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
             view.Silence.End();
         }
 
-        // Followers of an idle group are asked later.
+        // Followers of an idle group are asked later, and get time anew when it wakes.
+        int timeoutsMax = TimeoutsMax + (cluster.Config.IdleHeartbeatMilliseconds > 0 ? 1 : 0);
         TimeSpan timeout = Timeout + TimeSpan.FromMilliseconds(cluster.Config.IdleHeartbeatMilliseconds);
-        if (view.Silence.Count(node.Clock.Now(cluster.Now), timeout) >= TimeoutsMax)
+        if (view.Silence.Count(node.Clock.Now(cluster.Now), timeout) >= timeoutsMax)
         {
             oracle.Violate("leader-unheard", $"node {node.Number} still leads term {view.Term}, though it has heard "
-                + $"no majority for {TimeoutsMax} timeouts");
+                + $"no majority for {timeoutsMax} timeouts");
         }
     }
 
@@ -77,7 +78,7 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
         for (int i = 0; i < peers.Count; i++)
         {
             if (peers[i].IsActive && peers[i].MatchIndex == group.Raft.LastLogId.Index
-                && group.Raft.Membership.Find(peers[i].Peer)?.Role == MemberRole.Voter)
+                && IsVoter(group.Raft.Membership, peers[i].Peer))
             {
                 return true;
             }
@@ -85,6 +86,10 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
 
         return false;
     }
+
+    // Who votes only in the outgoing configuration is not given the lead.
+    private static bool IsVoter(Membership membership, NodeId node) =>
+        membership.Members.Any(member => member.Id == node && member.Role == MemberRole.Voter);
 
     // A process may stand still, so only turns count: however long a pause is, it is one timeout.
     private sealed class Timeouts
