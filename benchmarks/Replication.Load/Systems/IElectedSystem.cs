@@ -9,7 +9,7 @@ internal interface IElectedSystem : ILoadedSystem
     /// <summary>Gets the leader's term, of several groups the sum: it grows with each election.</summary>
     Task<long> TermAsync();
 
-    /// <summary>Gets what the nodes have logged of elections and of trouble, node by node, without stack traces; none
+    /// <summary>Gets what the nodes have logged of elections and of trouble, in time order, without stack traces; none
     /// if it isn't known.</summary>
     IEnumerable<string> ElectionLog() => [];
 

@@ -103,10 +103,11 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
         return (await Task.WhenAll(Stores.Select(ViewWithLeaderAsync))).Sum(view => view.Term);
     }
 
-    public IEnumerable<string> ElectionLog() =>
+    public IEnumerable<string> ElectionLog() => (
         from id in _cluster!.NodeIds
         from line in File.ReadLines(_cluster.LogFile(id)).Where(line => ElectionOrTrouble().IsMatch(line)).TakeLast(99)
-        select $"node {id}: {line.Split("   at ")[0].TrimEnd()}";
+        let parts = line.Split("   at ")[0].TrimEnd().Split(' ', 2)
+        select $"{parts[0]} node {id}: {parts[1]}").OrderBy(line => line.Split(' ')[0], StringComparer.Ordinal);
 
     public async Task<Func<Task>> PrepareKillAsync()
     {
@@ -140,7 +141,7 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
         }
     }
 
-    [GeneratedRegex(@"^(warn|fail|crit): |\[100[1-3]\]")]
+    [GeneratedRegex(@"^\S+ (warn|fail|crit): |\[100[1-3]\]")]
     private static partial Regex ElectionOrTrouble();
 
     /// <summary>Finds the node that leads a store, or the first that doesn't.</summary>

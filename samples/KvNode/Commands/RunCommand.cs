@@ -32,7 +32,8 @@ internal static partial class RunCommand
         using StopSignals signals = new();
         using ILoggerFactory loggers = LoggerFactory.Create(logging => logging
             .SetMinimumLevel(settings.LogLevel)
-            .AddSimpleConsole(console => console.SingleLine = true)
+            .AddSimpleConsole(console => (console.SingleLine, console.UseUtcTimestamp, console.TimestampFormat) =
+                (true, true, "yyyy-MM-ddTHH:mm:ss.fffZ "))
             .AddConsole(console => console.LogToStandardErrorThreshold = LogLevel.Trace));
         ReplicaHost host = await StartAsync(settings, loggers, signals.Requested);
         EarlyCollections.Start();
