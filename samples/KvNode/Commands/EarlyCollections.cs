@@ -5,14 +5,18 @@ namespace KvNode.Commands;
 /// <param name="Pause">How long the process stood still.</param>
 /// <param name="SurvivedBytes">What was still needed.</param>
 /// <param name="AgedBytes">The part of it that has become old.</param>
-internal readonly record struct YoungCollection(long Index, TimeSpan Pause, long SurvivedBytes, long AgedBytes)
+/// <param name="StillYoungBytes">What it has left for a later one to move.</param>
+internal readonly record struct YoungCollection(
+    long Index, TimeSpan Pause, long SurvivedBytes, long AgedBytes, long StillYoungBytes = 0)
 {
     public static YoungCollection Last()
     {
         GCMemoryInfo info = GC.GetGCMemoryInfo(GCKind.Ephemeral);
         GCGenerationInfo old = info.GenerationInfo[GC.MaxGeneration];
+        GCGenerationInfo middle = info.GenerationInfo[1];
         return new(info.Index, info.PauseDurations[0], info.PromotedBytes,
-            old.SizeAfterBytes - old.FragmentationAfterBytes - (old.SizeBeforeBytes - old.FragmentationBeforeBytes));
+            old.SizeAfterBytes - old.FragmentationAfterBytes - (old.SizeBeforeBytes - old.FragmentationBeforeBytes),
+            middle.SizeAfterBytes - middle.FragmentationAfterBytes);
     }
 }
 
@@ -30,6 +34,9 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
 
     // A quarter of the budget in KvNode.csproj.
     private const long EarlyBytes = 4 << 20;
+
+    // The workstation collector's limit, which the server collector lacks: it would move many times as much at once.
+    private const long StillYoungBytesMax = 6 << 20;
 
     // Calls under way survive too, but they don't get old.
     private const int AgedShare = 8;
@@ -75,6 +82,11 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
         YoungCollection collection = last();
         bool isNew = collection.Index != _seen;
         (_seen, _collectedAt) = (collection.Index, allocatedBytes());
+        if (isNew && collection.StillYoungBytes > StillYoungBytesMax)
+        {
+            collect();
+        }
+
         return isNew && collection.Pause >= PauseMin && collection.SurvivedBytes >= SurvivedBytesMin;
     }
 

@@ -24,6 +24,7 @@ internal static partial class RunCommand
             InputWatch.Start();
         }
 
+        BackgroundCollections.Start();
         if (settings.HugePages)
         {
             HugePages.Start();

@@ -98,6 +98,8 @@ public sealed class FailoverTests
         await stop.CancelAsync();
         await clients;
         await AssertNothingLostAsync(cluster, load);
+        Assert.Matches(@"(?m)^\d{4}-\d\d-\d\dT[\d:.]{12}Z \w+: Replication\[1003\]",
+            await File.ReadAllTextAsync(cluster.Nodes.LogFile(leader)));
     }
 
     [Fact]

@@ -46,6 +46,18 @@ public sealed class EarlyCollectionsTests
         Assert.Equal(collections, _collections);
     }
 
+    [Theory]
+    [InlineData(6, 0)]
+    [InlineData(7, 1)]
+    public void What_short_pauses_have_left_young_is_moved_before_it_is_much(int stillYoung, int collections)
+    {
+        _last = new(1, TimeSpan.FromMilliseconds(5), MiB, 0, stillYoung * MiB);
+
+        Look(times: 13, bytesBetween: MiB);
+
+        Assert.Equal(collections, _collections);
+    }
+
     [Fact]
     public void An_idle_node_comes_to_rest_though_its_last_pause_was_long()
     {

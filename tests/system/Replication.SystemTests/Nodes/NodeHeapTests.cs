@@ -49,6 +49,19 @@ public sealed class NodeHeapTests
             () => Task.FromResult(ThreadsOf(cluster.Nodes[Node].ProcessId).Contains("early collectio")));
     }
 
+    // The workstation collector ends that thread after 20 s without work.
+    [Fact]
+    public async Task A_node_has_the_thread_for_background_collections_from_its_start_and_keeps_it()
+    {
+        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync();
+        await cluster.Nodes.StartAllAsync();
+        Assert.Contains(".NET BGC", ThreadsOf(cluster.Nodes[Node].ProcessId));
+
+        await Task.Delay(TimeSpan.FromSeconds(25));
+
+        Assert.Contains(".NET BGC", ThreadsOf(cluster.Nodes[Node].ProcessId));
+    }
+
     private static long HugeKibibytesOf(int process) => long.Parse(
         File.ReadLines($"/proc/{process}/smaps_rollup")
             .Single(line => line.StartsWith("AnonHugePages:", StringComparison.Ordinal))
