@@ -158,6 +158,9 @@ public sealed class RaftCore
             case DiskHung when _state.Role == RaftRole.Leader:
                 _leader.OnDiskHung();
                 break;
+            case Stalled stalled:
+                _state.Health.Stalled(_state.Now, stalled.Duration);
+                break;
             case ChangeMembership change:
                 OnChangeMembership(change.Members);
                 break;
@@ -379,6 +382,7 @@ public sealed class RaftCore
         }
         else if (peer == _state.Leader)
         {
+            _state.Clock.EndGrace();
             if (!_state.Clock.EndPause(_state.Now) && lost.HasClosed)
             {
                 _state.Clock.LeaderClosed(_state.Now);

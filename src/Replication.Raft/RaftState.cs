@@ -29,7 +29,8 @@ internal sealed class RaftState
         Ledger = new PersistLedger(Log.LastIndex);
         Outbox = new Outbox(Ledger);
         SplitMix64 random = new(config.Seed);
-        Clock = new ElectionClock(config, random);
+        Health = new LocalHealth(config);
+        Clock = new ElectionClock(config, random, Health);
         Peers = new PeerTable(config);
         Membership = Membership.None;
         FollowMembership();
@@ -78,6 +79,9 @@ internal sealed class RaftState
 
     /// <summary>Gets the output of the step.</summary>
     public Outbox Outbox { get; }
+
+    /// <summary>Gets what this node knows of its own stalls.</summary>
+    public LocalHealth Health { get; }
 
     /// <summary>Gets the election clock.</summary>
     public ElectionClock Clock { get; }

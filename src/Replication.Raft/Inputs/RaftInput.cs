@@ -101,6 +101,17 @@ public sealed class DiskHung : RaftInput
     public static DiskHung Instance { get; } = new();
 }
 
+/// <summary>This node has stood still, as for a garbage collection; given before what came meanwhile.</summary>
+/// <remarks>From then on it bears the silence of its leader, or of its followers, for twice as much longer, and by two
+/// <see cref="RaftConfig.ElectionTimeoutMax"/> at most. That fades to nothing over a hundred of them. The step changes
+/// no deadline.</remarks>
+/// <param name="duration">For how long; zero or less changes nothing.</param>
+public sealed class Stalled(TimeSpan duration) : RaftInput
+{
+    /// <summary>Gets for how long.</summary>
+    public TimeSpan Duration { get; } = duration;
+}
+
 /// <summary>The host wants the group to have other members (thesis §4.3). Accepted by a leader only; the output says
 /// how it fared.</summary>
 /// <remarks>

@@ -44,6 +44,12 @@ public readonly record struct Instant(long Nanoseconds) : IComparable<Instant>
     /// <returns>The earlier.</returns>
     public static Instant Min(Instant left, Instant right) => left < right ? left : right;
 
+    /// <summary>Gets the later of two moments.</summary>
+    /// <param name="left">One.</param>
+    /// <param name="right">The other.</param>
+    /// <returns>The later.</returns>
+    public static Instant Max(Instant left, Instant right) => left > right ? left : right;
+
     /// <inheritdoc/>
     public int CompareTo(Instant other) => Nanoseconds.CompareTo(other.Nanoseconds);
 

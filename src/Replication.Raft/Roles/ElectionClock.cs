@@ -12,6 +12,7 @@ internal sealed class ElectionClock
 {
     private readonly RaftConfig _config;
     private readonly SplitMix64 _random;
+    private readonly LocalHealth _health;
     private TimeSpan _patience;
     private int _rank;
     private bool _isEarly;
@@ -21,20 +22,23 @@ internal sealed class ElectionClock
     private bool _hasOverslept;
     private TimeSpan _leaseDuration;
     private TimeSpan _pause;
+    private TimeSpan _grace;
     private Instant _deadline;
     private Instant _promisedUntil;
 
     /// <summary>Creates the clock.</summary>
     /// <param name="config">The settings.</param>
     /// <param name="random">The core's random numbers.</param>
-    public ElectionClock(RaftConfig config, SplitMix64 random)
+    /// <param name="health">Tells how much longer a leader is waited for.</param>
+    public ElectionClock(RaftConfig config, SplitMix64 random, LocalHealth health)
     {
         _config = config;
         _random = random;
+        _health = health;
     }
 
     /// <summary>Gets when the node stands for election unless it hears a leader.</summary>
-    public Instant Deadline => _deadline > _promisedUntil ? _deadline : _promisedUntil;
+    public Instant Deadline => Instant.Max(_deadline + _grace, _promisedUntil);
 
     /// <summary>Gets until when <see cref="HasPromised"/> holds.</summary>
     public Instant PromisedUntil => _promisedUntil;
@@ -81,6 +85,7 @@ internal sealed class ElectionClock
         long span = (_config.ElectionTimeoutMax - _config.ElectionTimeoutMin).Ticks;
         _timeout = _config.ElectionTimeoutMin + _patience + TimeSpan.FromTicks(_random.NextBelow(span + 1));
         _pause = TimeSpan.Zero;
+        _grace = TimeSpan.Zero;
         _isEarly = false;
         _deadline = now + _timeout;
     }
@@ -99,6 +104,7 @@ internal sealed class ElectionClock
     public void LeaderHeard(Instant now, TimeSpan pause)
     {
         _pause = pause;
+        _grace = _health.Grace(now);
         _heardAt = now;
         _hasHeard = true;
         _hasOverslept = false;
@@ -115,6 +121,7 @@ internal sealed class ElectionClock
         if (_hasHeard && !_hasOverslept && now - Deadline > _config.HeartbeatInterval)
         {
             _hasOverslept = true;
+            _grace = _health.Grace(now);
             _deadline = now + _timeout;
         }
     }
@@ -139,6 +146,9 @@ internal sealed class ElectionClock
 
         return wasPaused;
     }
+
+    /// <summary>The connection to the leader broke, which no stall explains.</summary>
+    public void EndGrace() => _grace = TimeSpan.Zero;
 
     /// <summary>The leader closed its connection. Others learn of it at the same time: each grants pre-votes from now
     /// on, and stands within one or two heartbeats instead of an election timeout, those of lower priority after
@@ -179,6 +189,7 @@ internal sealed class ElectionClock
     {
         _hasHeard = false;
         _pause = TimeSpan.Zero;
+        _grace = TimeSpan.Zero;
     }
 
     /// <summary>Gets whether a leader was heard within the shortest election timeout.</summary>

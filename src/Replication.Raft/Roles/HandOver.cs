@@ -16,11 +16,8 @@ internal sealed class HandOver(RaftState state)
     private Instant _priorityAllowedAt;
 
     /// <summary>Starts over as a new leader: it stays for one election timeout at least.</summary>
-    public void Begin()
-    {
-        Instant settled = state.Now + state.Config.ElectionTimeoutMax;
-        _priorityAllowedAt = settled > _priorityAllowedAt ? settled : _priorityAllowedAt;
-    }
+    public void Begin() =>
+        _priorityAllowedAt = Instant.Max(state.Now + state.Config.ElectionTimeoutMax, _priorityAllowedAt);
 
     /// <summary>Begins a hand-over; proposals are refused until it ends.</summary>
     /// <param name="target">The node, ignored if it is no voter; none picks the most up-to-date voter that is

@@ -60,6 +60,12 @@ internal sealed class Quiescence(RaftState state)
                 return false;
             }
 
+            // A leader that is about to give up must not put that off.
+            if (state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + Pause <= state.Now)
+            {
+                return false;
+            }
+
             foreach (PeerProgress peer in state.Peers.All)
             {
                 if (peer.IsActive(state.Now) && peer.CommitTold < state.CommitIndex)

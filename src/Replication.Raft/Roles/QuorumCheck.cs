@@ -16,8 +16,8 @@ internal sealed class QuorumCheck(RaftState state)
 
     /// <summary>Puts the next look off until the answers so far are too old.</summary>
     /// <param name="pause">How much later than usual the followers are asked again.</param>
-    public void Renew(TimeSpan pause) => LookAt(
-        state.Peers.HeardFromMajority(state.Now) + state.Config.ElectionTimeoutMax + pause);
+    public void Renew(TimeSpan pause) => LookAt(state.Peers.HeardFromMajority(state.Now)
+        + state.Config.ElectionTimeoutMax + pause + state.Health.Grace(state.Now));
 
     /// <summary>The leader has not run when heartbeats were due: its followers were not asked, and get time to answer.
     /// Once for each silence, so that a leader who is always late gives up too (decision 0038).</summary>
@@ -43,9 +43,6 @@ internal sealed class QuorumCheck(RaftState state)
         return Deadline <= state.Now;
     }
 
-    private void LookAt(Instant moment)
-    {
-        Instant answered = _oversleptAt + state.Config.ElectionTimeoutMin;
-        Deadline = moment > answered ? moment : answered;
-    }
+    private void LookAt(Instant moment) =>
+        Deadline = Instant.Max(moment, _oversleptAt + state.Config.ElectionTimeoutMin);
 }

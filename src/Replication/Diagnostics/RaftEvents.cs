@@ -65,4 +65,8 @@ internal static partial class RaftEvents
     [LoggerMessage(1015, LogLevel.Warning, "Group {GroupName} is defined, but was removed from this node: it is left "
         + "out. Take it out of the definition.")]
     public static partial void RemovedGroupDefined(this ILogger logger, string groupName);
+
+    [LoggerMessage(1017, LogLevel.Warning, "This node stood still for at least {Milliseconds} ms: a garbage "
+        + "collection, too little processor time, or a state machine that blocks.")]
+    public static partial void StoodStill(this ILogger logger, long milliseconds);
 }

@@ -1,4 +1,5 @@
 using Replication.Diagnostics;
+using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Wal;
@@ -33,6 +34,7 @@ internal sealed class GroupExecutor
     private Instant _flushDueAt = Instant.Never;
     private int _batchesUnderWay;
     private FlushPace _flushPace;
+    private StallWatch _stalls = new();
     private bool _isDiskHanging;
     private bool _isLeaving;
     private Exception? _error;
@@ -64,8 +66,9 @@ internal sealed class GroupExecutor
 
     /// <summary>Gets when a turn is wanted at the latest, if nothing is posted before; the past if there is more to
     /// do at once.</summary>
-    public Instant NextDeadline =>
-        _ready.Count > 0 ? default : Instant.Min(Instant.Min(_earliest, _freeSpaceAt), _flushDueAt);
+    public Instant NextDeadline => _ready.Count > 0
+        ? default
+        : Instant.Min(Instant.Min(_earliest, _freeSpaceAt), Instant.Min(_flushDueAt, _stalls.LookAt));
 
     /// <summary>Gets whether the last turn ended early, for an answer to leave: a short one should follow at once.
     /// Without new items that happens a few times in a row at most.</summary>
@@ -102,6 +105,7 @@ internal sealed class GroupExecutor
         _groups.Add(group);
         _deadlines.Add(Instant.Never);
         _cleaner.Added(group);
+        _stalls.Tolerance = group.HeartbeatInterval;
         _patience = group.ElectionTimeoutMax > _patience ? group.ElectionTimeoutMax : _patience;
         MarkReady(group);
     }
@@ -176,6 +180,7 @@ internal sealed class GroupExecutor
     {
         Turn.Now = now;
         Turn.UtcUnixMilliseconds = utcUnixMilliseconds;
+        bool hasStalled = NoticeStall(hasItems: items is not null);
         Deliver(items);
         if (_error is not null)
         {
@@ -190,7 +195,7 @@ internal sealed class GroupExecutor
 
         if (now >= _flushDueAt)
         {
-            DiskHangs();
+            DiskHangs(hasStalled);
         }
 
         if (now >= _earliest)
@@ -218,6 +223,7 @@ internal sealed class GroupExecutor
         }
 
         _stepping.Clear();
+        _stalls.TurnEnded(Instant.Max(NextDeadline, now));
         Turn.Messages.Leave();
     }
 
@@ -235,6 +241,7 @@ internal sealed class GroupExecutor
         _earliest = Instant.Never;
         _freeSpaceAt = Instant.Never;
         _flushDueAt = Instant.Never;
+        _stalls = new();
         foreach (ReplicaGroup group in _groups)
         {
             group.Fail(error);
@@ -349,6 +356,30 @@ internal sealed class GroupExecutor
         }
     }
 
+    // Returns whether the stall was long enough to tell an operator: by default, to end an election timeout.
+    private bool NoticeStall(bool hasItems)
+    {
+        TimeSpan duration = _stalls.TurnBegins(Turn.Now, hasItems);
+        if (duration == TimeSpan.Zero)
+        {
+            return false;
+        }
+
+        Stalled stall = new(duration);
+        foreach (ReplicaGroup group in _groups)
+        {
+            group.Stalled(stall);
+        }
+
+        bool isLong = duration > _patience / 2;
+        if (isLong)
+        {
+            Turn.Logger.StoodStill((long)duration.TotalMilliseconds);
+        }
+
+        return isLong;
+    }
+
     private void WakeDue(Instant now)
     {
         _earliest = Instant.Never;
@@ -415,10 +446,12 @@ internal sealed class GroupExecutor
 
     // A leader shows nothing that its own disk has not: as long as the disk finishes nothing it is as good as dead, but
     // its heartbeats would keep the others from electing a better one.
-    private void DiskHangs()
+    private void DiskHangs(bool hasStalled)
     {
         _flushDueAt = Turn.Now + _patience;
-        if (!_isDiskHanging)
+
+        // The log's writer may have stood still with this thread.
+        if (!_isDiskHanging && !hasStalled)
         {
             _isDiskHanging = true;
             Turn.Logger.DiskFinishesNothing(_batchesUnderWay, (long)_patience.TotalMilliseconds);

@@ -107,6 +107,9 @@ internal sealed partial class ReplicaGroup : IDisposable
     /// <summary>Gets after how long without a sign of a leader others stand for election.</summary>
     public TimeSpan ElectionTimeoutMax => _core.Config.ElectionTimeoutMax;
 
+    /// <summary>Gets the time between two heartbeats while the group is awake.</summary>
+    public TimeSpan HeartbeatInterval => _core.Config.HeartbeatInterval;
+
     /// <summary>Gets what the leader knows of its peers, empty elsewhere; for the owner alone.</summary>
     public IReadOnlyList<PeerStatus> Peers => _core.Peers;
 
@@ -222,6 +225,10 @@ internal sealed partial class ReplicaGroup : IDisposable
         Executor.MarkReady(this);
         Step(DiskHung.Instance);
     }
+
+    /// <summary>The executor has stood still; that makes nothing due.</summary>
+    /// <param name="stall">For how long.</param>
+    public void Stalled(Stalled stall) => Step(stall);
 
     /// <summary>Steps the core with everything that waits: durable sequences, time, proposals, reads,
     /// compaction.</summary>

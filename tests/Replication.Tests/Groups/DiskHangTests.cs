@@ -15,6 +15,7 @@ namespace Replication.Tests.Groups;
 /// of one that failed.</summary>
 public sealed class DiskHangTests : IDisposable
 {
+    private const int StoodStill = 1017;
     private const int DiskFinishesNothing = 3008;
     private readonly SteppedInbox _log = new();
     private readonly EventCounter _events = new();
@@ -95,8 +96,23 @@ public sealed class DiskHangTests : IDisposable
     }
 
     [Fact]
+    public void A_stall_of_the_node_is_told_as_such_and_the_disk_gets_its_time()
+    {
+        End(Write());
+        Write();
+        _now += TimeSpan.FromMilliseconds(700);
+        _executor.RunTurn(_now, 0, null);
+        Pass(599);
+        Assert.Equal((1, 0), (_events.CountOf(StoodStill), _events.CountOf(DiskFinishesNothing)));
+
+        Pass(1);
+        Assert.Equal((1, 1), (_events.CountOf(StoodStill), _events.CountOf(DiskFinishesNothing)));
+    }
+
+    [Fact]
     public void An_executor_that_failed_wants_no_turn_any_more()
     {
+        End(Write());
         Write();
         _executor.Fail(new InvalidOperationException());
         Assert.Equal(Instant.Never, _executor.NextDeadline);

@@ -13,6 +13,9 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
     // Each may need two: the second for a leader who has overslept, or who tries another hand-over.
     private const int TimeoutsMax = 3;
 
+    // For a leader who has stood still of late (decision 0041).
+    private const int GraceTimeouts = 2;
+
     private readonly LeaderView[] _nodes =
         [.. Enumerable.Range(0, cluster.Config.Nodes + 1).Select(_ => new LeaderView(cluster.Config.Nodes))];
 
@@ -49,7 +52,7 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
         }
 
         // Followers of an idle group are asked later, and get time anew when it wakes.
-        int timeoutsMax = TimeoutsMax + (cluster.Config.IdleHeartbeatMilliseconds > 0 ? 1 : 0);
+        int timeoutsMax = TimeoutsMax + GraceTimeouts + (cluster.Config.IdleHeartbeatMilliseconds > 0 ? 1 : 0);
         TimeSpan timeout = Timeout + TimeSpan.FromMilliseconds(cluster.Config.IdleHeartbeatMilliseconds);
         if (view.Silence.Count(node.Clock.Now(cluster.Now), timeout) >= timeoutsMax)
         {
