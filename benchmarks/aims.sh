@@ -21,15 +21,17 @@ puts() { load --systems replication,etcd,bound --operations put --passes 5 --sec
 gets() { load --clients 256,4x64 --passes 5 --seconds 1 --failovers 0 "$@"; }
 failover() { load --operations put --clients 256 --passes 1 --seconds 1 --warm-up 10 --failovers 20 "$@"; }
 
-# Beside six processes that spin, until the load ends.
+# Beside so many processes that spin, until the load ends.
 busy() {
+    local spinners=$1
+    shift
     dotnet build -c Release --disable-build-servers --verbosity quiet benchmarks/Replication.Load
     load "$@" &
     local loading=$!
-    for _ in 1 2 3 4 5 6; do timeout 900 sh -c "while kill -0 $loading 2>/dev/null; do :; done" & done
+    for _ in $(seq "$spinners"); do timeout 2400 sh -c "while kill -0 $loading 2>/dev/null; do :; done" & done
     wait "$loading"
     wait
-    echo -e "\nBeside six processes that spin: \`benchmarks/aims.sh DIRECTORY $name\`." >>"$output/$name.md"
+    echo -e "\nBeside $spinners processes that spin: \`benchmarks/aims.sh DIRECTORY $name\`." >>"$output/$name.md"
 }
 
 # What a program prints, below what it depends on.
@@ -61,7 +63,7 @@ for name in "$@"; do
         groups) puts --clients 256,4x64 --warm-up 60 --value-size 16,256 --groups 48 ;;
         large) load --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 5 --seconds 20 --warm-up 0 --failovers 0 ;;
         growing) load --systems replication --operations put --clients 4x1x64 --put-keys 100000000 --passes 3 --seconds 20 --warm-up 0 --failovers 0 ;;
-        growing-busy) busy --systems replication --operations put --clients 4x64 --groups 48 --put-keys 100000000 --passes 8 --seconds 10 --warm-up 3 --failovers 0 ;;
+        growing-busy) busy 6 --systems replication --operations put --clients 4x64 --groups 48 --put-keys 100000000 --passes 8 --seconds 10 --warm-up 3 --failovers 0 ;;
         gets) gets --systems replication,etcd --operations get --warm-up 18 ;;
         gets-absent) gets --systems replication,etcd --operations get --warm-up 18 --stored-keys 0 ;;
         follower-gets) gets --systems replication --operations get,follower-get,local-get --warm-up 30 ;;
@@ -69,7 +71,7 @@ for name in "$@"; do
         failover) failover --systems replication,etcd ;;
         failover-leases) failover --systems replication --lease-duration 250 ;;
         half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
-        half-hour-large) load --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
+        half-hour-large) busy 12 --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
         memory) printed Replication.Embedded memory ;;
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;

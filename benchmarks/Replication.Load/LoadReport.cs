@@ -79,6 +79,12 @@ internal sealed record LoadReport
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture, $"New terms of {name} while nobody was killed: {system.NewTerms}.");
+            if (system.Stalls > 0)
+            {
+                text.AppendLine(CultureInfo.InvariantCulture, $"Its nodes logged {system.Stalls} stalls of their own, "
+                    + $"the longest of at least {system.StallMillisecondsMax} ms.");
+            }
+
             if (system is { NewTerms: > 0, ElectionLog.Count: > 0 })
             {
                 text.AppendLine().AppendLine("```").AppendJoin('\n', system.ElectionLog).AppendLine("\n```");
@@ -150,6 +156,12 @@ internal sealed class SystemReport
     /// <summary>Gets or sets what its nodes had logged of elections and of trouble by then, since their
     /// start.</summary>
     public IReadOnlyList<string> ElectionLog { get; set; } = [];
+
+    /// <summary>Gets or sets how often its nodes had logged by then that they stood still.</summary>
+    public int Stalls { get; set; }
+
+    /// <summary>Gets or sets the longest of those stalls.</summary>
+    public int StallMillisecondsMax { get; set; }
 
     public List<FailoverResult> Failovers { get; } = [];
 

@@ -34,7 +34,12 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
                 _systems.Zip(terms, await TermsAsync()))
             {
                 measured.NewTerms = after - before;
-                measured.ElectionLog = system is IElectedSystem elected ? [.. elected.ElectionLog()] : [];
+                if (system is IElectedSystem elected)
+                {
+                    measured.ElectionLog = [.. elected.ElectionLog()];
+                    int[] stalls = [.. elected.StallMilliseconds()];
+                    (measured.Stalls, measured.StallMillisecondsMax) = (stalls.Length, stalls.DefaultIfEmpty().Max());
+                }
             }
 
             foreach ((ILoadedSystem system, SystemReport measured) in _systems)

@@ -13,6 +13,9 @@ internal interface IElectedSystem : ILoadedSystem
     /// if it isn't known.</summary>
     IEnumerable<string> ElectionLog() => [];
 
+    /// <summary>Gets how long each stall was that a node has logged; none if it isn't known.</summary>
+    IEnumerable<int> StallMilliseconds() => [];
+
     /// <summary>Finds the leader and readies the client to do without it; the returned act kills it and ends
     /// when its process is gone.</summary>
     Task<Func<Task>> PrepareKillAsync();

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.RegularExpressions;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
@@ -103,11 +104,18 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
         return (await Task.WhenAll(Stores.Select(ViewWithLeaderAsync))).Sum(view => view.Term);
     }
 
+    // Of a node's stalls only those stay after which it had something else to say.
     public IEnumerable<string> ElectionLog() => (
         from id in _cluster!.NodeIds
-        from line in File.ReadLines(_cluster.LogFile(id)).Where(line => ElectionOrTrouble().IsMatch(line)).TakeLast(99)
+        let lines = File.ReadLines(_cluster.LogFile(id)).Where(line => ElectionOrTrouble().IsMatch(line)).ToList()
+        from line in lines.Where((_, at) => !lines.Skip(at).Take(2).All(Stall().IsMatch)).TakeLast(99)
         let parts = line.Split("   at ")[0].TrimEnd().Split(' ', 2)
         select $"{parts[0]} node {id}: {parts[1]}").OrderBy(line => line.Split(' ')[0], StringComparer.Ordinal);
+
+    public IEnumerable<int> StallMilliseconds() =>
+        from id in _cluster!.NodeIds
+        from stall in Stall().Matches(File.ReadAllText(_cluster.LogFile(id)))
+        select int.Parse(stall.Groups[1].Value, CultureInfo.InvariantCulture);
 
     public async Task<Func<Task>> PrepareKillAsync()
     {
@@ -143,6 +151,9 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
 
     [GeneratedRegex(@"^\S+ (warn|fail|crit): |\[100[1-3]\]")]
     private static partial Regex ElectionOrTrouble();
+
+    [GeneratedRegex(@"\[1017\] \D+(\d+) ms")]
+    private static partial Regex Stall();
 
     /// <summary>Finds the node that leads a store, or the first that doesn't.</summary>
     private async Task<Uri> TargetAsync(string store, bool isAtFollower)
