@@ -26,6 +26,7 @@ internal sealed class SimulatedCluster
     {
         SimulationConfig config = run.Config;
         Config = config;
+        ChangesMembers = run.Plan.Faults.Any(fault => FaultPlanner.ClassOf(fault.Kind) == FaultClasses.Members);
         _events = new EventQueue(config.Nodes);
         Subject = subject;
         Trace = trace;
@@ -52,6 +53,9 @@ internal sealed class SimulatedCluster
         Region: config.RegionOf(node));
 
     public SimulationConfig Config { get; }
+
+    /// <summary>Gets whether the plan changes members; the settings of a shrunk run need not tell.</summary>
+    public bool ChangesMembers { get; }
 
     /// <summary>Gets what the nodes run and the clients ask.</summary>
     public SimulationSubject Subject { get; }

@@ -8,6 +8,19 @@ namespace Replication.Simulation.Tests.Scenarios;
 /// <summary>Rows 13 to 29 and 74 of docs/scenarios.md on whole clusters.</summary>
 public sealed class ReplicationScenarios
 {
+    // Shrinking sets the classes of faults to their default, and keeps the plan.
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_member_may_leave_and_come_back_whatever_classes_of_faults_the_settings_name(int node)
+    {
+        Script script = new() { Faults = [new PlannedFault(3_000, FaultKind.MemberRemoved, node, 0, 1_500, 0)] };
+
+        Assert.False(script.Config.Faults.HasFlag(FaultClasses.Members));
+        Assert.True(script.Run().Probes[Probe.MembersChanged] > 1);
+    }
+
     private static readonly Script Base = new();
 
     [Fact]

@@ -48,7 +48,7 @@ internal sealed partial class ClusterOracle
         _members = new MembershipOracle(this, cluster);
         _leases = new LeaseOracle(this, cluster);
         Proposals = new ProposalOracle(this);
-        Reads = new ReadOracle(this, cluster.Config);
+        Reads = new ReadOracle(this, cluster.Config, cluster.ChangesMembers);
         Witnesses = new WitnessOracle(this, cluster);
         _nodes = new NodeView[cluster.Config.Nodes + 1];
         for (int node = 1; node < _nodes.Length; node++)
@@ -141,8 +141,8 @@ internal sealed partial class ClusterOracle
         _stepDown.Flushed(node);
     }
 
-    /// <summary>A message has arrived at a node.</summary>
-    public void Received(int node, NodeId from) => _stepDown.Received(node, from.Value);
+    /// <summary>An answer to entries or to a heartbeat has arrived at a node.</summary>
+    public void Answered(int node, NodeId from) => _stepDown.Answered(node, from.Value);
 
     /// <summary>A node is about to send a message: what it speaks of must be durable here.</summary>
     public void Sending(int node, PeerMessage message)

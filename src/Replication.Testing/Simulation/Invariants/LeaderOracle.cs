@@ -96,7 +96,7 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
             }
 
             view.Matches[peer] = match;
-            if (match == 0 && cluster.Config.Faults.HasFlag(FaultClasses.Members))
+            if (match == 0 && cluster.ChangesMembers)
             {
                 // Who was removed and is taken in again is a stranger.
                 continue;

@@ -6,7 +6,7 @@ namespace Replication.Testing.Simulation.Invariants;
 /// read began, and since then a majority has told one leader that it still follows it (thesis §6.4).</summary>
 /// <remarks>Where a leader takes that from is not asked: an answer or a question that was sent after the read began
 /// shows by itself that its sender had gone on to no later term by then.</remarks>
-internal sealed class ReadOracle(ClusterOracle oracle, SimulationConfig config)
+internal sealed class ReadOracle(ClusterOracle oracle, SimulationConfig config, bool changesMembers)
 {
     private readonly Term[] _terms = new Term[config.Nodes + 1];
     private readonly long[][] _told =
@@ -16,8 +16,7 @@ internal sealed class ReadOracle(ClusterOracle oracle, SimulationConfig config)
 
     // Since then some leader has heard of a majority, as far as anything was heard.
     // Where members change, nobody knows from outside whose word it takes.
-    private long _followedSince = config.Majority == 1 || config.Faults.HasFlag(FaultClasses.Members)
-        ? long.MaxValue : -1;
+    private long _followedSince = config.Majority == 1 || changesMembers ? long.MaxValue : -1;
 
     /// <summary>A node tells the leader of a term that it follows it.</summary>
     public void Followed(int leader, Term term, int follower, long now)

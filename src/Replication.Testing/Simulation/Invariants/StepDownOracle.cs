@@ -21,8 +21,8 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
 
     private TimeSpan Timeout => TimeSpan.FromMilliseconds(cluster.Config.ElectionTimeoutMaxMilliseconds);
 
-    /// <summary>A message has arrived at a node, for its next turn.</summary>
-    public void Received(int node, int from) => _nodes[node].Heard[from] = true;
+    /// <summary>An answer has arrived at a node, for its next turn.</summary>
+    public void Answered(int node, int from) => _nodes[node].Heard[from] = true;
 
     /// <summary>The disk of a node has finished a flush.</summary>
     public void Flushed(int node) => _nodes[node].Hang.End();
@@ -127,7 +127,7 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
 
         public Membership Membership { get; set; } = Membership.None;
 
-        /// <summary>Gets from whom something came since a majority was last heard.</summary>
+        /// <summary>Gets from whom an answer came since a majority was last heard.</summary>
         public bool[] Heard { get; }
 
         public Func<int, bool> IsHeard { get; }

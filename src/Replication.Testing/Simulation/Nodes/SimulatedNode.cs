@@ -1,5 +1,6 @@
 using Replication.Groups;
 using Replication.Raft;
+using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Events;
@@ -131,7 +132,11 @@ internal sealed partial class SimulatedNode : SimulationActor
     public void Receive(NodeId from, PeerMessage message)
     {
         SimulatedGroup group = Cluster.Group(message.Group);
-        group.Oracle.Received(Number, from);
+        if (message is RaftPeerMessage { Message: AppendEntriesReply or HeartbeatReply })
+        {
+            group.Oracle.Answered(Number, from);
+        }
+
         Process!.Home.Post(new PeerArrival(Process.Replicas[group.Index].Group, from, message));
     }
 
