@@ -81,8 +81,8 @@ internal sealed record LoadReport
                 CultureInfo.InvariantCulture, $"New terms of {name} while nobody was killed: {system.NewTerms}.");
             if (system.Stalls > 0)
             {
-                text.AppendLine(CultureInfo.InvariantCulture, $"Its nodes logged {system.Stalls} stalls of their own, "
-                    + $"the longest of at least {system.StallMillisecondsMax} ms.");
+                text.AppendLine(CultureInfo.InvariantCulture, $"Its executors warned {system.Stalls} times that "
+                    + $"they had stood still, the longest time for at least {system.StallMillisecondsMax} ms.");
             }
 
             if (system is { NewTerms: > 0, ElectionLog.Count: > 0 })
@@ -157,7 +157,7 @@ internal sealed class SystemReport
     /// start.</summary>
     public IReadOnlyList<string> ElectionLog { get; set; } = [];
 
-    /// <summary>Gets or sets how often its nodes had logged by then that they stood still.</summary>
+    /// <summary>Gets or sets how often executors of its nodes had logged by then that they stood still.</summary>
     public int Stalls { get; set; }
 
     /// <summary>Gets or sets the longest of those stalls.</summary>

@@ -34,10 +34,10 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
                 _systems.Zip(terms, await TermsAsync()))
             {
                 measured.NewTerms = after - before;
-                if (system is IElectedSystem elected)
+                if ((system as IElectedSystem)?.Logs() is { } logs)
                 {
-                    measured.ElectionLog = [.. elected.ElectionLog()];
-                    int[] stalls = [.. elected.StallMilliseconds()];
+                    measured.ElectionLog = [.. logs.ElectionsAndTrouble()];
+                    int[] stalls = [.. logs.StallMilliseconds()];
                     (measured.Stalls, measured.StallMillisecondsMax) = (stalls.Length, stalls.DefaultIfEmpty().Max());
                 }
             }

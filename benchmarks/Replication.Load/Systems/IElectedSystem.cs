@@ -9,12 +9,8 @@ internal interface IElectedSystem : ILoadedSystem
     /// <summary>Gets the leader's term, of several groups the sum: it grows with each election.</summary>
     Task<long> TermAsync();
 
-    /// <summary>Gets what the nodes have logged of elections and of trouble, in time order, without stack traces; none
-    /// if it isn't known.</summary>
-    IEnumerable<string> ElectionLog() => [];
-
-    /// <summary>Gets how long each stall was that a node has logged; none if it isn't known.</summary>
-    IEnumerable<int> StallMilliseconds() => [];
+    /// <summary>Gets what the nodes have logged; null if it isn't known.</summary>
+    NodeLogs? Logs() => null;
 
     /// <summary>Finds the leader and readies the client to do without it; the returned act kills it and ends
     /// when its process is gone.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text.RegularExpressions;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Grpc.Api.V1;
@@ -11,7 +9,7 @@ using WriteOutcome = Replication.Primitives.WriteOutcome;
 namespace Replication.Load.Systems;
 
 /// <summary>Three KvNode processes and the remote client.</summary>
-internal sealed partial class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
+internal sealed class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private NodeCluster? _cluster;
@@ -104,18 +102,8 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
         return (await Task.WhenAll(Stores.Select(ViewWithLeaderAsync))).Sum(view => view.Term);
     }
 
-    // Of a node's stalls only those stay after which it had something else to say.
-    public IEnumerable<string> ElectionLog() => (
-        from id in _cluster!.NodeIds
-        let lines = File.ReadLines(_cluster.LogFile(id)).Where(line => ElectionOrTrouble().IsMatch(line)).ToList()
-        from line in lines.Where((_, at) => !lines.Skip(at).Take(2).All(Stall().IsMatch)).TakeLast(99)
-        let parts = line.Split("   at ")[0].TrimEnd().Split(' ', 2)
-        select $"{parts[0]} node {id}: {parts[1]}").OrderBy(line => line.Split(' ')[0], StringComparer.Ordinal);
-
-    public IEnumerable<int> StallMilliseconds() =>
-        from id in _cluster!.NodeIds
-        from stall in Stall().Matches(File.ReadAllText(_cluster.LogFile(id)))
-        select int.Parse(stall.Groups[1].Value, CultureInfo.InvariantCulture);
+    public NodeLogs Logs() =>
+        new(_cluster!.NodeIds.ToDictionary(id => id, id => File.ReadAllLines(_cluster.LogFile(id))));
 
     public async Task<Func<Task>> PrepareKillAsync()
     {
@@ -148,12 +136,6 @@ internal sealed partial class ReplicationSystem(LoadOptions options, string? bui
             await _cluster.DisposeAsync();
         }
     }
-
-    [GeneratedRegex(@"^\S+ (warn|fail|crit): |\[100[1-3]\]")]
-    private static partial Regex ElectionOrTrouble();
-
-    [GeneratedRegex(@"\[1017\] \D+(\d+) ms")]
-    private static partial Regex Stall();
 
     /// <summary>Finds the node that leads a store, or the first that doesn't.</summary>
     private async Task<Uri> TargetAsync(string store, bool isAtFollower)
