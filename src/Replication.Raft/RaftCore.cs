@@ -382,12 +382,12 @@ public sealed class RaftCore
         }
         else if (peer == _state.Leader)
         {
-            _state.Clock.EndGrace();
             if (!_state.Clock.EndPause(_state.Now) && lost.HasClosed)
             {
                 _state.Clock.LeaderClosed(_state.Now);
             }
 
+            _state.Clock.EndGrace(_state.Now);
             _state.Forwarded.FailAll(_state);
         }
     }

@@ -61,7 +61,7 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
     /// <returns>When to look again.</returns>
     public TimeSpan Look()
     {
-        if (_closeLooksLeft == 0 ? HasPausedLong() : HasCollectedMuch())
+        if (_closeLooksLeft == 0 ? LookCalmly() : LookClosely())
         {
             _closeLooksLeft = CloseLooks;
         }
@@ -77,7 +77,8 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
         }
     }
 
-    private bool HasPausedLong()
+    // Each of the two returns whether it saw a sign of growth.
+    private bool LookCalmly()
     {
         YoungCollection collection = last();
         bool isNew = collection.Index != _seen;
@@ -90,7 +91,7 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
         return isNew && collection.Pause >= PauseMin && collection.SurvivedBytes >= SurvivedBytesMin;
     }
 
-    private bool HasCollectedMuch()
+    private bool LookClosely()
     {
         _closeLooksLeft--;
         long bytes = allocatedBytes() - _collectedAt;

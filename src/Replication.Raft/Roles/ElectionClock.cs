@@ -85,7 +85,6 @@ internal sealed class ElectionClock
         long span = (_config.ElectionTimeoutMax - _config.ElectionTimeoutMin).Ticks;
         _timeout = _config.ElectionTimeoutMin + _patience + TimeSpan.FromTicks(_random.NextBelow(span + 1));
         _pause = TimeSpan.Zero;
-        _grace = TimeSpan.Zero;
         _isEarly = false;
         _deadline = now + _timeout;
     }
@@ -147,8 +146,17 @@ internal sealed class ElectionClock
         return wasPaused;
     }
 
-    /// <summary>The connection to the leader broke, which no stall explains.</summary>
-    public void EndGrace() => _grace = TimeSpan.Zero;
+    /// <summary>Waits for the leader no longer than a healthy node would: there is another sign that it is gone. If
+    /// that time is over, this node stands soon, and not at the same moment as others.</summary>
+    /// <param name="now">The current moment.</param>
+    public void EndGrace(Instant now)
+    {
+        if (_grace > TimeSpan.Zero)
+        {
+            _deadline = Instant.Min(_deadline + _grace, Instant.Max(_deadline, DrawEarly(now)));
+            _grace = TimeSpan.Zero;
+        }
+    }
 
     /// <summary>The leader closed its connection. Others learn of it at the same time: each grants pre-votes from now
     /// on, and stands within one or two heartbeats instead of an election timeout, those of lower priority after
@@ -164,11 +172,11 @@ internal sealed class ElectionClock
         }
 
         _hasHeard = false;
-        TimeSpan beat = _config.HeartbeatInterval;
-        Instant early = now + (beat / 4) + (_rank * 2 * beat) + TimeSpan.FromTicks(_random.NextBelow(beat.Ticks + 1));
-        if (early < _deadline)
+        Instant early = DrawEarly(now);
+        if (early < _deadline + _grace)
         {
             _deadline = early;
+            _grace = TimeSpan.Zero;
             _isEarly = true;
         }
     }
@@ -198,4 +206,10 @@ internal sealed class ElectionClock
     /// Such a node ignores requests for votes, so that one that was cut off disrupts nobody (thesis §4.2.3).
     /// </remarks>
     public bool HearsLeader(Instant now) => _hasHeard && now < _heardAt + _config.ElectionTimeoutMin + _pause;
+
+    private Instant DrawEarly(Instant now)
+    {
+        TimeSpan beat = _config.HeartbeatInterval;
+        return now + (beat / 4) + (_rank * 2 * beat) + TimeSpan.FromTicks(_random.NextBelow(beat.Ticks + 1));
+    }
 }

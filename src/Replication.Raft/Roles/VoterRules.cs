@@ -77,6 +77,11 @@ internal sealed class VoterRules(RaftState state)
         {
             state.Clock.GiveWay(state.Now);
         }
+        else if (request.Term > state.CurrentTerm && !HearsLeader)
+        {
+            // The other has given the leader up, and may be unable to win.
+            state.Clock.EndGrace(state.Now);
+        }
 
         if (!state.Leader.IsNone && state.Clock.EndPause(state.Now))
         {

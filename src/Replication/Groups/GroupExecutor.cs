@@ -180,7 +180,12 @@ internal sealed class GroupExecutor
     {
         Turn.Now = now;
         Turn.UtcUnixMilliseconds = utcUnixMilliseconds;
-        bool hasStalled = NoticeStall(hasItems: items is not null);
+        TimeSpan stall = _stalls.TurnBegins(now, hasItems: items is not null);
+        if (stall > TimeSpan.Zero)
+        {
+            TellOf(stall);
+        }
+
         Deliver(items);
         if (_error is not null)
         {
@@ -195,7 +200,7 @@ internal sealed class GroupExecutor
 
         if (now >= _flushDueAt)
         {
-            DiskHangs(hasStalled);
+            DiskHangs(stall);
         }
 
         if (now >= _earliest)
@@ -223,7 +228,7 @@ internal sealed class GroupExecutor
         }
 
         _stepping.Clear();
-        _stalls.TurnEnded(Instant.Max(NextDeadline, now));
+        _stalls.TurnEnded(now, NextDeadline);
         Turn.Messages.Leave();
     }
 
@@ -356,29 +361,25 @@ internal sealed class GroupExecutor
         }
     }
 
-    // Returns whether the stall was long enough to tell an operator: by default, to end an election timeout.
-    private bool NoticeStall(bool hasItems)
+    private void TellOf(TimeSpan stall)
     {
-        TimeSpan duration = _stalls.TurnBegins(Turn.Now, hasItems);
-        if (duration == TimeSpan.Zero)
+        if (IsLong(stall))
         {
-            return false;
+            Turn.Logger.StoodStill((long)stall.TotalMilliseconds);
         }
 
-        Stalled stall = new(duration);
-        foreach (ReplicaGroup group in _groups)
+        if (_stalls.TryTell(Turn.Now, stall))
         {
-            group.Stalled(stall);
+            Stalled input = new(stall);
+            foreach (ReplicaGroup group in _groups)
+            {
+                group.Stalled(input);
+            }
         }
-
-        bool isLong = duration > _patience / 2;
-        if (isLong)
-        {
-            Turn.Logger.StoodStill((long)duration.TotalMilliseconds);
-        }
-
-        return isLong;
     }
+
+    // By default as long as the shortest election timeout.
+    private bool IsLong(TimeSpan stall) => stall > _patience / 2;
 
     private void WakeDue(Instant now)
     {
@@ -446,12 +447,12 @@ internal sealed class GroupExecutor
 
     // A leader shows nothing that its own disk has not: as long as the disk finishes nothing it is as good as dead, but
     // its heartbeats would keep the others from electing a better one.
-    private void DiskHangs(bool hasStalled)
+    private void DiskHangs(TimeSpan stall)
     {
         _flushDueAt = Turn.Now + _patience;
 
         // The log's writer may have stood still with this thread.
-        if (!_isDiskHanging && !hasStalled)
+        if (!_isDiskHanging && !IsLong(stall))
         {
             _isDiskHanging = true;
             Turn.Logger.DiskFinishesNothing(_batchesUnderWay, (long)_patience.TotalMilliseconds);

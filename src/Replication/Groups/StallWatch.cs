@@ -5,7 +5,11 @@ namespace Replication.Groups;
 /// <summary>Finds out that an executor has stood still, by turns that come late (decision 0041).</summary>
 internal struct StallWatch()
 {
+    private const int RepeatAfterTolerances = 20;
+
     private Instant _turnDueAt = Instant.Never;
+    private TimeSpan _told;
+    private Instant _repeatAt;
 
     /// <summary>Gets or sets how late a turn may come without a stall: the heartbeat interval.</summary>
     public TimeSpan Tolerance { get; set; }
@@ -16,12 +20,11 @@ internal struct StallWatch()
 
     /// <summary>Notes the beginning of a turn.</summary>
     /// <param name="now">Its moment.</param>
-    /// <param name="hasItems">Whether anything came: an executor to which nothing comes is left to sleep.</param>
+    /// <param name="hasItems">Whether anything came: only then a look follows.</param>
     /// <returns>How long the executor has stood still at least; zero if it hasn't.</returns>
     public TimeSpan TurnBegins(Instant now, bool hasItems)
     {
         TimeSpan late = now - _turnDueAt;
-        _turnDueAt = Instant.Never;
         if (Tolerance == TimeSpan.Zero)
         {
             return TimeSpan.Zero;
@@ -31,6 +34,23 @@ internal struct StallWatch()
         return late > Tolerance ? late : TimeSpan.Zero;
     }
 
-    /// <summary>Notes when the next turn is due.</summary>
-    public void TurnEnded(Instant nextDueAt) => _turnDueAt = nextDueAt;
+    /// <summary>Decides whether the groups are told of a stall: not soon after one that was as long. To tell thousands
+    /// takes time, and must not make the next turn late again and again.</summary>
+    /// <param name="now">The current moment.</param>
+    /// <param name="stall">How long it was.</param>
+    public bool TryTell(Instant now, TimeSpan stall)
+    {
+        if (stall <= _told && now < _repeatAt)
+        {
+            return false;
+        }
+
+        (_told, _repeatAt) = (stall, now + (RepeatAfterTolerances * Tolerance));
+        return true;
+    }
+
+    /// <summary>Notes the end of a turn.</summary>
+    /// <param name="now">Its moment.</param>
+    /// <param name="nextDeadline">When the next is wanted; the past for at once.</param>
+    public void TurnEnded(Instant now, Instant nextDeadline) => _turnDueAt = Instant.Max(now, nextDeadline);
 }

@@ -31,6 +31,8 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets or sets the upper end of the range from which election timeouts are drawn.</summary>
     /// <value>The default value is 600 ms. More than <see cref="ElectionTimeoutMin"/>.</value>
+    /// <remarks>A node that has stood still, as for a garbage collection, waits for up to twice this longer; that fades
+    /// over a hundred times this.</remarks>
     public TimeSpan ElectionTimeoutMax { get; set; } = TimeSpan.FromMilliseconds(600);
 
     /// <summary>Gets or sets how long the leader of a group may serve reads at LeaseLinearizable after a majority heard

@@ -76,13 +76,15 @@ public sealed class EarlyCollectionsTests
         GC.Collect();
         GC.Collect();
         byte[][] kept = [.. Enumerable.Range(0, 4096).Select(_ => new byte[1024])];
-        long aged = 0;
+        (long aged, long stillYoung) = (0, 0);
         for (int tries = 0; tries < 10 && GC.GetGeneration(kept[^1]) < GC.MaxGeneration; tries++)
         {
             GC.Collect(1);
             aged += YoungCollection.Last().AgedBytes;
+            stillYoung = Math.Max(stillYoung, YoungCollection.Last().StillYoungBytes);
         }
 
+        Assert.InRange(stillYoung, 3 * MiB, 8 * MiB);
         Assert.InRange(aged, 3 * MiB, 8 * MiB);
         GC.KeepAlive(kept);
     }

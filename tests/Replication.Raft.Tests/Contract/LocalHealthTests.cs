@@ -65,15 +65,43 @@ public class LocalHealthTests
     }
 
     [Theory]
-    [InlineData(false, 600)]
-    [InlineData(true, 63)]
-    public void A_connection_that_ends_is_no_stall(bool hasClosed, int standsWithin)
+    [InlineData(false, 0, 300, 600)]
+    [InlineData(true, 0, 12, 63)]
+    [InlineData(false, 700, 12, 63)]
+    [InlineData(true, 700, 12, 63)]
+    [InlineData(false, 1_400, 12, 63)]
+    public void A_connection_that_ends_is_no_stall(bool hasClosed, int after, int waitsFor, int standsWithin)
     {
         SingleCore core = StalledFollower();
-        core.Step(new PeerDisconnected(new NodeId(2)) { HasClosed = hasClosed });
-        core.RunFor(standsWithin);
+        core.RunFor(after);
 
+        RaftOutput output = core.Step(new PeerDisconnected(new NodeId(2)) { HasClosed = hasClosed });
+
+        Assert.InRange(Left(core, output), waitsFor, standsWithin);
+        core.WaitForDeadline();
         Assert.Equal(RaftRole.PreCandidate, core.Status.Role);
+    }
+
+    [Fact]
+    public void That_to_another_follower_tells_nothing()
+    {
+        SingleCore core = StalledFollower();
+
+        Assert.InRange(Left(core, core.Step(new PeerDisconnected(new NodeId(3)) { HasClosed = true })), 1_500, 1_800);
+    }
+
+    [Theory]
+    [InlineData(299, 1_201, 1_501)]
+    [InlineData(700, 12, 63)]
+    public void It_stands_for_a_healthier_one_that_cannot_win_unless_it_hears_the_leader(int after, int from, int to)
+    {
+        SingleCore core = StalledFollower();
+        core.RunFor(after);
+
+        RaftOutput answer = core.Receive(VoteRequest(3, 2, Id(0, 0), isPreVote: true));
+
+        Assert.False(answer.Sent.OfType<RequestVoteReply>().Single().Granted);
+        Assert.InRange(Left(core, answer), from, to);
     }
 
     [Fact]

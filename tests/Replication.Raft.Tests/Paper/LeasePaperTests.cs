@@ -124,6 +124,20 @@ public class LeasePaperTests
         Assert.True(HasGranted(core.Receive(VoteRequest(3, term: isPreVote ? 6 : 5, Id(1, 2), isPreVote))));
     }
 
+    [Fact]
+    public void A_voter_that_has_stalled_promises_no_more_and_no_less()
+    {
+        SingleCore core = Voter();
+        core.Step(new Stalled(TimeSpan.FromSeconds(1)));
+        core.Receive(Beat(2, term: 1));
+        core.Receive(VoteReply(3, term: 5, granted: false));
+
+        core.Wait(LeaseMilliseconds - 1);
+        Assert.False(HasGranted(core.Receive(VoteRequest(3, term: 5, Id(1, 2)))));
+        core.Wait(1);
+        Assert.True(HasGranted(core.Receive(VoteRequest(3, term: 5, Id(1, 2)))));
+    }
+
     // The leader has given its lease up with that change.
     [Fact]
     public void A_promise_made_after_the_duration_was_shortened_ends_sooner()

@@ -25,6 +25,17 @@ public sealed class StallScenarios
     }
 
     [Fact]
+    public void So_does_that_of_each_group()
+    {
+        PlannedFault[] faults = [.. ShortPauses(1, 2, 3), Pause(6_000, 1, 700), Pause(7_000, 2, 700),
+            Pause(8_000, 3, 700)];
+
+        SimulationResult result = new Script { Config = Config with { Groups = 3 }, Faults = faults }.Run();
+
+        Assert.Equal(3, result.Probes[Probe.ElectionWon]);
+    }
+
+    [Fact]
     public void One_follower_that_does_not_is_enough_to_replace_it()
     {
         // Whichever node leads: in two of the three runs it is not the one that is spared.

@@ -110,6 +110,27 @@ public sealed class DiskHangTests : IDisposable
     }
 
     [Fact]
+    public void A_short_stall_is_not_told_and_excuses_no_disk()
+    {
+        Write();
+        Pass(590);
+        _now += TimeSpan.FromMilliseconds(200);
+        _executor.RunTurn(_now, 0, null);
+
+        Assert.Equal((0, 1), (_events.CountOf(StoodStill), _events.CountOf(DiskFinishesNothing)));
+    }
+
+    [Fact]
+    public void An_executor_wants_one_turn_two_heartbeats_after_the_last_item()
+    {
+        End(Write());
+        Assert.Equal(TimeSpan.FromMilliseconds(100), _executor.NextDeadline - _now);
+
+        Pass(100);
+        Assert.True(_executor.NextDeadline - _now > TimeSpan.FromMilliseconds(100));
+    }
+
+    [Fact]
     public void An_executor_that_failed_wants_no_turn_any_more()
     {
         End(Write());

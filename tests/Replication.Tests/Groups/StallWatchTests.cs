@@ -15,7 +15,7 @@ public sealed class StallWatchTests
     [InlineData(900, 800)]
     public void A_turn_that_comes_more_than_a_heartbeat_late_ends_a_stall(int turnAt, int stall)
     {
-        _watch.TurnEnded(At(100));
+        _watch.TurnEnded(At(0), At(100));
 
         Assert.Equal(stall, _watch.TurnBegins(At(turnAt), hasItems: false).TotalMilliseconds);
     }
@@ -23,6 +23,25 @@ public sealed class StallWatchTests
     [Fact]
     public void However_long_the_start_took_it_is_none() =>
         Assert.Equal(TimeSpan.Zero, _watch.TurnBegins(At(9_000), hasItems: true));
+
+    [Fact]
+    public void Work_that_is_left_is_due_from_its_turn_on()
+    {
+        _watch.TurnEnded(At(9_000), nextDeadline: default);
+
+        Assert.Equal(TimeSpan.Zero, _watch.TurnBegins(At(9_001), hasItems: false));
+    }
+
+    [Theory]
+    [InlineData(999, 200, false)]
+    [InlineData(1, 201, true)]
+    [InlineData(1_000, 60, true)]
+    public void The_groups_are_told_again_of_a_longer_one_or_after_a_second(int at, int stall, bool isTold)
+    {
+        Assert.True(_watch.TryTell(At(0), TimeSpan.FromMilliseconds(200)));
+
+        Assert.Equal(isTold, _watch.TryTell(At(at), TimeSpan.FromMilliseconds(stall)));
+    }
 
     [Fact]
     public void It_looks_once_after_the_last_thing_that_came()
