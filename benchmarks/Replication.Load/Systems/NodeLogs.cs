@@ -9,7 +9,7 @@ internal sealed partial class NodeLogs(IReadOnlyDictionary<int, string[]> lines)
 {
     private const int LinesOfNodeMax = 99;
 
-    /// <summary>Gets the last lines of each node about those, in time order and without stack traces.</summary>
+    /// <summary>Gets each node's last lines about elections and trouble, in time order, without stacks.</summary>
     public IEnumerable<string> ElectionsAndTrouble() =>
         lines.SelectMany(node => LastOf(node.Value).Select(line => (Node: node.Key, Line: line)))
             .OrderBy(told => told.Line.Groups["time"].Value, StringComparer.Ordinal)

@@ -52,6 +52,7 @@ public sealed class StallScenarios
 
         SimulationResult result = Run(0, [.. pauses, new PlannedFault(5_000, FaultKind.Isolate, Leader, 0, 5_000, 0)]);
 
+        // The followers' grace is reached, and it ends.
         Assert.Equal(0, Script.Succeeded(result, 5_100, 6_400, operation => operation.IsWrite));
         Assert.True(Script.Succeeded(result, 7_000, 10_000, operation => operation.IsWrite) > 0);
     }

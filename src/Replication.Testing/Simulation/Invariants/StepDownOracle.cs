@@ -13,7 +13,7 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
     // Each may need two: the second for a leader who has overslept, or who tries another hand-over.
     private const int TimeoutsMax = 3;
 
-    // For a leader who has stood still of late (decision 0041).
+    // For a leader who has stood still since its start (decision 0041).
     private const int GraceTimeouts = 2;
 
     private readonly LeaderView[] _nodes =
@@ -52,7 +52,8 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
         }
 
         // Followers of an idle group are asked later, and get time anew when it wakes.
-        int timeoutsMax = TimeoutsMax + GraceTimeouts + (cluster.Config.IdleHeartbeatMilliseconds > 0 ? 1 : 0);
+        int timeoutsMax = TimeoutsMax + (cluster.Config.IdleHeartbeatMilliseconds > 0 ? 1 : 0)
+            + (node.Process!.HasStalled ? GraceTimeouts : 0);
         TimeSpan timeout = Timeout + TimeSpan.FromMilliseconds(cluster.Config.IdleHeartbeatMilliseconds);
         if (view.Silence.Count(node.Clock.Now(cluster.Now), timeout) >= timeoutsMax)
         {

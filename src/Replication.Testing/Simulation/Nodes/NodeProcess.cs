@@ -101,6 +101,9 @@ internal sealed class NodeProcess : ITransport
     /// <summary>Gets or sets the error that stopped the process; null while it is well.</summary>
     public Exception? Fault { get; set; }
 
+    /// <summary>Gets or sets whether a turn has ever come more than a heartbeat interval late.</summary>
+    public bool HasStalled { get; set; }
+
     /// <summary>Gets or sets a value indicating whether the process is gone: what still completes is unheard.</summary>
     public bool IsGone { get; set; }
 

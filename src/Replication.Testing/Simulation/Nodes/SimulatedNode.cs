@@ -340,6 +340,8 @@ internal sealed partial class SimulatedNode : SimulationActor
         NodeProcess process = Process!;
         _turnAt = long.MaxValue;
         _busyUntil = Now + (TurnNanoseconds * Slowness);
+        process.HasStalled |= Clock.Now(Now) - Instant.Max(process.Executor.NextDeadline, process.Executor.Turn.Now)
+            > TimeSpan.FromMilliseconds(Cluster.Config.HeartbeatMilliseconds);
         try
         {
             process.Executor.RunTurn(Clock.Now(Now), Clock.Utc(Now), process.Home.TakeAll());
