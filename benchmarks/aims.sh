@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
-(($# > 0)) || set -- puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover failover-leases \
+(($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover failover-leases \
     memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
@@ -57,6 +57,7 @@ recovery() {
 for name in "$@"; do
     case $name in
         puts) puts --clients 1x1,256,4x1x64 --warm-up 54 ;;
+        puts-thrifty) puts --clients 1x1,256,4x1x64 --warm-up 54 --thrifty-delay 4 ;;
         flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 1000 ;;
         flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 5000 ;;
         sizes) puts --systems replication,etcd,redis,bound --clients 256,4x64 --warm-up 16 --value-size 16,128,256,1024 ;;

@@ -37,6 +37,9 @@ internal sealed record LoadOptions
                                (default: 1)
           --lease-duration MILLISECONDS
                                leases of Replication's leaders, from 0 to 1000 (default: 0, none)
+          --thrifty-delay MILLISECONDS
+                               how long Replication's leaders may hold entries back from the follower that
+                               commits do without, from 0 to 50 (default: 0, not at all)
           --flush-time MICROSECONDS
                                every flush of every node takes so long at least, from 0 to 100000; needs Linux
                                and a C compiler (default: 0)
@@ -76,6 +79,8 @@ internal sealed record LoadOptions
 
     public int LeaseMilliseconds { get; private init; }
 
+    public int ThriftyMilliseconds { get; private init; }
+
     public int FlushTimeMicroseconds { get; private init; }
 
     public int Connections { get; private init; } = 2;
@@ -112,6 +117,7 @@ internal sealed record LoadOptions
                 "--put-keys" => options with { PutKeys = Number(option, value, 1, 100_000_000) },
                 "--stored-keys" => options with { StoredKeys = Number(option, value, 0, 1_000_000) },
                 "--groups" => options with { Groups = Number(option, value, 1, 1000) },
+                "--thrifty-delay" => options with { ThriftyMilliseconds = Number(option, value, 0, 50) },
                 "--lease-duration" => options with { LeaseMilliseconds = Number(option, value, 0, 1000) },
                 "--flush-time" => options with { FlushTimeMicroseconds = Number(option, value, 0, 100_000) },
                 "--connections" => options with { Connections = Number(option, value, 1, 64) },

@@ -27,6 +27,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Regions { get; } = new("regions", SimulationProfiles.Regions);
 
+    public static Profile Thrifty { get; } = new("thrifty", SimulationProfiles.Thrifty);
+
     public static Profile Restless { get; } = new("restless", SimulationProfiles.Restless);
 
     /// <summary>What the search for planted bugs draws.</summary>
@@ -43,11 +45,12 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         "leases" => Leases,
         "drift" => Drift,
         "regions" => Regions,
+        "thrifty" => Thrifty,
         "restless" => Restless,
         "mixed" => Mixed,
         _ => throw new FormatException(
             $"There is no profile '{name}'; there are swarm, standard, disks, sparse, members, witnesses, leases, "
-                + "drift, regions, restless and mixed."),
+                + "drift, regions, thrifty, restless and mixed."),
     };
 
     /// <summary>Runs one seed.</summary>

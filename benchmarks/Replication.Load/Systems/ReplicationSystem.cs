@@ -23,7 +23,8 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
         $"{(build is null ? "this commit" : "another build")}, options as by default, single calls in unary gRPC over "
             + $"{options.Connections} connection(s), pipelined ones by ReplicationClient"
             + (options.Groups > 1 ? $", {options.Groups} groups" : "")
-            + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "");
+            + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "")
+            + (options.ThriftyMilliseconds > 0 ? $", but a ThriftyDelay of {options.ThriftyMilliseconds} ms" : "");
 
     public IReadOnlyList<StoreCall> Operations =>
         [StoreCall.Put, StoreCall.Get, StoreCall.FollowerGet, StoreCall.LocalGet];
@@ -41,6 +42,10 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             [
                 "--log-level", "Information", "--stores", string.Join(',', Stores),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms",
+
+                // Older builds don't know it.
+                .. options.ThriftyMilliseconds > 0
+                    ? (string[])["--thrifty-delay", $"{options.ThriftyMilliseconds}ms"] : [],
             ],
             Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
             Assembly = build is null ? KvNodeProgram.Assembly : Path.Combine(build, "KvNode.dll"),

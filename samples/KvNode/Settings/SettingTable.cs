@@ -56,6 +56,8 @@ internal static class SettingTable
             Duration(t)),
         new("IdleHeartbeatInterval", "DURATION", "time between heartbeats of idle groups; 0 as of others (0ms)",
             (s, t) => s.Host.IdleHeartbeatInterval = Duration(t)),
+        new("ThriftyDelay", "DURATION", "how long entries may be held back from members that commits do without (0ms)",
+            (s, t) => s.Host.ThriftyDelay = Duration(t)),
         new("ElectionTimeoutMin", "DURATION", "shortest wait for a leader (300ms)", (s, t) =>
             s.Host.ElectionTimeoutMin = Duration(t)),
         new("ElectionTimeoutMax", "DURATION", "longest wait for a leader (600ms)", (s, t) =>

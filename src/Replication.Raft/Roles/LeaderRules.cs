@@ -25,7 +25,8 @@ internal sealed class LeaderRules(RaftState state)
     /// <summary>Gets when the leader has something to do by the clock.</summary>
     public Instant Deadline => Instant.Min(
         Instant.Min(Instant.Min(_heartbeatAt, _quorumCheck.Deadline), Instant.Min(_tellCommitAt, _resignAt)),
-        Instant.Min(Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline), state.Reads.Deadline));
+        Instant.Min(Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline),
+            Instant.Min(state.Reads.Deadline, _replicator.Deadline)));
 
     /// <summary>Gets until when this leader may serve reads without asking; zero without a lease.</summary>
     public Instant LeaseUntil => _reads.LeaseUntil;
@@ -79,7 +80,7 @@ internal sealed class LeaderRules(RaftState state)
 
         state.Outbox.PersistEntries(first, state.Log.LastIndex);
         state.Outbox.Output.Proposal = ProposalResult.Accepted;
-        _replicator.SendToAll();
+        _replicator.SendProposed(first);
     }
 
     /// <summary>Changes who belongs to the group.</summary>
@@ -151,6 +152,11 @@ internal sealed class LeaderRules(RaftState state)
     public void OnReadRequested(long readId, NodeId from)
     {
         Wake();
+        if (_replicator.Deadline != Instant.Never && state.Peers.Find(from) is { } reader)
+        {
+            _replicator.SendAwaited(reader);
+        }
+
         _reads.Add(readId, from);
         ServeReads();
     }
@@ -163,7 +169,7 @@ internal sealed class LeaderRules(RaftState state)
         _handOver.Begin(target);
         if (state.Peers.Find(state.Transfer.Target) is { } peer)
         {
-            _replicator.Send(peer);
+            _replicator.SendAwaited(peer);
         }
     }
 
@@ -228,6 +234,11 @@ internal sealed class LeaderRules(RaftState state)
         }
 
         _reads.FailExpired();
+        if (_replicator.Deadline <= state.Now)
+        {
+            _replicator.SendToAll();
+        }
+
         if (_tellCommitAt <= state.Now)
         {
             _tellCommitAt = Instant.Never;
@@ -276,6 +287,7 @@ internal sealed class LeaderRules(RaftState state)
         state.Log.ForgetSizesTo(everywhere);
         if (rose)
         {
+            _replicator.Committed();
             TellCommitSoon();
             ServeReads();
             FollowChange();

@@ -8,14 +8,40 @@ namespace Replication.Raft.Roles;
 /// <summary>What a leader sends to each follower, and when it tries again (thesis §3.5, §10.2.2 pipelining).</summary>
 internal sealed class Replicator(RaftState state)
 {
-    /// <summary>Sends what may go to all followers.</summary>
+    private readonly Thrift _thrift = new(state);
+
+    /// <summary>Gets when <see cref="SendToAll"/> is due for entries that are held back.</summary>
+    public Instant Deadline => _thrift.Deadline;
+
+    /// <summary>Sends what may go to all followers, and holds nothing back.</summary>
     public void SendToAll()
     {
-        foreach (PeerProgress peer in state.Peers.All)
-        {
-            Send(peer);
-        }
+        _thrift.Release();
+        SendToEach();
     }
+
+    /// <summary>Sends proposed entries, perhaps only to the followers that a commit needs.</summary>
+    /// <param name="first">The first of them.</param>
+    public void SendProposed(LogIndex first)
+    {
+        if (!_thrift.TryHold(first))
+        {
+            _thrift.Release();
+        }
+
+        SendToEach();
+    }
+
+    /// <summary>Sends to a follower on which somebody waits, also what is held back.</summary>
+    /// <param name="peer">The follower.</param>
+    public void SendAwaited(PeerProgress peer)
+    {
+        peer.IsNeeded = true;
+        Send(peer);
+    }
+
+    /// <summary>Notes that the commit index has risen.</summary>
+    public void Committed() => _thrift.Committed();
 
     /// <summary>Sends to witnesses what others have by now.</summary>
     public void SendToWitnesses()
@@ -98,6 +124,14 @@ internal sealed class Replicator(RaftState state)
         }
     }
 
+    private void SendToEach()
+    {
+        foreach (PeerProgress peer in state.Peers.All)
+        {
+            Send(peer);
+        }
+    }
+
     // It lacks what is compacted here (thesis §5.1).
     private void BringToBase(PeerProgress peer)
     {
@@ -118,7 +152,7 @@ internal sealed class Replicator(RaftState state)
 
     private LogIndex EndFor(PeerProgress peer) => peer.IsWitness
         ? state.Peers.WitnessLimit(state.Ledger.DurableIndex, state.Log, state.CommitIndex, state.Now)
-        : state.Log.LastIndex;
+        : _thrift.EndFor(peer);
 
     private void SendProbe(PeerProgress peer, LogIndex end)
     {

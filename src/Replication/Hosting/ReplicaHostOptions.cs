@@ -25,6 +25,15 @@ public sealed class ReplicaHostOptions
     /// one is noticed by its idle groups when the transport notices it.</remarks>
     public TimeSpan IdleHeartbeatInterval { get; set; }
 
+    /// <summary>Gets or sets for how long a leader may hold entries back from the members that its last commit did
+    /// without: where writes follow each other closely, these get several in one message and flush them once.</summary>
+    /// <value>The default value is zero: each entry goes to all at once. Up to <see cref="HeartbeatInterval"/>; 4 ms
+    /// are sensible.</value>
+    /// <remarks>What is committed is on a majority as before. The other copies come later by up to this time, and so
+    /// does a write that asks for them, or one for which a member that was needed turns slow. Moraru et al., SOSP 2013,
+    /// call sending to a quorum alone thrifty.</remarks>
+    public TimeSpan ThriftyDelay { get; set; }
+
     /// <summary>Gets or sets the shortest time a follower waits for its leader before it stands for election.</summary>
     /// <value>The default value is 300 ms. At least twice <see cref="HeartbeatInterval"/>, at most 60 s.</value>
     public TimeSpan ElectionTimeoutMin { get; set; } = TimeSpan.FromMilliseconds(300);

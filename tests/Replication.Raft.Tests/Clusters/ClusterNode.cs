@@ -164,6 +164,7 @@ internal sealed class ClusterNode(RaftConfig config)
         ElectionTimeoutMin = config.ElectionTimeoutMin,
         ElectionTimeoutMax = config.ElectionTimeoutMax,
         IdleHeartbeatInterval = config.IdleHeartbeatInterval,
+        ThriftyDelay = config.ThriftyDelay,
         LeaseDuration = config.LeaseDuration,
         ClockDriftMax = config.ClockDriftMax,
         CommitRule = config.CommitRule,

@@ -59,6 +59,22 @@ public sealed class WriterFirstTests
         Assert.Equal(goesFirst, leader.HandedOver!.GoesFirst);
     }
 
+    [Theory]
+    [InlineData(2, false)]
+    [InlineData(3, true)]
+    public void A_leader_gives_no_way_before_it_has_sent_to_a_lone_receiver(int nodes, bool goesFirst)
+    {
+        SteppedCluster cluster = new(nodes: nodes);
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        leader.Writer.IsPolling = true;
+
+        leader.Propose("x");
+
+        Assert.True(cluster.RunUntil(() => leader.HandedOver is not null));
+        Assert.Equal(goesFirst, leader.HandedOver!.GoesFirst);
+    }
+
     [Fact]
     public void A_follower_gives_way_before_it_applies_what_came_before()
     {

@@ -152,4 +152,7 @@ internal enum Probe
 
     /// <summary>Members were refused of whose votes witnesses would have been a majority.</summary>
     WitnessMajorityRefused,
+
+    /// <summary>A leader held entries back from a member that had acknowledged all that it was sent.</summary>
+    EntriesHeldBack,
 }
