@@ -5,8 +5,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
-(($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover failover-leases \
-    memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large
+(($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
+    failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -71,6 +71,7 @@ for name in "$@"; do
         history) gets --systems replication --operations put,get --warm-up 20 --passes 25 ;;
         failover) failover --systems replication,etcd ;;
         failover-leases) failover --systems replication --lease-duration 250 ;;
+        failover-thrifty) failover --systems replication --failover-clients 1 --thrifty-delay 4 ;;
         half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
         half-hour-large) busy 12 --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
         memory) printed Replication.Embedded memory ;;

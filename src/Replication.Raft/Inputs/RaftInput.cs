@@ -36,6 +36,10 @@ public sealed class Propose : RaftInput
 {
     /// <summary>Gets or sets the headers of the proposed entries, in order; their terms are ignored.</summary>
     public ReadOnlyMemory<EntryHeader> Entries { get; set; }
+
+    /// <summary>Gets or sets whether somebody waits for more copies of one of them than its commit needs: they go to
+    /// all peers at once, whatever <see cref="RaftConfig.ThriftyDelay"/> is.</summary>
+    public bool WantsMoreCopies { get; set; }
 }
 
 /// <summary>Everything to persist up to an output's PersistSequence is durable on this node's disk.</summary>

@@ -57,8 +57,8 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
     /// </summary>
     public bool IsEndUnknown { get; set; }
 
-    /// <summary>Gets whether a thrifty leader sends it each entry at once: it had the last one when that was committed,
-    /// or somebody has waited on it since.</summary>
+    /// <summary>Gets whether a thrifty leader sends it each entry at once: mostly because it had the last one when that
+    /// was committed.</summary>
     public bool IsNeeded { get; set; }
 
     /// <summary>Gets when the peer was last heard in this term.</summary>

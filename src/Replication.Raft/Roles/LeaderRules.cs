@@ -80,7 +80,7 @@ internal sealed class LeaderRules(RaftState state)
 
         state.Outbox.PersistEntries(first, state.Log.LastIndex);
         state.Outbox.Output.Proposal = ProposalResult.Accepted;
-        _replicator.SendProposed(first);
+        _replicator.SendProposed(first, proposal.WantsMoreCopies);
     }
 
     /// <summary>Changes who belongs to the group.</summary>
@@ -152,7 +152,7 @@ internal sealed class LeaderRules(RaftState state)
     public void OnReadRequested(long readId, NodeId from)
     {
         Wake();
-        if (_replicator.Deadline != Instant.Never && state.Peers.Find(from) is { } reader)
+        if (_replicator.IsHolding && state.Peers.Find(from) is { } reader)
         {
             _replicator.SendAwaited(reader);
         }
@@ -287,7 +287,7 @@ internal sealed class LeaderRules(RaftState state)
         state.Log.ForgetSizesTo(everywhere);
         if (rose)
         {
-            _replicator.Committed();
+            _replicator.NoteCommit();
             TellCommitSoon();
             ServeReads();
             FollowChange();

@@ -10,6 +10,9 @@ internal sealed class Replicator(RaftState state)
 {
     private readonly Thrift _thrift = new(state);
 
+    /// <summary>Gets whether entries are held back from some followers.</summary>
+    public bool IsHolding => _thrift.IsHolding;
+
     /// <summary>Gets when <see cref="SendToAll"/> is due for entries that are held back.</summary>
     public Instant Deadline => _thrift.Deadline;
 
@@ -22,9 +25,10 @@ internal sealed class Replicator(RaftState state)
 
     /// <summary>Sends proposed entries, perhaps only to the followers that a commit needs.</summary>
     /// <param name="first">The first of them.</param>
-    public void SendProposed(LogIndex first)
+    /// <param name="wantsMoreCopies">Whether somebody waits for more than the commit.</param>
+    public void SendProposed(LogIndex first, bool wantsMoreCopies)
     {
-        if (!_thrift.TryHold(first))
+        if (wantsMoreCopies || !_thrift.TryHold(first))
         {
             _thrift.Release();
         }
@@ -41,7 +45,7 @@ internal sealed class Replicator(RaftState state)
     }
 
     /// <summary>Notes that the commit index has risen.</summary>
-    public void Committed() => _thrift.Committed();
+    public void NoteCommit() => _thrift.NoteCommit();
 
     /// <summary>Sends to witnesses what others have by now.</summary>
     public void SendToWitnesses()

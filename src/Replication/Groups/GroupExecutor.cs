@@ -410,18 +410,19 @@ internal sealed class GroupExecutor
         };
         if (isWriterFirst && _cleaner.IsIdle)
         {
-            HandOverBatch();
+            // A thrifty leader's commit waits for its first follower, with no second one to be quicker (0042).
+            HandOverBatch(mayOffer: !_stepping.Exists(static group => group.IsThrifty));
             Turn.Messages.Leave(Writer);
         }
         else
         {
             Turn.Messages.Leave();
             _cleaner.Run();
-            HandOverBatch();
+            HandOverBatch(mayOffer: true);
         }
     }
 
-    private void HandOverBatch()
+    private void HandOverBatch(bool mayOffer)
     {
         if (Turn.Batch.Wal.IsEmpty)
         {
@@ -438,10 +439,10 @@ internal sealed class GroupExecutor
         Turn.Batch.MayOverlap = FlushesOverlap;
 
         // Behind much that was sent, and with nothing left to do, this thread would only give way to others than the
-        // writer, and keep the peers' answers waiting for it. Nor should a lone receiver wait, on whom the commit does.
-        Turn.Batch.GoesFirst = !Turn.Messages.HasLoneReceiver
-            && (CallersAreBack || Turn.Batch.Wal.PayloadBytes < GroupSettings.LargeBatchBytesMin
-                || _stepping.Exists(static group => group.HasMoreToApply));
+        // writer, and keep the peers' answers waiting for it.
+        Turn.Batch.GoesFirst = CallersAreBack
+            || (mayOffer && (Turn.Batch.Wal.PayloadBytes < GroupSettings.LargeBatchBytesMin
+                || _stepping.Exists(static group => group.HasMoreToApply)));
         _log.Post(Turn.Batch);
         Turn.Batch = _batches.Count > 0 ? _batches.Pop() : new PersistBatch(_durable);
     }

@@ -11,21 +11,6 @@ internal sealed class TurnMessages(ITransport transport)
 {
     private readonly List<Bundle> _bundles = [];
 
-    /// <summary>Gets whether messages wait to leave, all to one node.</summary>
-    public bool HasLoneReceiver
-    {
-        get
-        {
-            int receivers = 0;
-            foreach (Bundle bundle in _bundles)
-            {
-                receivers += bundle.Messages.Count > 0 ? 1 : 0;
-            }
-
-            return receivers == 1;
-        }
-    }
-
     /// <summary>Adds a message; it leaves with <see cref="Leave"/>, behind the others to the same node.</summary>
     /// <param name="receiver">The receiver.</param>
     /// <param name="message">The message; not changed afterwards.</param>

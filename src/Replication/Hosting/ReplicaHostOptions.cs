@@ -29,8 +29,8 @@ public sealed class ReplicaHostOptions
     /// without: where writes follow each other closely, these get several in one message and flush them once.</summary>
     /// <value>The default value is zero: each entry goes to all at once. Up to <see cref="HeartbeatInterval"/>; 4 ms
     /// are sensible.</value>
-    /// <remarks>What is committed is on a majority as before. The other copies come later by up to this time, and so
-    /// does a write that asks for them, or one for which a member that was needed turns slow. Moraru et al., SOSP 2013,
+    /// <remarks>What is committed is on a majority as before. The other copies come later by up to this time, unless a
+    /// write asks for them; so does a commit for which a member that was needed turns slow. Moraru et al., SOSP 2013,
     /// call sending to a quorum alone thrifty.</remarks>
     public TimeSpan ThriftyDelay { get; set; }
 

@@ -112,16 +112,83 @@ public class ThriftTests
         Assert.StartsWith("2:3 3:2-3", Entries(core.Change(Group([1, 2, 3], 4))), StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void So_does_the_end_of_a_change_and_all_that_a_leader_appends_who_is_removed_by_it()
+    {
+        SingleCore core = Leader(voters: 4);
+        core.Change(Group([2, 3, 4]));
+
+        Assert.Equal("2:3 3:3 4:3", Entries(core.AcknowledgeAll(3, 4)));
+        Assert.Equal("2:4 3:4 4:4", Entries(core.Propose()));
+    }
+
+    [Fact]
+    public void So_does_the_entry_that_tries_the_disks()
+    {
+        SingleCore core = Leader();
+        core.Propose();
+
+        Assert.Equal("2:3 3:2-3", Entries(core.Step(DiskHung.Instance)));
+    }
+
+    [Fact]
+    public void So_does_an_entry_of_which_more_copies_are_wanted()
+    {
+        SingleCore core = Leader();
+        core.Propose();
+
+        RaftOutput output = core.Step(new Propose { Entries = new[] { Header(1) }, WantsMoreCopies = true });
+
+        Assert.Equal("2:3 3:2-3", Entries(output));
+    }
+
+    [Fact]
+    public void Before_its_first_commit_a_leader_needs_everybody()
+    {
+        SingleCore core = Follower(Config(voters: 5), new RaftRecovery());
+        core.Win();
+        core.AcknowledgeAll(2);
+
+        Assert.Equal("2:2", Entries(core.Propose()));
+    }
+
+    [Fact]
+    public void A_preferred_voter_gets_each_entry_and_so_the_lead_under_a_steady_load()
+    {
+        SingleCore core = SettledLeader(Config(third: new RaftMember(new NodeId(3), Priority: 5)));
+
+        for (int write = 0; write < 3_000 && core.Status.TransferTarget.IsNone; write++)
+        {
+            Assert.Equal(2, core.Propose().Sent.Count);
+            core.AcknowledgeAll(2, 3);
+            core.Wait(0.25);
+        }
+
+        Assert.Equal(new NodeId(3), core.Status.TransferTarget);
+    }
+
+    [Fact]
+    public void No_step_is_wanted_for_a_witness()
+    {
+        SingleCore core = SettledLeader(Config(third: new RaftMember(new NodeId(3), Role: MemberRole.Witness)));
+
+        Assert.True(core.Propose().NextDeadline > core.Now + TimeSpan.FromMilliseconds(Delay));
+    }
+
     // Its first entry has just gone to all, and was committed by those with the lowest numbers.
     private static SingleCore Leader(int voters = 3, int delay = Delay, CopyRule? rule = null) =>
-        SettledLeader(new RaftConfig
-        {
-            NodeId = new NodeId(1),
-            Founders = new Membership(Enumerable.Range(1, voters).Select(id => new RaftMember(new NodeId(id)))),
-            Seed = 1,
-            ThriftyDelay = TimeSpan.FromMilliseconds(delay),
-            CommitRule = rule ?? CopyRule.Majority,
-        });
+        SettledLeader(Config(voters, delay, rule));
+
+    private static RaftConfig Config(
+        int voters = 3, int delay = Delay, CopyRule? rule = null, RaftMember? third = null) => new()
+    {
+        NodeId = new NodeId(1),
+        Founders = new Membership(Enumerable.Range(1, voters)
+            .Select(id => id == 3 && third is { } member ? member : new RaftMember(new NodeId(id)))),
+        Seed = 1,
+        ThriftyDelay = TimeSpan.FromMilliseconds(delay),
+        CommitRule = rule ?? CopyRule.Majority,
+    };
 
     // "3:2-4" is a message to node 3 with the entries from 2 to 4.
     private static string Entries(RaftOutput output) => string.Join(' ', output.Sent.OfType<AppendEntries>().Select(

@@ -46,6 +46,8 @@ internal sealed class SteppedCluster
 
     public int AppendBytesMax { get; init; } = 64 * 1024;
 
+    public TimeSpan ThriftyDelay { get; init; }
+
     public RecordLogOptions LogOptions { get; } = new()
     {
         Directory = "wal",

@@ -221,6 +221,7 @@ internal sealed class SteppedNode : ITransport
             Founders = _cluster.Founders.IsVoter(Id) ? _cluster.Founders : Membership.None,
             Seed = _cluster.Seed + ((ulong)Id.Value * 1000) + (ulong)_boots,
             AppendBytesMax = _cluster.AppendBytesMax,
+            ThriftyDelay = _cluster.ThriftyDelay,
         },
     };
 }

@@ -60,11 +60,11 @@ public sealed class WriterFirstTests
     }
 
     [Theory]
-    [InlineData(2, false)]
-    [InlineData(3, true)]
-    public void A_leader_gives_no_way_before_it_has_sent_to_a_lone_receiver(int nodes, bool goesFirst)
+    [InlineData(4, false)]
+    [InlineData(0, true)]
+    public void A_thrifty_leader_gives_no_way_before_it_has_sent(int delay, bool goesFirst)
     {
-        SteppedCluster cluster = new(nodes: nodes);
+        SteppedCluster cluster = new() { ThriftyDelay = TimeSpan.FromMilliseconds(delay) };
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
         leader.Writer.IsPolling = true;
