@@ -78,7 +78,7 @@ public sealed class AcknowledgementTests
     [InlineData(false)]
     public void A_thrifty_leader_holds_only_writes_without_a_rule_back(bool hasRule)
     {
-        SteppedCluster cluster = new() { ThriftyDelay = TimeSpan.FromMilliseconds(50) };
+        SteppedCluster cluster = new(thriftyMilliseconds: 50);
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
         cluster.Commit(leader, "to all");

@@ -14,7 +14,7 @@ public sealed class AnswerFirstTests
     [InlineData(Few + 1, Large, new[] { Few + 1 })]
     public void Of_a_few_large_entries_each_is_answered_before_the_next_is_applied(int count, int bytes, int[] expected)
     {
-        SteppedCluster cluster = new() { AppendBytesMax = 1 << 20 };
+        SteppedCluster cluster = new(appendBytesMax: 1 << 20);
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
         TestProposal[] proposals = [.. Enumerable.Range(0, count).Select(_ => leader.Propose(new string('x', bytes)))];

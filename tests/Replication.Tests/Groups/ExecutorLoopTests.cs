@@ -10,7 +10,7 @@ namespace Replication.Tests.Groups;
 /// of callers.</summary>
 public sealed class ExecutorLoopTests
 {
-    private readonly SteppedCluster _cluster = new() { AppendBytesMax = 1 << 20 };
+    private readonly SteppedCluster _cluster = new(appendBytesMax: 1 << 20);
     private readonly SteppedNode _leader;
 
     public ExecutorLoopTests()

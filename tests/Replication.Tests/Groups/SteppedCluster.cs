@@ -21,8 +21,11 @@ internal sealed class SteppedCluster
 
     public SteppedCluster(
         ulong seed = 1, int nodes = 3, Func<int, GroupSettings>? settings = null, Func<NodeId, InMemoryFileSystem,
-            IFileSystem>? disks = null, int joiners = 0, Func<int, RaftMember>? founders = null)
+            IFileSystem>? disks = null, int joiners = 0, Func<int, RaftMember>? founders = null,
+        int thriftyMilliseconds = 0, int appendBytesMax = 64 * 1024)
     {
+        AppendBytesMax = appendBytesMax;
+        ThriftyDelay = TimeSpan.FromMilliseconds(thriftyMilliseconds);
         Seed = seed;
         Settings = settings ?? (boot => new GroupSettings { BootId = boot });
         WrapDisk = disks ?? ((_, disk) => disk);
@@ -44,9 +47,9 @@ internal sealed class SteppedCluster
     /// <summary>Gets the nodes that were made witnesses, beside the founders that are.</summary>
     public HashSet<int> Witnesses { get; } = [];
 
-    public int AppendBytesMax { get; init; } = 64 * 1024;
+    public int AppendBytesMax { get; }
 
-    public TimeSpan ThriftyDelay { get; init; }
+    public TimeSpan ThriftyDelay { get; }
 
     public RecordLogOptions LogOptions { get; } = new()
     {

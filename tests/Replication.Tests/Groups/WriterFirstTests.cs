@@ -64,7 +64,7 @@ public sealed class WriterFirstTests
     [InlineData(0, true)]
     public void A_thrifty_leader_gives_no_way_before_it_has_sent(int delay, bool goesFirst)
     {
-        SteppedCluster cluster = new() { ThriftyDelay = TimeSpan.FromMilliseconds(delay) };
+        SteppedCluster cluster = new(thriftyMilliseconds: delay);
         SteppedNode leader = cluster.ElectLeader();
         cluster.RunFor(0.2);
         leader.Writer.IsPolling = true;
