@@ -58,8 +58,8 @@ for name in "$@"; do
     case $name in
         puts) puts --clients 1x1,256,4x1x64 --warm-up 54 ;;
         puts-thrifty) puts --clients 1x1,256,4x1x64 --warm-up 54 --thrifty-delay 4 ;;
-        flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 1000 ;;
-        flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 27 --flush-time 5000 ;;
+        flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 54 --flush-time 1000 ;;
+        flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 54 --flush-time 5000 ;;
         sizes) puts --systems replication,etcd,redis,bound --clients 256,4x64 --warm-up 16 --value-size 16,128,256,1024 ;;
         groups) puts --clients 256,4x64 --warm-up 60 --value-size 16,256 --groups 48 ;;
         large) load --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 5 --seconds 20 --warm-up 0 --failovers 0 ;;
