@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
-    failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large
+    failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -47,6 +47,13 @@ printed() {
     } | tee "$output/$name.md"
 }
 
+# Of all that BenchmarkDotNet prints, its table.
+parts() {
+    printed Replication.Benchmarks --filter '*' --inProcess --warmupCount 5 --iterationCount 15 --join \
+        --artifacts "$node/parts"
+    sed -i '6,$ { /^|/!d }' "$output/$name.md"
+}
+
 # A node as it is deployed: its code is compiled beforehand.
 recovery() {
     [[ -f $node/KvNode.dll ]] || dotnet publish samples/KvNode -c Release -r linux-x64 --self-contained \
@@ -78,6 +85,7 @@ for name in "$@"; do
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;
         embedded-groups) printed Replication.Embedded 8 48 4096 ;;
+        parts) parts ;;
         idle) printed Replication.Embedded idle 10000 ;;
         restart) recovery 1000000 256 20 ;;
         snapshot) recovery 1000000 1000 1 ;;
