@@ -8,7 +8,7 @@ namespace Replication;
 /// <remarks>These methods return a failed write as a result, which the caller must check; the methods of
 /// <see cref="KeyValueExtensions"/> throw instead. Written keys and values are copied before a call returns. One that
 /// exceeds its limit causes an <see cref="ArgumentException"/>. Cancelling a write does not undo it.</remarks>
-public interface IKeyValueStore : IKeyValueReader
+public interface IKeyValueStore : IKeyValueHistory
 {
     /// <summary>Gets the name of the store.</summary>
     string Name { get; }
@@ -46,6 +46,48 @@ public interface IKeyValueStore : IKeyValueReader
     /// <see cref="KeyValueWriteResult.Operations"/>.</summary>
     ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default);
+
+    /// <summary>Executes a batch atomically, with a durability level or a session token.</summary>
+    /// <exception cref="KeyValueStoreException">The session token cannot be honored.</exception>
+    ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default);
+
+    /// <summary>Executes a transaction.</summary>
+    /// <exception cref="KeyValueStoreException">The store refused it, and nothing changed.</exception>
+    ValueTask<TransactionResult> CommitAsync(
+        KeyValueTransaction transaction, CommitOptions options = default,
+        CancellationToken cancellationToken = default);
+
+    /// <summary>Submits a transaction and returns once the leader has appended it in memory. It is neither durable
+    /// nor visible yet, and the results of its reads are discarded.</summary>
+    /// <exception cref="WriteFailedException">It was rejected, or the leader's response was lost.</exception>
+    ValueTask<TentativeWrite> WriteTentativeAsync(
+        KeyValueTransaction transaction, CancellationToken cancellationToken = default);
+
+    /// <summary>Gets what the serving node knows about a tentative write.</summary>
+    ValueTask<TentativeOutcome> GetOutcomeAsync(TentativeWrite write, CancellationToken cancellationToken = default);
+
+    /// <summary>Discards the history before a revision, even if it is held. Reads at that revision and watches from
+    /// it still work.</summary>
+    /// <exception cref="KeyValueStoreException">The revision is already compacted, or in the future.</exception>
+    /// <exception cref="WriteFailedException">The compaction may not be committed.</exception>
+    ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default);
+
+    /// <summary>Creates a lease with a time to live from 1 s to 365 days.</summary>
+    /// <exception cref="KeyValueStoreException">The store has too many leases.</exception>
+    /// <exception cref="WriteFailedException">No lease is known to exist. An unused one expires by itself.</exception>
+    ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default);
+
+    /// <summary>Restarts a lease's time to live. Returns null if the lease no longer exists.</summary>
+    /// <exception cref="WriteFailedException">It may not be renewed. Retrying is harmless.</exception>
+    ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default);
+
+    /// <summary>Ends a lease and deletes its keys in one revision. Returns whether it existed.</summary>
+    /// <exception cref="WriteFailedException">It may not be revoked. Retrying is harmless.</exception>
+    ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default);
+
+    /// <summary>Reads a lease linearizably. Returns null if it does not exist.</summary>
+    ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default);
 
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>

@@ -21,6 +21,10 @@ public static class WriteResultExtensions
     public static StateMachineResult EnsureCommitted(this StateMachineResult result) =>
         Ensure(result, result.Outcome, result.Reason);
 
+    /// <inheritdoc cref="EnsureCommitted(KeyValueWriteResult)"/>
+    public static TransactionResult EnsureCommitted(this TransactionResult result) =>
+        Ensure(result ?? throw new ArgumentNullException(nameof(result)), result.Outcome, result.Reason);
+
     private static T Ensure<T>(T result, WriteOutcome outcome, RejectReason reason) =>
         outcome == WriteOutcome.Committed ? result : throw new WriteFailedException(outcome, reason);
 }

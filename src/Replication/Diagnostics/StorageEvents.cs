@@ -59,4 +59,12 @@ internal static partial class StorageEvents
 
     [LoggerMessage(3013, LogLevel.Information, "Group {GroupName}: new keys are accepted again.")]
     public static partial void MemoryIsAvailable(this ILogger logger, string groupName);
+
+    [LoggerMessage(3014, LogLevel.Information, "Store {GroupName}: all members support revisions, so they are being "
+        + "turned on. Release 0.1 can no longer open this store.")]
+    public static partial void EnablingRevisions(this ILogger logger, string groupName);
+
+    [LoggerMessage(3015, LogLevel.Warning, "Store {GroupName} has revisions and ignores node {NodeId}, which runs an "
+        + "older release or cannot be reached. Upgrade or remove that node.")]
+    public static partial void OldMemberIgnored(this ILogger logger, string groupName, int nodeId);
 }

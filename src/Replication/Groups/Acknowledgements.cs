@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Raft;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
@@ -12,6 +13,10 @@ internal sealed class Acknowledgements(RaftCore core)
 {
     private readonly List<Held> _held = [];
 
+    /// <summary>Gets the rule that stands for every voter with data, whoever those are when the leader responds.
+    /// Release 0.1 rejects it as unsatisfiable.</summary>
+    public static CopyRule AllVoters { get; } = new(Membership.MembersMax, Membership.MembersMax);
+
     public bool IsEmpty => _held.Count == 0;
 
     /// <summary>Gets when the proposal arrived that has waited longest; null if none waits.</summary>
@@ -20,13 +25,16 @@ internal sealed class Acknowledgements(RaftCore core)
     /// <summary>Counts the voters with data that are known to have an entry on their disks.</summary>
     public int DataCopies(LogId id) => core.DataCopies(id.Index);
 
+    public bool CanMeet(CopyRule? rule) =>
+        rule is null || AllVoters.Equals(rule) || rule.Obstacle(core.Status.Membership.Members) is null;
+
     /// <summary>Answers, now or later.</summary>
     /// <param name="proposal">The proposal.</param>
     /// <param name="completion">How its entry fared.</param>
     public void Give(Proposal proposal, in ProposalCompletion completion)
     {
         if (completion.Outcome == WriteOutcome.Committed && proposal.Acknowledgement is { } rule
-            && core.CopiedTo(rule) < completion.Id.Index)
+            && !IsMet(rule, completion.Id.Index))
         {
             _held.Add(new Held(proposal, rule, completion));
             return;
@@ -44,7 +52,7 @@ internal sealed class Acknowledgements(RaftCore core)
         for (int at = 0; at < _held.Count; at++)
         {
             Held held = _held[at];
-            if (isLeader && core.CopiedTo(held.Rule) >= held.Completion.Id.Index)
+            if (isLeader && IsMet(held.Rule, held.Completion.Id.Index))
             {
                 held.Proposal.Complete(held.Completion with { DataCopies = DataCopies(held.Completion.Id) });
             }
@@ -71,6 +79,12 @@ internal sealed class Acknowledgements(RaftCore core)
 
         _held.Clear();
     }
+
+    // The leader's own copy is durable, because it has applied the entry.
+    private bool IsMet(CopyRule rule, LogIndex index) => AllVoters.Equals(rule)
+        ? core.Status.Role == RaftRole.Leader
+            && core.Peers.All(peer => peer.MatchIndex >= index || !core.Status.Membership.MayLead(peer.Peer))
+        : core.CopiedTo(rule) >= index;
 
     private readonly record struct Held(Proposal Proposal, CopyRule Rule, ProposalCompletion Completion)
     {

@@ -122,7 +122,7 @@ internal sealed class GroupApplier
         int count = 0;
         LogEntry readBack = default;
         while (AppliedId.Index < upTo && count < settings.ApplyEntriesMax && bytes < settings.ApplyBytesMax
-            && !HasPaused)
+            && !HasPaused && (count == 0 || !_machine.ShouldPublish))
         {
             log.Fetch(AppliedId.Index.Next() + FetchDistance);
             ref readonly LogEntry entry = ref log.Get(AppliedId.Index.Next(), ref readBack);
@@ -306,7 +306,7 @@ internal sealed class GroupApplier
     // On the worker.
     private void RunBatch()
     {
-        _batch.Run(Execute);
+        _batch.Run(Execute, () => _machine.ShouldPublish);
         _machine.Publish();
     }
 

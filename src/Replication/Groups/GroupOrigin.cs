@@ -31,6 +31,8 @@ internal sealed class GroupOrigin
 
     public required ICheckpointedStateMachine Machine { get; init; }
 
+    public IGroupDuties? Duties { get; init; }
+
     /// <summary>Gets the serial queue for state machine calls that may block; null to make them on the
     /// executor.</summary>
     public IInbox? MachineQueue { get; init; }

@@ -16,6 +16,11 @@ internal sealed class LogClock
     private long _anchorMilliseconds;
     private Instant _anchoredAt;
 
+    /// <summary>Tells whether log time may jump to a client's timestamp. Sessions expire and history ages by log time,
+    /// so a client can move it at most a second ahead of the clock.</summary>
+    public static bool CanFollow(HybridTimestamp timestamp, long utcUnixMilliseconds) =>
+        timestamp.UnixMilliseconds <= utcUnixMilliseconds + 1000;
+
     /// <summary>Stamps an entry.</summary>
     /// <param name="last">The timestamp of the entry before it.</param>
     /// <param name="utcUnixMilliseconds">The wall clock.</param>

@@ -29,7 +29,6 @@ internal sealed class MergedProposal : Proposal
 
     public override void Complete(in ProposalCompletion completion)
     {
-        ProposalCompletion ofEach = completion with { Result = _merger.ResultOfEach(completion.Result) };
         for (int i = 0; i < _parts.Length; i++)
         {
             if (i + FetchDistance < _parts.Length)
@@ -37,7 +36,7 @@ internal sealed class MergedProposal : Proposal
                 Prefetch.Object(_parts[i + FetchDistance], ObjectBytes);
             }
 
-            _parts[i].Complete(ofEach);
+            _parts[i].Complete(completion with { Result = _merger.ResultOfEach(completion.Result, i) });
         }
     }
 

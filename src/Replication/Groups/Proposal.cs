@@ -43,6 +43,9 @@ internal abstract class Proposal : ExecutorItem
     /// forwarded.</summary>
     public virtual Term RequiredTerm => Term.Zero;
 
+    /// <summary>Gets whether it goes ahead of the waiting proposals.</summary>
+    public virtual bool GoesFirst => false;
+
     public override void Deliver(GroupExecutor executor)
     {
         ArrivedAt = executor.Turn.Now;

@@ -80,6 +80,7 @@ internal sealed partial class ReplicaGroup
             _cleanup.Run(_applier.Worker.Usage.Cleanup);
         }
 
+        Instant dutiesAt = _duties?.Run(this, _turn) ?? Instant.Never;
         Publish();
         if (_hasCalls != IsCalled)
         {
@@ -89,7 +90,7 @@ internal sealed partial class ReplicaGroup
         Deadline = Instant.Min(
             Instant.Min(Instant.Min(_coreDeadline, _reads.Deadline), ProposalDeadline()),
             Instant.Min(_sender.Deadline, _receiver.Deadline));
-        Deadline = Instant.Min(Deadline, CanReclaim ? _reclaimAt : _applier.Batch.Deadline);
+        Deadline = Instant.Min(Instant.Min(Deadline, dutiesAt), CanReclaim ? _reclaimAt : _applier.Batch.Deadline);
     }
 
     /// <summary>The worker has ended its batch; this turn takes the results.</summary>

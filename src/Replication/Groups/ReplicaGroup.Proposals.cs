@@ -40,7 +40,8 @@ internal sealed partial class ReplicaGroup
     public void Enqueue(Proposal proposal)
     {
         Executor.MarkReady(this);
-        if (_waiting.Count >= GroupSettings.WaitingMax || _waiting.Bytes >= _settings.WaitingBytesMax)
+        if ((_waiting.Count >= GroupSettings.WaitingMax || _waiting.Bytes >= _settings.WaitingBytesMax)
+            && !proposal.GoesFirst)
         {
             Reject(proposal, RejectReason.Overloaded);
             return;
@@ -97,7 +98,7 @@ internal sealed partial class ReplicaGroup
             {
                 Reject(_waiting.RemoveFirst(), reason);
             }
-            else if (!HasRoomFor(proposal))
+            else if (!HasRoomFor(proposal) || (IsHeld && !proposal.GoesFirst))
             {
                 _isShortOfRoom = true;
                 return;
@@ -157,7 +158,7 @@ internal sealed partial class ReplicaGroup
             return limit;
         }
 
-        if (proposal.Acknowledgement?.Obstacle(_status.Membership.Members) is not null)
+        if (!_acknowledgements.CanMeet(proposal.Acknowledgement))
         {
             return RejectReason.CopyRuleUnmet;
         }
@@ -165,6 +166,8 @@ internal sealed partial class ReplicaGroup
         UpdateLogFull();
         return _isLogFull ? RejectReason.LogFull : RejectReason.None;
     }
+
+    private bool IsHeld => IsLeader && _duties?.HoldsWrites(this, _turn) == true;
 
     private bool CanForward => !_status.Leader.IsNone && _turn.Now >= _forwardAgainAt;
 
@@ -218,7 +221,8 @@ internal sealed partial class ReplicaGroup
             && !MembershipRequest.IsOne(proposal.LentPayload.Span))
         {
             if ((bytes > 0 && bytes + proposal.LentPayload.Length > PendingBytesMax)
-                || _admission.Check(proposal.LentPayload) != RejectReason.None)
+                || _admission.Check(proposal.LentPayload) != RejectReason.None
+                || !_acknowledgements.CanMeet(proposal.Acknowledgement) || _admitted is [{ GoesFirst: true }])
             {
                 break;
             }
@@ -335,7 +339,13 @@ internal sealed partial class ReplicaGroup
     {
         if (membership is null)
         {
+            (HybridTimestamp after, bool isTentative) = _duties?.Inspect(proposal.Payload) ?? default;
+            _log.RaiseTimestamp(LogClock.CanFollow(after, _turn.UtcUnixMilliseconds) ? after : default);
             AppendOwn(index, EntryKind.Command, proposal.Payload);
+            if (isTentative)
+            {
+                proposal.Expire(new LogId(_status.CurrentTerm, index));
+            }
         }
         else
         {

@@ -1,5 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Groups.Resources;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 
@@ -8,6 +9,11 @@ namespace Replication.Groups;
 /// <content>What follows when this node or another has another part in the group.</content>
 internal sealed partial class ReplicaGroup
 {
+    public MemberResources Resources => _resources;
+
+    /// <summary>Gets whether a leader rejects writes for lack of disk space.</summary>
+    public bool IsOutOfSpace => _turn.IsDiskFull || _resources.IsQuorumOutOfSpace(_status.Membership, _core.Peers);
+
     /// <summary>The disk is below its reserve: a leader hands over to a voter that has space.</summary>
     public void DiskIsFull()
     {

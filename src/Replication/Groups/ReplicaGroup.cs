@@ -4,9 +4,9 @@ using Replication.Groups.Applying;
 using Replication.Groups.Resources;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
-using Replication.Raft;
 using Replication.StateMachines;
 using Replication.Storage.Wal;
 using Replication.Transport;
@@ -32,6 +32,7 @@ internal sealed partial class ReplicaGroup : IDisposable
     private readonly MemberResources _resources;
     private readonly WriteAdmission _admission;
     private readonly CleanupProposals _cleanup;
+    private readonly IGroupDuties? _duties;
     private RaftStatus _status;
     private Instant _coreDeadline;
     private long _durableSequence;
@@ -47,7 +48,7 @@ internal sealed partial class ReplicaGroup : IDisposable
         Id = origin.Id;
         _settings = settings;
         _turn = turn;
-        _machine = origin.Machine;
+        (_machine, _duties) = (origin.Machine, origin.Duties);
         RecoveredGroup recovered = origin.Recovered;
         _log = new GroupLog(recovered, read, settings.EntryCacheBytesMax);
         IsWitness = origin.IsWitness;
@@ -165,6 +166,8 @@ internal sealed partial class ReplicaGroup : IDisposable
         Executor.MarkReady(this);
         switch (message)
         {
+            case var _ when _duties?.Intercept(this, _turn, from, message) == true:
+                break;
             case RaftPeerMessage { HasCommands: true } when _turn.IsDiskExhausted:
                 // To Raft this is a lost message. A write to a full disk would stop the node.
                 _turn.Metrics.Dropped();

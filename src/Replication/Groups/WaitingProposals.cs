@@ -16,7 +16,14 @@ internal sealed class WaitingProposals
     public void Add(Proposal proposal)
     {
         Bytes += proposal.LentPayload.Length;
+        ItemList<Proposal> later = default;
+        if (proposal.GoesFirst)
+        {
+            later.AddAll(ref _items);
+        }
+
         _items.Add(proposal);
+        _items.AddAll(ref later);
     }
 
     public Proposal RemoveFirst()

@@ -128,7 +128,7 @@ internal sealed class GroupChanges
             if (_runtime.Fault is { } fault)
             {
                 // The host may have ended the subscriptions of all that it knew just before.
-                group.Log?.EndSubscriptions(HostErrors.For(fault));
+                group.EndStreams(HostErrors.For(fault));
             }
         });
     }
@@ -138,7 +138,7 @@ internal sealed class GroupChanges
         OrFail(() => _catalog.Write(new GroupRecord(group.Id, group.Name, Kind: null)));
         _groups.Remove(group);
         GroupRemovedException removal = new(group.Name, $"Group '{group.Name}' was removed from this node.");
-        group.Log?.EndSubscriptions(removal);
+        group.EndStreams(removal);
         return _runtime.RemoveAsync(group, removal);
     }
 

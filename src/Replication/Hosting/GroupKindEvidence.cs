@@ -124,7 +124,7 @@ internal sealed class GroupKindEvidence
         {
             if (address < endAddress && ValueRecord.TryRead(payload, out ValueRecord record))
             {
-                ReadOnlySpan<byte> rest = payload[ValueRecord.HeaderBytes..];
+                ReadOnlySpan<byte> rest = payload[record.KeyAt..];
                 keys.Add(rest[..record.KeyBytes], rest[record.KeyBytes..]);
             }
         }
@@ -157,6 +157,7 @@ internal sealed class GroupKindEvidence
 
             // The operations of a store are a MessagePack array: fixarray, array 16 or array 32.
             [KeyValueFormat.Version, (>= 0x90 and <= 0x9f) or 0xdc or 0xdd, ..] => GroupKind.KeyValueStore,
+            [StoreCommand.Format, _, _, _, _, _, ..] => GroupKind.KeyValueStore,
             _ => GroupKind.StateMachine,
         };
     }

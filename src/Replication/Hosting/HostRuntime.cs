@@ -2,9 +2,9 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Groups;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
-using Replication.Groups;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -414,6 +414,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         StartsAt = _clock.Now,
         Config = _parts.Config(group.Record, _seed, _bootId),
         Machine = group.Machine,
+        Duties = group.Duties,
         MachineQueue = _workers.CreateQueue(),
         IsUserCode = group.IsUserCode,
         Background = group.IsUserCode ? _workers.CreateQueue() : null,

@@ -1,5 +1,6 @@
 using Replication.Groups.Shell;
 using Replication.Kv;
+using Replication.Kv.Duties;
 using Replication.Log;
 using Replication.Log.Machine;
 using Replication.Primitives;
@@ -29,6 +30,9 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets the engine under a store or log.</summary>
     public IKeyValueEngine? Engine { get; init; }
 
+    /// <summary>Gets the background work of a store.</summary>
+    public StoreDuties? Duties { get; init; }
+
     /// <summary>Gets the machine of a replicated log, below its client sessions.</summary>
     public LogStateMachine? LogMachine { get; init; }
 
@@ -47,6 +51,13 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets the log, if it is one and runs.</summary>
     public ReplicatedLog? Log { get; private set; }
 
+    /// <summary>Ends the subscriptions of a log or the watches of a store.</summary>
+    public void EndStreams(Exception reason)
+    {
+        Log?.EndSubscriptions(reason);
+        Store?.EndWatches(reason);
+    }
+
     /// <summary>Puts what callers use on top of the running group.</summary>
     /// <param name="client">The group.</param>
     /// <param name="options">The host's settings.</param>
@@ -59,7 +70,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         }
         else if (Engine is not null)
         {
-            Store = new KeyValueStore(client, Engine, options.KeyValue, options.NodeId, options.SessionTimeout);
+            Store = new KeyValueStore(client, Engine, options.KeyValue, options.NodeId, options.SessionTimeout, Duties);
         }
     }
 }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Diagnostics;
+using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
 using Replication.Primitives;
@@ -112,7 +113,11 @@ internal sealed class HostedGroups : IDisposable
         if (record.Kind == GroupKind.KeyValueStore)
         {
             KvStateMachine store = new(engine, _definition.Directory.Files);
-            return new HostedGroup(record, new SessionedStateMachine(store)) { Engine = engine };
+            return new HostedGroup(record, new SessionedStateMachine(store))
+            {
+                Engine = engine,
+                Duties = DutiesOf(record.Name, store),
+            };
         }
 
         LogStateMachine log = new(engine, _definition.Directory.Files);
@@ -138,7 +143,7 @@ internal sealed class HostedGroups : IDisposable
     {
         foreach (HostedGroup group in _groups.Values)
         {
-            group.Log?.EndSubscriptions(reason);
+            group.EndStreams(reason);
         }
     }
 
@@ -197,6 +202,21 @@ internal sealed class HostedGroups : IDisposable
         definition.KeyValueStores.Select(name => (name, GroupKind.KeyValueStore))
             .Concat(definition.ReplicatedLogs.Select(name => (name, GroupKind.ReplicatedLog)))
             .Concat(definition.StateMachines.Keys.Select(name => (name, GroupKind.StateMachine)));
+
+    private StoreDuties DutiesOf(string name, KvStateMachine store)
+    {
+        ReplicaHostOptions options = _definition.Options;
+        StoreEnvironment environment = new(options.NodeId, Random.Shared.NextInt64())
+        {
+            Incarnation = () => _definition.Directory.Incarnation,
+            AllowsRevisions = options.StoreDefaults.EnableRevisions,
+            ClockDrift = options.ClockDriftMax,
+            DiskReserveBytes = options.DiskReserveBytes,
+            MemoryLimitBytes = new MemoryBudget(options).LimitBytes,
+        };
+        return new StoreDuties(
+            store, options.StoreOverrides.TryGetValue(name, out var own) ? own : options.StoreDefaults, environment);
+    }
 
     private IStateMachine Claim(IStateMachine? machine, string group)
     {

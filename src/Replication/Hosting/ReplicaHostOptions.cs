@@ -187,6 +187,14 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets the limits of the key-value stores.</summary>
     public KeyValueLimits KeyValue { get; } = new();
 
+    /// <summary>Gets the settings of the key-value stores that have no entry in <see cref="StoreOverrides"/>.</summary>
+    public KeyValueStoreOptions StoreDefaults { get; } = new();
+
+    /// <summary>Gets the settings of single stores, by name. An entry replaces all of <see cref="StoreDefaults"/>,
+    /// except that revisions stay off if either disables them.</summary>
+    public IDictionary<string, KeyValueStoreOptions> StoreOverrides { get; } =
+        new Dictionary<string, KeyValueStoreOptions>(StringComparer.Ordinal);
+
     /// <summary>Gets the settings of the key-value engines.</summary>
     public KeyValueEngineOptions Engine { get; } = new();
 }

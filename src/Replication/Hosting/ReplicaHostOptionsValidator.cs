@@ -41,6 +41,9 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         CheckTimes(options, failures);
         CheckSizes(options, failures);
         CheckEngine(options, failures);
+        failures.AddRange(options.StoreDefaults.Problems(nameof(options.StoreDefaults)));
+        failures.AddRange(options.StoreOverrides.SelectMany(
+            store => store.Value.Problems($"{nameof(options.StoreOverrides)}[{store.Key}]")));
         try
         {
             options.KeyValue.Validate();

@@ -75,7 +75,7 @@ internal static class KeyValueChecks
         bytes is null ? default(ReadOnlyMemory<byte>?) : new ReadOnlyMemory<byte>((byte[])bytes);
 
     /// <summary>Turns what a group answered into what a store answers.</summary>
-    public static KeyValueWriteResult ResultOf(in ProposalCompletion completion)
+    public static KeyValueWriteResult ResultOf(in ProposalCompletion completion, string store, long storeId)
     {
         if (completion.Outcome != WriteOutcome.Committed)
         {
@@ -88,8 +88,9 @@ internal static class KeyValueChecks
             return Undone(completion) with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
         }
 
+        StoreErrors.ThrowIfRefused(store, result);
         KeyValueStatus status = KeyValueResultCodec.Read(
-            result.Body, out int position, out IReadOnlyList<KeyValueOperationResult> operations);
+            result.Body, out int position, out IReadOnlyList<KeyValueOperationResult> operations, out bool hasTrailer);
         bool isDone = status == KeyValueStatus.Done;
         KeyValueFailure failure = isDone ? KeyValueFailure.None : FailureOf(status, completion);
         return new KeyValueWriteResult
@@ -101,6 +102,7 @@ internal static class KeyValueChecks
             Operations = operations,
             FailedAt = position,
             Failure = failure,
+            Position = hasTrailer ? StoreResult.PositionOf(result, storeId) : default,
         };
     }
 

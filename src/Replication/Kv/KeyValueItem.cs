@@ -1,4 +1,6 @@
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv;
 
@@ -13,4 +15,38 @@ public readonly record struct KeyValueItem
 
     /// <summary>Gets the index of the entry that wrote it.</summary>
     public LogIndex Version { get; init; }
+
+    /// <summary>Gets the revision that created the key.</summary>
+    public long CreateRevision { get; init; }
+
+    /// <summary>Gets the revision of the key's last change.</summary>
+    public long ModRevision { get; init; }
+
+    /// <summary>Gets how often the key was written since it was created, starting at 1.</summary>
+    public long ChangeCount { get; init; }
+
+    /// <summary>Gets the key's lease; 0 for none.</summary>
+    public long LeaseId { get; init; }
+
+    internal static KeyValueItem Of(in KeyValueRecord record) =>
+        Of(record.Key, record.Value, record.Version, record.Revisions);
+
+    internal static KeyValueItem Of(KeyVersion version, ReadOnlyMemory<byte> value) =>
+        Of(version.Key, value, version.Index, version.Revisions);
+
+    internal static KeyValueItem Of(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, LogIndex version, in KeyRevisions stored)
+    {
+        KeyRevisions revisions = stored.OrUpgradedFrom(version);
+        return new KeyValueItem
+        {
+            Key = key,
+            Value = value,
+            Version = version,
+            CreateRevision = revisions.Create,
+            ModRevision = revisions.Mod,
+            ChangeCount = revisions.Changes,
+            LeaseId = revisions.Lease,
+        };
+    }
 }

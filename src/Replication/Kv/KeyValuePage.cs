@@ -1,21 +1,45 @@
+using Replication.Raft.Primitives;
+
 namespace Replication.Kv;
 
 /// <summary>One page of a scan. All its items come from one state of the store.</summary>
-public sealed class KeyValuePage
+public sealed record KeyValuePage
 {
     /// <summary>The size limit of a page. It leaves room below the 4 MiB that gRPC clients accept by default.</summary>
     internal const int MaxBytes = 3 << 20;
 
-    // An upper bound for the protobuf framing and the version of an item.
-    private const int ItemOverheadBytes = 32;
+    // An upper bound for the protobuf framing and the numbers of an item.
+    internal const int ItemOverheadBytes = 72;
 
-    /// <summary>Gets the keys with their values, in order of unsigned bytes.</summary>
+    /// <summary>Gets the keys with their values, in the order of the scan.</summary>
     public required IReadOnlyList<KeyValueItem> Items { get; init; }
 
     /// <summary>Gets whether the range continues after the last item. False means that the scan is complete.</summary>
     public bool HasMore { get; init; }
 
-    /// <summary>Gets the <c>from</c> argument for the next page: the smallest key after the last item. Empty unless
+    /// <summary>Gets the number of items, or for a count-only query the number of keys in the range.</summary>
+    public long Count { get => Math.Max(field, Items.Count); init; }
+
+    /// <summary>Gets the level at which the page was served.</summary>
+    public ReadLevel Level { get; init; }
+
+    /// <summary>Gets the node that responded.</summary>
+    public NodeId Node { get; init; }
+
+    /// <summary>Gets the position of the store that was read.</summary>
+    public StorePosition Position { get; init; }
+
+    /// <summary>Gets the revision of <see cref="Position"/>; 0 if the store has no revisions.</summary>
+    public long Revision => Position.Revision;
+
+    /// <summary>Gets a token with which a session read sees at least this state.</summary>
+    public SessionToken SessionToken => SessionToken.At(Position);
+
+    /// <summary>Gets the staleness bound: the state has every write acknowledged at least this long before the read
+    /// began. Null if unknown.</summary>
+    public TimeSpan? Staleness { get; init; }
+
+    /// <summary>Gets the <c>from</c> argument for the next page of a forward scan. Empty unless
     /// <see cref="HasMore"/> is true.</summary>
     public ReadOnlyMemory<byte> NextFrom => HasMore && Items is [.., var last] ? (byte[])[.. last.Key.Span, 0] : [];
 

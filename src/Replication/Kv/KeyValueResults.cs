@@ -23,6 +23,31 @@ public readonly record struct KeyValueReadResult
 
     /// <summary>Gets the node that answered.</summary>
     public NodeId Node { get; init; }
+
+    /// <summary>Gets the revision that created the key.</summary>
+    public long CreateRevision { get; init; }
+
+    /// <summary>Gets the revision of the key's last change.</summary>
+    public long ModRevision { get; init; }
+
+    /// <summary>Gets how often the key was written since it was created, starting at 1.</summary>
+    public long ChangeCount { get; init; }
+
+    /// <summary>Gets the key's lease; 0 for none.</summary>
+    public long LeaseId { get; init; }
+
+    /// <summary>Gets the position of the store that was read.</summary>
+    public StorePosition Position { get; init; }
+
+    /// <summary>Gets the revision of <see cref="Position"/>; 0 if the store has no revisions.</summary>
+    public long Revision => Position.Revision;
+
+    /// <summary>Gets a token with which a session read sees at least this state.</summary>
+    public SessionToken SessionToken => SessionToken.At(Position);
+
+    /// <summary>Gets the staleness bound: the state has every write acknowledged at least this long before the read
+    /// began. Null if unknown.</summary>
+    public TimeSpan? Staleness { get; init; }
 }
 
 /// <summary>How a write of the store ended.</summary>
@@ -55,6 +80,21 @@ public readonly record struct KeyValueWriteResult
 
     /// <summary>Gets, if a condition failed, of what kind it was.</summary>
     public KeyValueFailure Failure { get; init; }
+
+    /// <summary>Gets the position of the store after the write, if it committed or its condition failed.</summary>
+    public StorePosition Position { get; init; }
+
+    /// <summary>Gets the revision of <see cref="Position"/>; 0 if the store has no revisions.</summary>
+    public long Revision => Position.Revision;
+
+    /// <summary>Gets a token with which a session read sees at least this state.</summary>
+    public SessionToken SessionToken => SessionToken.At(Position);
+
+    /// <summary>Gets the node that responded.</summary>
+    public NodeId Node { get; init; }
+
+    /// <inheritdoc cref="TransactionResult.Durability"/>
+    public WriteDurability Durability { get; init; }
 }
 
 /// <summary>Why a committed batch changed nothing.</summary>

@@ -1,8 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
-using Replication.Groups.Shell;
+using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv;
 
@@ -21,15 +20,21 @@ public sealed partial class KeyValueStore
     {
         KeyValueChecks.CheckKey(key, _limits, position: -1);
         cancellationToken.ThrowIfCancellationRequested();
-        if (consistency.Level == ReadLevel.ConsistentPrefix)
+        consistency = _barrier.Resolve(consistency);
+        if (_barrier.TryGrant(consistency) is { } grant)
         {
-            return new ValueTask<KeyValueReadResult>(Read(key, consistency.Level, LogId.Zero));
+            return new ValueTask<KeyValueReadResult>(Get(key, grant));
         }
 
-        bool mayUseLease = consistency.Level == ReadLevel.LeaseLinearizable;
-        return mayUseLease && TryReadByLease(key) is { } result
-            ? new ValueTask<KeyValueReadResult>(result)
-            : GetLinearizableAsync(key, mayUseLease, cancellationToken);
+        if (BeginLeaseRead(consistency) is { } lease && Get(key, lease) is var result
+            && _group.EndLeaseRead(lease.Applied.Term))
+        {
+            return new ValueTask<KeyValueReadResult>(result);
+        }
+
+        return consistency is { Level: <= ReadLevel.LeaseLinearizable, Fallback: null }
+            ? GetLinearizableAsync(key, consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
+            : GetWhenGrantedAsync(key, consistency, cancellationToken);
     }
 
     /// <summary>Reads several keys, all from one state, for the wait of one read.</summary>
@@ -62,24 +67,11 @@ public sealed partial class KeyValueStore
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        if (consistency.Level == ReadLevel.ConsistentPrefix)
-        {
-            return Read(keys, maxBytes, consistency.Level, LogId.Zero);
-        }
-
-        bool mayUseLease = consistency.Level == ReadLevel.LeaseLinearizable;
-        if (mayUseLease && TryReadByLease(keys, maxBytes) is { } results)
-        {
-            return results;
-        }
-
-        _group.ThrowIfUnreadable();
-        ReadPosition position =
-            await _group.ReadIndexForManyAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
-
-        // This thread may have other calls to complete, which must not wait for the disk.
-        await _group.LeaveStepAsync();
-        return Read(keys, maxBytes, LevelOf(position), position.AppliedId);
+        Func<StoreView, KeyValueReadResult[]> read = view => view.Get(keys, maxBytes);
+        return BeginLeaseRead(_barrier.Resolve(consistency)) is { } lease && Read(read, lease) is var results
+            && _group.EndLeaseRead(lease.Applied.Term)
+                ? results
+                : await ReadAsync(read, consistency, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Reads the keys of a range in order, all from one state.</summary>
@@ -96,8 +88,9 @@ public sealed partial class KeyValueStore
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        ReadRangeAsync<IReadOnlyList<KeyValueItem>>(
-            from, to, limit, static (items, count) => items.Take(count).ToList(), consistency, cancellationToken);
+        ScanAsync<IReadOnlyList<KeyValueItem>>(
+            new KeyRange { From = from, To = to }, limit,
+            (view, query) => view.Scan(query, cancellationToken).Take(limit).ToList(), consistency, cancellationToken);
 
     /// <summary>Reads one page of a range: at most <paramref name="limit"/> keys and 3 MiB, from one state.</summary>
     /// <param name="from">The first key, included; empty for the first of all. Pass
@@ -114,162 +107,65 @@ public sealed partial class KeyValueStore
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        ReadRangeAsync(from, to, limit, KeyValuePage.Take, consistency, cancellationToken);
+        ScanAsync(
+            new KeyRange { From = from, To = to }, limit, (view, query) => view.Page(query, cancellationToken),
+            consistency, cancellationToken);
 
-    private async ValueTask<TResult> ReadRangeAsync<TResult>(
-        ReadOnlyMemory<byte> from,
-        ReadOnlyMemory<byte> to,
-        int limit,
-        Func<IEnumerable<KeyValueItem>, int, TResult> collect,
-        ReadConsistency consistency,
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        query.Validate();
+        return ReadAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
+    }
+
+    private async ValueTask<T> ScanAsync<T>(
+        KeyRange range, int limit, Func<StoreView, RangeQuery, T> read, ReadConsistency consistency,
         CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
-        cancellationToken.ThrowIfCancellationRequested();
-        _group.ThrowIfUnreadable();
-        if (consistency.Level != ReadLevel.ConsistentPrefix)
-        {
-            await _group.ReadIndexForManyAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
-                .ConfigureAwait(false);
-            await _group.LeaveStepAsync();
-        }
-
-        _group.ThrowIfStopped();
-        try
-        {
-            return collect(Scan(from, to, cancellationToken), limit);
-        }
-        catch (ObjectDisposedException)
-        {
-            // The store was closed meanwhile: the group says why.
-            _group.ThrowIfStopped();
-            throw;
-        }
-        catch (ArgumentException e)
-        {
-            throw EngineFailure(e);
-        }
+        RangeQuery query = new(range) { Limit = limit };
+        return await ReadAsync(view => read(view, query), consistency, cancellationToken).ConfigureAwait(false);
     }
 
-    private IEnumerable<KeyValueItem> Scan(
-        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, CancellationToken cancellationToken)
-    {
-        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
-        foreach (KeyValueRecord record in snapshot.Scan(from, to))
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            yield return new KeyValueItem { Key = record.Key, Value = record.Value, Version = record.Version };
-        }
-    }
+    private async ValueTask<T> ReadAsync<T>(
+        Func<StoreView, T> read, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        Read(read, await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false));
 
-    // The arguments were validated before the engine saw them, so this is not the caller's mistake.
-    private ReplicationException EngineFailure(ArgumentException error) =>
-        new($"The engine of store '{Name}' failed during a read: {error.Message}", error);
+    private async ValueTask<KeyValueReadResult> GetWhenGrantedAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        Get(key, await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false));
 
+    // The common case, which stays on the completing thread unless it needs the disk.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<KeyValueReadResult> GetLinearizableAsync(
         ReadOnlyMemory<byte> key, bool mayUseLease, CancellationToken cancellationToken)
     {
         _group.ThrowIfUnreadable();
-        ReadPosition position = await _group.ReadIndexAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
-        if (TryReadFromMemory(key, position) is { } result)
+        var grant = ReadGrant.Of(await _group.ReadIndexAsync(mayUseLease, cancellationToken).ConfigureAwait(false));
+        KeyValueReadResult? inMemory = _replica.Read((_replica, key, grant), static (snapshot, call) =>
+            snapshot.NeedsDisk(call.key.Span)
+                ? default(KeyValueReadResult?)
+                : new StoreView(call._replica, snapshot, call.grant).Get(call.key));
+        if (inMemory is { } result)
         {
             return result;
         }
 
         await _group.LeaveStepAsync();
-        return Read(key, LevelOf(position), position.AppliedId);
+        return Get(key, grant);
     }
 
-    private KeyValueReadResult? TryReadFromMemory(ReadOnlyMemory<byte> key, in ReadPosition position)
-    {
-        _group.ThrowIfUnreadable();
-        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
-        return snapshot.NeedsDisk(key.Span) ? null : Read(snapshot, key, LevelOf(position), position.AppliedId);
-    }
+    private ReadGrant? BeginLeaseRead(ReadConsistency consistency) =>
+        consistency.Level == ReadLevel.LeaseLinearizable && _group.BeginLeaseRead() is var id && id != LogId.Zero
+            ? new ReadGrant(ReadLevel.LeaseLinearizable, TimeSpan.Zero, id)
+            : null;
 
-    private static ReadLevel LevelOf(in ReadPosition position) =>
-        position.IsByLease ? ReadLevel.LeaseLinearizable : ReadLevel.Linearizable;
+    private KeyValueReadResult Get(ReadOnlyMemory<byte> key, in ReadGrant grant) => _replica.Read(
+        (_replica, key, grant),
+        static (snapshot, call) => new StoreView(call._replica, snapshot, call.grant).Get(call.key));
 
-    private KeyValueReadResult? TryReadByLease(ReadOnlyMemory<byte> key)
-    {
-        LogId published = _group.BeginLeaseRead();
-        if (published == LogId.Zero)
-        {
-            return null;
-        }
-
-        KeyValueReadResult result = Read(key, ReadLevel.LeaseLinearizable, published);
-        return _group.EndLeaseRead(published.Term) ? result : null;
-    }
-
-    private KeyValueReadResult[]? TryReadByLease(IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes)
-    {
-        LogId published = _group.BeginLeaseRead();
-        if (published == LogId.Zero)
-        {
-            return null;
-        }
-
-        KeyValueReadResult[] results = Read(keys, maxBytes, ReadLevel.LeaseLinearizable, published);
-        return _group.EndLeaseRead(published.Term) ? results : null;
-    }
-
-    /// <summary>Reads from what is published now. Entries without a command don't reach the engine, hence the applied
-    /// id beside it.</summary>
-    private KeyValueReadResult Read(ReadOnlyMemory<byte> key, ReadLevel level, LogId applied)
-    {
-        _group.ThrowIfUnreadable();
-        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
-        return Read(snapshot, key, level, applied);
-    }
-
-    private KeyValueReadResult[] Read(
-        IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes, ReadLevel level, LogId applied)
-    {
-        _group.ThrowIfUnreadable();
-        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
-        KeyValueReadResult[] results = new KeyValueReadResult[keys.Count];
-        for (int i = 0; i < results.Length; i++)
-        {
-            results[i] = Read(snapshot, keys[i], level, applied);
-            maxBytes -= results[i].Value.Length;
-            if (maxBytes <= 0)
-            {
-                return results[..(i + 1)];
-            }
-        }
-
-        return results;
-    }
-
-    private KeyValueReadResult Read(
-        IKeyValueSnapshot snapshot, ReadOnlyMemory<byte> key, ReadLevel level, LogId applied)
-    {
-        bool found;
-        KeyValueRecord record;
-        try
-        {
-            found = snapshot.TryGet(key.Span, out record);
-        }
-        catch (ObjectDisposedException)
-        {
-            _group.ThrowIfStopped();
-            throw;
-        }
-        catch (ArgumentException e)
-        {
-            throw EngineFailure(e);
-        }
-
-        return new KeyValueReadResult
-        {
-            Found = found,
-            Value = found ? record.Value : default,
-            Version = found ? record.Version : LogIndex.Zero,
-            Level = level,
-            AppliedId = snapshot.Id.Index > applied.Index ? snapshot.Id : applied,
-            Node = _node,
-        };
-    }
+    private T Read<T>(Func<StoreView, T> read, in ReadGrant grant) =>
+        _replica.Read(grant, (snapshot, granted) => read(new StoreView(_replica, snapshot, granted)));
 }

@@ -2,7 +2,9 @@ using System.Buffers;
 using System.Numerics;
 using Replication.Codecs;
 using Replication.Groups.Shell;
+using Replication.Kv.Duties;
 using Replication.Kv.Machine;
+using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Sessions;
@@ -26,11 +28,15 @@ public sealed partial class KeyValueStore : IKeyValueStore
     private static ArrayBufferWriter<byte>? _buffer;
 
     private readonly GroupClient _group;
-    private readonly IKeyValueEngine _engine;
+    private readonly LocalReplica _replica;
     private readonly KeyValueLimits _limits;
-    private readonly NodeId _node;
+    private readonly ReadBarrier _barrier;
+    private readonly StoreWriter _writer;
+    private readonly ChangeFeed _feed;
+    private readonly StoreWatches _watches;
     private readonly TimeSpan _sessionTimeout;
     private CopyRule? _acknowledgement;
+    private CompletionReader<KeyValueWriteResult> _resultOf;
 
     /// <summary>Opens the awaitable face of a store.</summary>
     /// <param name="group">Its group, whose state machine is a <see cref="KvStateMachine"/> with client sessions before
@@ -39,14 +45,21 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <param name="limits">What this node lets through; not changed afterwards.</param>
     /// <param name="node">This node.</param>
     /// <param name="sessionTimeout">The timeout of sessions that are opened without one.</param>
+    /// <param name="duties">The group's duties. Without them the store never gets revisions.</param>
     internal KeyValueStore(
-        GroupClient group, IKeyValueEngine engine, KeyValueLimits limits, NodeId node, TimeSpan sessionTimeout)
+        GroupClient group, IKeyValueEngine engine, KeyValueLimits limits, NodeId node, TimeSpan sessionTimeout,
+        StoreDuties? duties = null)
     {
         limits.Validate();
         _group = group;
-        _engine = engine;
+        _replica = new LocalReplica(group, engine, node, duties);
         _limits = limits;
-        _node = node;
+        _writer = new StoreWriter(_replica);
+        _barrier = new ReadBarrier(_replica, _writer);
+        _feed = new ChangeFeed(_replica);
+        _watches = new StoreWatches(_replica, _feed);
+        _resultOf = (in completion) => _writer.BatchResultOf(completion, WriteDurability.Quorum);
+        duties?.Machine.Published += _watches.Idle.Signal;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
     }
 
@@ -55,6 +68,9 @@ public sealed partial class KeyValueStore : IKeyValueStore
 
     /// <summary>Gets the limits against which arguments are validated.</summary>
     internal KeyValueLimits Limits => _limits;
+
+    /// <summary>Gets the level of reads that name none.</summary>
+    internal ReadConsistency DefaultConsistency => _barrier.Resolve(default);
 
     /// <summary>Gets this store with another moment at which its writes are acknowledged: when the entry is, besides on
     /// a majority, wherever a rule asks for.</summary>
@@ -68,6 +84,7 @@ public sealed partial class KeyValueStore : IKeyValueStore
         ArgumentNullException.ThrowIfNull(rule);
         KeyValueStore other = (KeyValueStore)MemberwiseClone();
         other._acknowledgement = rule;
+        other._resultOf = (in completion) => _writer.BatchResultOf(completion, new WriteDurability(rule));
         return other;
     }
 
@@ -193,13 +210,13 @@ public sealed partial class KeyValueStore : IKeyValueStore
         {
             byte[] payload = KeyValueCommandCodec.ToPayload(
                 envelope, operations, _limits.ValueBytesMax, new ExactBufferWriter());
-            return _group.ProposeAsync(payload, _acknowledgement, KeyValueChecks.ResultOf, cancellationToken);
+            return _group.ProposeAsync(payload, _acknowledgement, _resultOf, cancellationToken);
         }
 
         ArrayBufferWriter<byte> small = _buffer ??= new ArrayBufferWriter<byte>(GroupClient.SmallPayloadBytesMax);
         small.ResetWrittenCount();
         KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, small);
         return _group.ProposeSmallAsync(
-            small.WrittenSpan, _acknowledgement, KeyValueChecks.ResultOf, cancellationToken);
+            small.WrittenSpan, _acknowledgement, _resultOf, cancellationToken);
     }
 }

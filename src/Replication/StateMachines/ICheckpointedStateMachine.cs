@@ -90,6 +90,9 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <summary>Gets the entries that a leader should propose to free deleted data.</summary>
     internal PendingCleanup Cleanup => default;
 
+    /// <summary>Gets whether the current run of applies has used so much memory that it should end.</summary>
+    internal bool ShouldPublish => false;
+
     /// <summary>Tells whether a command may store data, as opposed to only reading and deleting. Thread-safe.</summary>
     internal bool AddsData(ReadOnlyMemory<byte> command) => true;
 

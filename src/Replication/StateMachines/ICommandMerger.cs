@@ -11,10 +11,11 @@ internal interface ICommandMerger
     /// <param name="bytesMax">The most bytes that those counted have together, if they are several.</param>
     int CountMergeable(ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int bytesMax);
 
-    /// <summary>Makes the payload of that entry, which is no larger than its parts together.</summary>
+    /// <summary>Makes the payload of that entry, which is about as large as its parts together.</summary>
     byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads);
 
     /// <summary>Gets what each of the commands would have been answered alone.</summary>
     /// <param name="result">The result of the entry; empty if it was not applied.</param>
-    ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result);
+    /// <param name="part">The position of the command in the entry.</param>
+    ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result, int part);
 }

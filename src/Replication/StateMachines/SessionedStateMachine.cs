@@ -63,6 +63,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public PendingCleanup Cleanup => _machine.Cleanup;
 
     /// <inheritdoc/>
+    public bool ShouldPublish => _machine.ShouldPublish;
+
+    /// <inheritdoc/>
     public ICommandMerger? Merger => _machine.Merger;
 
     /// <inheritdoc/>

@@ -18,8 +18,8 @@ public static class PeerMessageCodec
     /// <summary>The oldest supported protocol version; peers agree on one at the handshake.</summary>
     public const int Version = 1;
 
-    /// <summary>Gets the newest supported protocol version. Version 2 adds resource reports.</summary>
-    public static int VersionMax => ResourceReport.ProtocolVersion;
+    /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports.</summary>
+    public static int VersionMax => FormatReport.ProtocolVersion;
 
     /// <summary>Writes a message.</summary>
     /// <param name="message">The message.</param>

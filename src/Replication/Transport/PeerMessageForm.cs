@@ -16,6 +16,7 @@ internal static partial class PeerMessageForm
     private const int ProposalFields = HeadFields + 4;
     private const int ProposalReplyFields = HeadFields + 9;
     private const int ResourceReportFields = HeadFields + 3;
+    private const int FormatReportFields = HeadFields + 3;
 
     public static void Write(ref MessagePackWriter writer, PeerMessage message)
     {
@@ -33,6 +34,12 @@ internal static partial class PeerMessageForm
                 break;
             case ForwardedProposalReply reply:
                 WriteProposalReply(ref writer, reply);
+                break;
+            case FormatReport formats:
+                WriteHead(ref writer, PeerMessageKind.FormatReport, formats.Group, FormatReportFields);
+                writer.Write(formats.AskedAt);
+                writer.Write(formats.Format);
+                NumberList.Write(ref writer, formats.WaitingFor);
                 break;
             case ResourceReport report:
                 WriteHead(ref writer, PeerMessageKind.ResourceReport, report.Group, ResourceReportFields);
@@ -63,6 +70,8 @@ internal static partial class PeerMessageForm
                 };
             case PeerMessageKind.ForwardedProposalReply:
                 return ReadProposalReply(ref reader, group);
+            case PeerMessageKind.FormatReport:
+                return new FormatReport(group, reader.ReadInt64(), reader.ReadByte(), NumberList.Read(ref reader));
             case PeerMessageKind.ResourceReport:
                 return new ResourceReport(
                     group, ReadNotNegative(ref reader, "memory quota"), reader.ReadBoolean(), reader.ReadBoolean());
@@ -100,6 +109,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.SnapshotChunk => SnapshotChunkFields,
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,
             PeerMessageKind.ResourceReport => ResourceReportFields,
+            PeerMessageKind.FormatReport => FormatReportFields,
             _ => throw new MalformedMessageException(
                 $"Peer message kind {(byte)kind} is unknown in protocol version {PeerMessageCodec.VersionMax}."),
         };

@@ -19,4 +19,5 @@ internal enum PeerMessageKind : byte
     SnapshotChunk = 36,
     SnapshotRefusal = 37,
     ResourceReport = 38,
+    FormatReport = 39,
 }

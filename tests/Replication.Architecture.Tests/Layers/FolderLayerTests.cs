@@ -29,7 +29,12 @@ public sealed partial class FolderLayerTests
         ["Replication.Storage"] = [.. Leaves, "Replication.Sessions", "Replication.StateMachines"],
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
-        ["Replication.Kv"] = [.. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueStore"],
+        ["Replication.Kv"] =
+        [
+            .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",
+            "Replication.WriteFailedException",
+        ],
+        ["Replication.Coordination"] = ["Replication"],
         ["Replication.Log"] =
             [.. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel"],
         ["Replication.Hosting"] =

@@ -54,12 +54,12 @@ internal sealed class ApplyBatch
     }
 
     /// <summary>Executes at least one entry; called on the worker.</summary>
-    public void Run(EntryExecution execute)
+    public void Run(EntryExecution execute, Func<bool> isFull)
     {
         foreach (ref readonly LogEntry entry in CollectionsMarshal.AsSpan(_entries))
         {
             _results.Add(execute(entry, _keepsResults));
-            if (_isInterrupted)
+            if (_isInterrupted || isFull())
             {
                 return;
             }

@@ -22,6 +22,15 @@ internal abstract class GroupClient
     /// <summary>Gets whether this node holds none of the group's data.</summary>
     public abstract bool IsWitness { get; }
 
+    /// <summary>Gets the node's monotonic clock.</summary>
+    public virtual Instant Now => throw new NotSupportedException($"{GetType().Name} has no clock.");
+
+    /// <summary>Gets the node's wall clock.</summary>
+    public virtual long UtcUnixMilliseconds => throw new NotSupportedException($"{GetType().Name} has no clock.");
+
+    /// <summary>Pauses between two attempts. May end early.</summary>
+    public virtual Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) => Task.CompletedTask;
+
     /// <summary>Throws if the host is faulted or stopped.</summary>
     public abstract void ThrowIfStopped();
 

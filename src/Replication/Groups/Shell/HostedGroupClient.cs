@@ -38,6 +38,13 @@ internal sealed class HostedGroupClient : GroupClient
 
     public override bool IsWitness => _group.IsWitness;
 
+    public override Instant Now => _clock.Now;
+
+    public override long UtcUnixMilliseconds => _clock.UtcUnixMilliseconds;
+
+    public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
+        Task.Delay(delay, cancellationToken);
+
     public override void ThrowIfStopped()
     {
         if (Refusal is { } refusal)

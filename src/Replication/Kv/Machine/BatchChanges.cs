@@ -47,6 +47,8 @@ internal sealed class BatchChanges
         _changes.Add(change);
     }
 
+    public bool IsLastOfKey(int at) => at == _changes.Count - 1 || Find(_changes[at].Key) == at;
+
     private int Find(ReadOnlyMemory<byte> key)
     {
         if (_changes.Count > ListSearchMax)

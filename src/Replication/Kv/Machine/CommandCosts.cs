@@ -1,5 +1,6 @@
 using MessagePack;
 using Replication.Codecs;
+using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 
 namespace Replication.Kv.Machine;
@@ -8,10 +9,15 @@ namespace Replication.Kv.Machine;
 internal static class CommandCosts
 {
     public static bool AddsData(ReadOnlyMemory<byte> command) =>
-        Any(command, 0, static (operation, _) => IsWrite(operation));
+        AddsRows(command) || Any(command, 0, static (operation, _) => IsWrite(operation));
 
     public static bool AddsKeys(ReadOnlyMemory<byte> command, IKeyValueEngine engine)
     {
+        if (AddsRows(command))
+        {
+            return true;
+        }
+
         if (engine is not CopyOnWriteEngine)
         {
             // A lookup in a custom engine may block, so every write counts as a new key.
@@ -24,9 +30,13 @@ internal static class CommandCosts
             IsWrite(operation) && !state.NeedsDisk(operation.Key.Span) && !state.TryGet(operation.Key.Span, out _));
     }
 
-    public static bool ReadsDisk(ReadOnlyMemory<byte> command, IKeyValueEngine engine) =>
-        engine.HasValuesOnDiskOnly && Any(command, engine, static (operation, state) =>
-            ReadsValue(operation.Kind) && state.AppliedNeedsDisk(operation.Key.Span));
+    /// <summary>Tells whether a command may read the disk or take long. History needs the values it replaces.</summary>
+    public static bool ReadsDisk(ReadOnlyMemory<byte> command, IKeyValueEngine engine, bool keepsHistory) =>
+        (StoreCommand.TryRead(command, out StoreCommand header) && header.MayTakeLong)
+        || (engine.HasValuesOnDiskOnly && Any(command, (engine, keepsHistory), static (operation, state) =>
+            (ReadsValue(operation.Kind)
+                || (state.keepsHistory && operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Delete))
+            && state.engine.AppliedNeedsDisk(operation.Key.Span)));
 
     public static bool ReadsValue(KeyValueOperationKind kind) =>
         kind is KeyValueOperationKind.Get or KeyValueOperationKind.Append or KeyValueOperationKind.RequireValue;
@@ -34,9 +44,37 @@ internal static class CommandCosts
     private static bool IsWrite(KeyValueOperation operation) =>
         operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Append;
 
+    private static bool AddsRows(ReadOnlyMemory<byte> command) =>
+        StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
+            || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction
+                && transaction.Operations.Any(operation => operation.Ttl is not null || operation.LeaseId != 0)));
+
+    // The batch operations that need the same resources as either branch of a transaction, apart from its ranges.
+    private static bool Any<TState>(
+        KeyValueTransaction? transaction, TState state, Func<KeyValueOperation, TState, bool> matches) =>
+        transaction is not null && (transaction.Conditions.Any(condition =>
+            condition.Target == TxnTarget.Value && matches(new(KeyValueOperationKind.Get, condition.Key), state))
+            || transaction.Operations.Any(operation => operation.Kind switch
+            {
+                TxnOperationKind.Put or TxnOperationKind.Increment =>
+                    matches(new(KeyValueOperationKind.Append, operation.Key), state),
+                _ => operation.Query is null && matches(new(KeyValueOperationKind.Get, operation.Key), state),
+            }));
+
     private static bool Any<TState>(
         ReadOnlyMemory<byte> command, TState state, Func<KeyValueOperation, TState, bool> matches)
     {
+        if (StoreCommand.TryRead(command, out StoreCommand header))
+        {
+            if (header.Kind is not (StoreCommandKind.Batch or StoreCommandKind.MergedPuts))
+            {
+                return header.Kind == StoreCommandKind.Transaction
+                    && Any(TransactionCodec.TryRead(header.Body), state, matches);
+            }
+
+            command = header.Body;
+        }
+
         try
         {
             StrictReader reader = new(command);

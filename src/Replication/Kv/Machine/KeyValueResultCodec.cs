@@ -72,14 +72,21 @@ internal static class KeyValueResultCodec
     /// <param name="operations">One result per operation if everything was done; otherwise empty.</param>
     /// <exception cref="MessagePackSerializationException">It is not a result.</exception>
     public static KeyValueStatus Read(
-        ReadOnlyMemory<byte> result, out int position, out IReadOnlyList<KeyValueOperationResult> operations)
+        ReadOnlyMemory<byte> result, out int position, out IReadOnlyList<KeyValueOperationResult> operations) =>
+        Read(result, out position, out operations, out _);
+
+    /// <summary>Reads a result, and tells whether the trailer of a store with revisions follows it.</summary>
+    public static KeyValueStatus Read(
+        ReadOnlyMemory<byte> result, out int position, out IReadOnlyList<KeyValueOperationResult> operations,
+        out bool hasTrailer)
     {
         operations = [];
         position = -1;
-        if (result.Span is [(byte)KeyValueStatus.Done, MessagePackCode.MinFixArray + 1, MessagePackCode.Nil])
+        if (result.Span is [(byte)KeyValueStatus.Done, MessagePackCode.MinFixArray + 1, MessagePackCode.Nil, ..])
         {
             // The result of a single put is the most common one. It needs no reader and no allocation.
             operations = OneEmpty;
+            hasTrailer = result.Length > 3;
             return KeyValueStatus.Done;
         }
 
@@ -93,6 +100,7 @@ internal static class KeyValueResultCodec
         if (status != KeyValueStatus.Done)
         {
             position = reader.ReadInt32();
+            hasTrailer = !reader.End;
             return status;
         }
 
@@ -104,6 +112,7 @@ internal static class KeyValueResultCodec
         }
 
         operations = read;
+        hasTrailer = !reader.End;
         return status;
     }
 

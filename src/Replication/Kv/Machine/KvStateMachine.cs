@@ -2,6 +2,8 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -16,10 +18,14 @@ namespace Replication.Kv.Machine;
 /// <remarks>Stepped by the group's applier. What a command does follows from its bytes and the state alone.</remarks>
 internal sealed class KvStateMachine : ICheckpointedStateMachine
 {
+    // A few bytes of commands can replace large values, and history copies those.
+    private const int MaxUnpublishedHistoryBytes = 4 << 20;
+
     private readonly IKeyValueEngine _engine;
     private readonly KeyValueStateFiles _states;
     private readonly BatchChanges _changes = new();
     private readonly ArrayBufferWriter<byte> _answers = new();
+    private RevisionMachine? _revisions;
 
     /// <summary>Takes up an engine; owns it from now on.</summary>
     /// <param name="engine">The engine.</param>
@@ -27,8 +33,35 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public KvStateMachine(IKeyValueEngine engine, IFileSystem files)
     {
         _engine = engine;
-        _states = new KeyValueStateFiles(engine, files, KeyValueStateKind.Store);
+        _states = new KeyValueStateFiles(engine, files, KeyValueStateKind.Store)
+        {
+            DecodeMetadata = engine is IRevisionEngine ? StoreHead.Decode : null,
+        };
+        RevisionEngine = engine as IRevisionEngine;
+        if (RevisionEngine is { CheckpointMetadata.IsEmpty: false })
+        {
+            _revisions = new(RevisionEngine, StoreHead.Decode(RevisionEngine.CheckpointMetadata), Timers);
+            Publish();
+        }
     }
+
+    /// <summary>Occurs after a store with revisions has published a state. Handlers must not block.</summary>
+    public event Action? Published;
+
+    /// <summary>Gets the engine if it supports revisions.</summary>
+    public IRevisionEngine? RevisionEngine { get; }
+
+    public LeaseTimers Timers { get; } = new();
+
+    /// <summary>Gets the published head; null without revisions. Thread-safe.</summary>
+    public StoreHead? PublishedHead => (StoreHead?)RevisionEngine?.PublishedMetadata;
+
+    /// <summary>Gets the timestamp of the last published command. Thread-safe.</summary>
+    public HybridTimestamp LogTime => RevisionEngine?.PublishedTimestamp ?? default;
+
+    /// <inheritdoc/>
+    public bool ShouldPublish =>
+        _revisions?.Head.EndOffset - (PublishedHead?.EndOffset ?? 0) > MaxUnpublishedHistoryBytes;
 
     /// <inheritdoc/>
     public LogId CheckpointId => _engine.CheckpointId;
@@ -43,18 +76,19 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool HasIndex => true;
 
     /// <inheritdoc/>
-    public long IndexBytes => _engine.IndexBytes;
+    public long IndexBytes => _engine.IndexBytes + (_revisions?.Head.LeaseBytes ?? 0);
 
     /// <inheritdoc/>
     public bool HasReclaimableSpace => _engine.HasReclaimableSpace;
 
     /// <inheritdoc/>
-    public ICommandMerger Merger => PutMerger.Instance;
+    public ICommandMerger Merger => PublishedHead is null ? PutMerger.Instance : PutMerger.WithRevisions;
 
     // What is malformed is answered as such, by every release alike.
     /// <inheritdoc/>
     public bool CanApply(ReadOnlyMemory<byte> command) =>
-        command.IsEmpty || command.Span[0] is 0 or > MessagePackCode.MaxFixInt or KeyValueFormat.Version;
+        command.IsEmpty || command.Span[0] is 0 or > MessagePackCode.MaxFixInt or KeyValueFormat.Version
+        || (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown);
 
     /// <inheritdoc/>
     public bool AddsData(ReadOnlyMemory<byte> command) => CommandCosts.AddsData(command);
@@ -63,7 +97,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool AddsKeys(ReadOnlyMemory<byte> command) => CommandCosts.AddsKeys(command, _engine);
 
     /// <inheritdoc/>
-    public bool ReadsDisk(ReadOnlyMemory<byte> command) => CommandCosts.ReadsDisk(command, _engine);
+    public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
+        CommandCosts.ReadsDisk(command, _engine, keepsHistory: _revisions is not null);
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result) =>
@@ -74,6 +109,21 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     {
         _changes.Clear();
         _answers.ResetWrittenCount();
+        if (_revisions is not null)
+        {
+            _revisions.BeginEntry(context);
+            ApplyWithRevisions(_revisions, context, command, result);
+            StoreResult.WriteTrailer(result, _revisions.Head);
+            return;
+        }
+
+        if (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
+        {
+            _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers);
+            StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
+            return;
+        }
+
         KeyValueStatus status = Execute(context, command, out int position);
         if (status == KeyValueStatus.Done)
         {
@@ -89,11 +139,22 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     }
 
     /// <inheritdoc/>
-    public void Publish() => _engine.Publish();
+    public void Publish()
+    {
+        ShareHead();
+        _engine.Publish();
+        if (_revisions is not null)
+        {
+            Published?.Invoke();
+        }
+    }
 
     /// <inheritdoc/>
-    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment) =>
-        _engine.CaptureCheckpoint(id, attachment);
+    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment)
+    {
+        ShareHead();
+        return _engine.CaptureCheckpoint(id, attachment);
+    }
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureExport(
@@ -105,10 +166,51 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null) =>
-        _states.CaptureInstall(path, check);
+        _states.CaptureInstall(path, check, () =>
+        {
+            _revisions = PublishedHead is { } head ? new RevisionMachine(RevisionEngine!, head with { }, Timers) : null;
+            Published?.Invoke();
+        });
 
     /// <inheritdoc/>
     public void Dispose() => _engine.Dispose();
+
+    private void ShareHead() => RevisionEngine?.Metadata = _revisions is null ? null : _revisions.Head with { };
+
+    private void ApplyWithRevisions(
+        RevisionMachine revisions, in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
+    {
+        if (StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
+        {
+            if (!revisions.Admit(context, header.After, result))
+            {
+                return;
+            }
+
+            if (header.Kind is not (StoreCommandKind.Batch or StoreCommandKind.MergedPuts))
+            {
+                revisions.Execute(context, header, result);
+                return;
+            }
+
+            command = header.Body.Span is [KeyValueFormat.Version, ..] ? header.Body : default;
+        }
+
+        KeyValueStatus status = Execute(context, command, out int position);
+        if (status != KeyValueStatus.Done)
+        {
+            KeyValueResultCodec.WriteFailed(result, status, position);
+        }
+        else if (header.Kind == StoreCommandKind.MergedPuts)
+        {
+            revisions.Writer.CommitEach(context, _changes.All, result);
+        }
+        else
+        {
+            revisions.Writer.Commit(context, _changes);
+            KeyValueResultCodec.WriteDone(result, position, _answers.WrittenSpan);
+        }
+    }
 
     private KeyValueStatus Execute(in ApplyContext context, ReadOnlyMemory<byte> command, out int position)
     {
@@ -121,8 +223,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (command.Span[0] != KeyValueFormat.Version)
         {
             throw new NewerFormatException(
-                $"Entry {context.Id} holds a key-value command of format {command.Span[0]}; this release supports "
-                + $"format {KeyValueFormat.Version}. Upgrade this node.");
+                $"Entry {context.Id} holds a key-value command of format {command.Span[0]} that this node cannot "
+                + $"apply. Upgrade this node; format {StoreCommand.Format} also needs the built-in engine.");
         }
 
         try
@@ -180,7 +282,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
                 }
 
                 byte[] longer = [.. value.Span, .. operation.Value.Span];
-                _changes.Set(PutOf(operation.Key, longer));
+                bool keepsLease = !_changes.TryGet(operation.Key, out KeyValueMutation earlier) || earlier.KeepsLease;
+                _changes.Set(PutOf(operation.Key, longer) with { KeepsLease = keepsLease });
                 break;
             case KeyValueOperationKind.RequireValue:
                 holds = found && value.Span.SequenceEqual(operation.Value.Span);

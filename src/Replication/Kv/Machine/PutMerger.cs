@@ -10,7 +10,7 @@ namespace Replication.Kv.Machine;
 /// A put has no condition, so that none can make the batch fail. No key stands in it twice: a version is the index of
 /// an entry, and whoever demands one must be sure of the value.
 /// </remarks>
-internal sealed class PutMerger : ICommandMerger
+internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
 {
     /// <summary>The most puts of one entry.</summary>
     public const int PutsMax = 128;
@@ -19,13 +19,18 @@ internal sealed class PutMerger : ICommandMerger
     private const int CountAt = 3;
     private const int OperationAt = 4;
 
-    private static readonly byte[] OneDone =
+    /// <summary>The result of one put, without the trailer of a store with revisions.</summary>
+    public static readonly byte[] OneDone =
     [
         (byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done,
         MessagePackCode.MinFixArray + 1, MessagePackCode.Nil,
     ];
 
-    public static PutMerger Instance { get; } = new();
+    public static PutMerger Instance { get; } = new([.. Head[..CountAt]]);
+
+    /// <summary>Gets the merger of a store with revisions, whose entries keep each put a request of its own.</summary>
+    public static PutMerger WithRevisions { get; } =
+        new(new StoreCommand(StoreCommandKind.MergedPuts, new[] { KeyValueFormat.Version }).ToPayload());
 
     private static ReadOnlySpan<byte> Head =>
     [
@@ -52,7 +57,7 @@ internal sealed class PutMerger : ICommandMerger
     /// <inheritdoc/>
     public byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads)
     {
-        int bytes = CountAt + MessagePackSize.OfArrayHeader(payloads.Length);
+        int bytes = mergedHead.Length + MessagePackSize.OfArrayHeader(payloads.Length);
         foreach (ReadOnlyMemory<byte> payload in payloads)
         {
             bytes += payload.Length - OperationAt;
@@ -61,7 +66,7 @@ internal sealed class PutMerger : ICommandMerger
         ExactBufferWriter buffer = new();
         buffer.Begin(bytes);
         MessagePackWriter writer = new(buffer);
-        writer.WriteRaw(Head[..CountAt]);
+        writer.WriteRaw(mergedHead);
         writer.WriteArrayHeader(payloads.Length);
         foreach (ReadOnlyMemory<byte> payload in payloads)
         {
@@ -73,8 +78,12 @@ internal sealed class PutMerger : ICommandMerger
     }
 
     /// <inheritdoc/>
-    public ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result) =>
-        result.Span is [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? OneDone : result;
+    public ReadOnlyMemory<byte> ResultOfEach(ReadOnlyMemory<byte> result, int part = 0)
+    {
+        int length = OneDone.Length + StoreResult.TrailerBytes;
+        return result.Span is not [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? result
+            : this == WithRevisions ? result.Slice(part * length, length) : OneDone;
+    }
 
     // Another node may have sent it: what is malformed fails alone.
     private static bool TryHashKey(ReadOnlyMemory<byte> payload, out uint hash)

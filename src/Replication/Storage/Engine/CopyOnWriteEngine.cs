@@ -21,7 +21,7 @@ namespace Replication.Storage.Engine;
 /// evicted and is read
 /// back with its checksum. Old versions and old parts of the log go only when no snapshot can need them.
 /// </remarks>
-internal sealed class CopyOnWriteEngine : IKeyValueEngine
+internal sealed class CopyOnWriteEngine : IRevisionEngine
 {
     // Work that is left over from earlier is done in small steps with each publication: more than its writes can add.
     private const int StepsPerMutation = 4;
@@ -33,7 +33,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     private const int BacklogSteps = 1 << 15;
 
     // Measured: key array, tree entry, version, and the key's share of tree nodes, hash table and record lists.
-    private const int IndexBytesPerKey = 240;
+    private const int IndexBytesPerKey = 272;
 
     private readonly IFileSystem _files;
     private readonly KeyValueEngineOptions _options;
@@ -48,6 +48,8 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     private VersionTree _tree;
     private ValueLedger _ledger;
     private MutationWriter _writes;
+    private VersionTree _systemTree;
+    private MutationWriter _systemWrites;
     private VersionWindow _window;
     private EntryTimelineWriter _timeline;
     private Checkpoint _checkpoint;
@@ -135,6 +137,18 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     /// <inheritdoc/>
     public bool HasValuesOnDiskOnly => _ledger.HasValuesOnDiskOnly;
 
+    public IEngineMetadata? Metadata { get; set; }
+
+    public IEngineMetadata? PublishedMetadata => Volatile.Read(ref _published).Metadata;
+
+    public HybridTimestamp PublishedTimestamp => Volatile.Read(ref _published).Timestamp;
+
+    public HybridTimestamp AppliedTimestamp => _timestamp;
+
+    public ReadOnlyMemory<byte> CheckpointMetadata => _checkpoint.Metadata;
+
+    public int MaxRecordBytes => _logOptions.RecordBytesMax;
+
     /// <summary>Gets how many keys there are, applied or published.</summary>
     internal long Keys => _writes.LiveKeys;
 
@@ -163,6 +177,31 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         _mutationsSincePublish += mutations.Length;
     }
 
+    public KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key)
+    {
+        _writes.Finish();
+        return (space == KeySpace.User ? _tree : _systemTree).Find(key) is { IsTombstone: false } live ? live : null;
+    }
+
+    public ReadOnlyMemory<byte> BorrowValue(KeyVersion version) =>
+        version.TryGetCached(out ReadOnlyMemory<byte> value) ? value
+        : _values.TryRead(version, out KeyValueRecord record, isKept: false) ? record.Value : default;
+
+    public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions)
+    {
+        (space == KeySpace.User ? _writes : _systemWrites).WriteNow(new(_id, _timestamp), mutation, revisions);
+        _valueBytesSincePublish += mutation.Value.Length;
+        _mutationsSincePublish++;
+    }
+
+    public void Prefetch(ReadOnlySpan<KeyValueMutation> mutations) => _writes.Fetch(mutations);
+
+    public EngineSnapshot CaptureApplied()
+    {
+        _writes.Finish();
+        return CaptureRoots(_tree.Root, _systemTree.Root);
+    }
+
     /// <inheritdoc/>
     public bool TryGetApplied(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
@@ -173,8 +212,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     /// <inheritdoc/>
     public bool TryGetAppliedVersion(ReadOnlySpan<byte> key, out LogIndex version)
     {
-        _writes.Finish();
-        KeyVersion? live = _tree.Find(key) is { IsTombstone: false } found ? found : null;
+        KeyVersion? live = Find(KeySpace.User, key);
         version = live?.Index ?? LogIndex.Zero;
         return live is not null;
     }
@@ -217,7 +255,11 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
             if (state.TryEnter())
             {
                 return new EngineSnapshot(
-                    state.Root, state.Id, state.Timestamp, _values, state.AddressGate, state.VersionGate);
+                    state.Root, state.Id, state.Timestamp, _values, state.AddressGate, state.VersionGate)
+                {
+                    SystemRoot = state.SystemRoot,
+                    Metadata = state.Metadata,
+                };
             }
         }
     }
@@ -236,7 +278,10 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
             if (state.TryEnter())
             {
                 (LogId id, HybridTimestamp at) = state.Timeline.At(timestamp);
-                return new EngineSnapshot(state.Root, id, at, _values, state.AddressGate, state.VersionGate);
+                return new EngineSnapshot(state.Root, id, at, _values, state.AddressGate, state.VersionGate)
+                {
+                    SystemRoot = state.SystemRoot,
+                };
             }
         }
     }
@@ -246,11 +291,8 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     {
         Publish();
 
-        // Only the owner shuts gates, and never the newest.
-        SnapshotGate gate = _truncation.Gate;
-        Invariant.Check(gate.TryEnter(), "the newest gate is open");
         _ledger.Pool.Freeze(_id.Index);
-        return new EngineSnapshot(_tree.Freeze(), _id, _timestamp, _values, gate, versionGate: null);
+        return CaptureRoots(_tree.Freeze(), _systemTree.Freeze());
     }
 
     /// <inheritdoc/>
@@ -278,7 +320,8 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
             Sequence = _checkpoint.Sequence + 1,
             Id = id,
             Timestamp = _timestamp,
-            LiveKeys = _writes.LiveKeys,
+            LiveKeys = _writes.LiveKeys + _systemWrites.LiveKeys,
+            Metadata = Metadata?.Encode() ?? _checkpoint.Metadata,
             Attachment = attachment.ToArray(),
         };
         _work = new CheckpointWork(this, _writer, _checkpoints, draft, _ledger.HandOver(), _truncation.Granted);
@@ -338,6 +381,7 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
         }
 
         _installation = null;
+        Metadata = installation.Metadata;
         TakeUp(installation.Result, installation.State, _ledger.Space);
         _truncation.Wish(installation.FirstAddress);
         Publish();
@@ -349,18 +393,31 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
 
     [MemberNotNull(
         nameof(_tree), nameof(_ledger), nameof(_writes), nameof(_window), nameof(_timeline), nameof(_checkpoint))]
+    [MemberNotNull(nameof(_systemTree), nameof(_systemWrites))]
     private void TakeUp(Checkpoint checkpoint, ValueLogRestore restored, DiskSpace space)
     {
         _checkpoint = checkpoint;
         _id = checkpoint.Id;
         _timestamp = checkpoint.Timestamp;
-        _tree = restored.Tree;
+        (_tree, _systemTree) = (restored.Tree, restored.SystemTree);
         _ledger = new ValueLedger(_options, SegmentBytes, restored.Landed, _readBack) { Space = space };
         (_liveBytesAtCheckpoint, _lastBatchBytes) = (_ledger.LiveBytes, 0);
-        _window = new VersionWindow(_options.VersionWindow, checkpoint.Timestamp, _tree, _ledger);
-        _writes = new MutationWriter(_tree, _ledger, _window, restored.LiveKeys, restored.LiveKeyBytes);
+        _window = new VersionWindow(_options.VersionWindow, checkpoint.Timestamp, _tree, _ledger)
+        {
+            SystemTree = _systemTree,
+        };
+        _writes = new(_tree, _ledger, _window, restored.LiveKeys - restored.SystemRows, restored.LiveKeyBytes);
+        _systemWrites = new(_systemTree, _ledger, _window, restored.SystemRows, 0) { Space = KeySpace.System };
         _timeline = new EntryTimelineWriter();
         _timeline.Append(_id, _timestamp);
+    }
+
+    private EngineSnapshot CaptureRoots(TreeNode root, TreeNode systemRoot)
+    {
+        // Only the owner shuts gates, and never the newest.
+        SnapshotGate gate = _truncation.Gate;
+        Invariant.Check(gate.TryEnter(), "the newest gate is open");
+        return new(root, _id, _timestamp, _values, gate, null) { SystemRoot = systemRoot, Metadata = Metadata };
     }
 
     private void CheckIdle()
@@ -386,6 +443,8 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     private void Check(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations)
     {
         CheckNotReplaced();
+        Invariant.Check(
+            mutations.IsEmpty || _checkpoint.Metadata.IsEmpty, "a store with revisions uses the built-in engine");
         if (context.Id.Index <= _id.Index || context.Timestamp <= _timestamp)
         {
             throw new ArgumentException(
@@ -411,6 +470,8 @@ internal sealed class CopyOnWriteEngine : IKeyValueEngine
     private PublishedState NewState() => new()
     {
         Root = _tree.Seal(),
+        SystemRoot = _systemTree.Seal(),
+        Metadata = Metadata,
         Id = _id,
         Timestamp = _timestamp,
         Floor = _window.Floor,

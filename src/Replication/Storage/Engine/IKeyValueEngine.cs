@@ -158,6 +158,9 @@ public readonly record struct KeyValueMutation(ReadOnlyMemory<byte> Key, ReadOnl
     /// <summary>Gets whether the bytes of key and value never change: the engine may go on using them, and keep the
     /// value instead of a copy.</summary>
     public bool IsLasting { get; init; }
+
+    /// <summary>Gets whether the key keeps its lease, as after an append.</summary>
+    internal bool KeepsLease { get; init; }
 }
 
 /// <summary>A key with its value.</summary>
@@ -166,4 +169,9 @@ public readonly record struct KeyValueMutation(ReadOnlyMemory<byte> Key, ReadOnl
 /// <param name="Version">Index of the entry that wrote it.</param>
 /// <param name="Timestamp">Log time of that entry.</param>
 public readonly record struct KeyValueRecord(
-    ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, LogIndex Version, HybridTimestamp Timestamp);
+    ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, LogIndex Version, HybridTimestamp Timestamp)
+{
+    internal KeySpace Space { get; init; }
+
+    internal KeyRevisions Revisions { get; init; }
+}

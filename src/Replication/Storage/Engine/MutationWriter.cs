@@ -26,6 +26,8 @@ internal sealed class MutationWriter(
     private readonly Waiting[] _waiting = new Waiting[WaitingMax];
     private int _count;
 
+    public KeySpace Space { get; init; }
+
     /// <summary>Gets how many keys there are, as of the last <see cref="Finish"/>.</summary>
     public long LiveKeys { get; private set; } = liveKeys;
 
@@ -44,6 +46,30 @@ internal sealed class MutationWriter(
         if (_count == WaitingMax || !mutation.IsLasting)
         {
             Finish();
+        }
+    }
+
+    /// <summary>Writes a mutation with its revisions at once.</summary>
+    public void WriteNow(in ApplyContext context, in KeyValueMutation mutation, in KeyRevisions revisions)
+    {
+        Finish();
+        Waiting one = new() { Index = context.Id.Index, Timestamp = context.Timestamp, Mutation = mutation };
+        Write(in one, KeyCache.HashOf(mutation.Key.Span), revisions);
+    }
+
+    /// <summary>Has the processor fetch what writing the first few mutations will touch.</summary>
+    public void Fetch(ReadOnlySpan<KeyValueMutation> mutations)
+    {
+        Span<uint> hashes = stackalloc uint[Math.Min(mutations.Length, WaitingMax)];
+        for (int i = 0; i < hashes.Length; i++)
+        {
+            hashes[i] = KeyCache.HashOf(mutations[i].Key.Span);
+        }
+
+        tree.Cache.Fetch(hashes);
+        for (int i = 0; i < hashes.Length; i++)
+        {
+            tree.Cache.Find(mutations[i].Key.Span, hashes[i])?.Newest?.FetchValue();
         }
     }
 
@@ -77,11 +103,11 @@ internal sealed class MutationWriter(
 
         for (int i = 0; i < all.Length; i++)
         {
-            Write(in all[i], hashes[i]);
+            Write(in all[i], hashes[i], default);
         }
     }
 
-    private void Write(ref readonly Waiting waiting, uint hash)
+    private void Write(ref readonly Waiting waiting, uint hash, in KeyRevisions revisions)
     {
         ReadOnlySpan<byte> key = waiting.Mutation.Key.Span;
         if (waiting.Mutation.IsDelete && tree.Find(key) is null or { IsTombstone: true })
@@ -92,6 +118,7 @@ internal sealed class MutationWriter(
         ref KeyVersion? slot = ref tree.Slot(key, hash, out byte[] stored);
         KeyVersion? head = slot;
         KeyVersion version = ledger.Pool.Create(stored, waiting.Mutation, waiting.Index, waiting.Timestamp);
+        (version.Space, version.Revisions) = (Space, revisions);
         version.Older = head;
         int added = (version.IsTombstone ? 0 : 1) - (head is null or { IsTombstone: true } ? 0 : 1);
         LiveKeys += added;

@@ -33,6 +33,9 @@ internal sealed record Checkpoint
 
     /// <summary>Gets what the owner stored beside it.</summary>
     public ReadOnlyMemory<byte> Attachment { get; init; }
+
+    /// <summary>Gets the encoded <see cref="IEngineMetadata"/>; empty in format 1.</summary>
+    public ReadOnlyMemory<byte> Metadata { get; init; }
 }
 
 /// <summary>A part of the value log.</summary>

@@ -7,11 +7,14 @@ using Replication.Storage.Records;
 namespace Replication.Storage.Engine.Checkpoints;
 
 /// <summary>The bytes of a checkpoint file: format version (4 bytes), CRC-32C of the other bytes (4), fixed fields,
-/// void ranges, attachment.</summary>
+/// void ranges, attachment, and in format 2 the metadata.</summary>
 internal static class CheckpointForm
 {
     /// <summary>The format of the file and of the records in the value log.</summary>
     public const uint FormatVersion = 1;
+
+    /// <summary>The format of a store with revisions.</summary>
+    public const uint RevisionsVersion = 2;
 
     private const int SumOffset = 4;
     private const int BodyOffset = 8;
@@ -19,8 +22,9 @@ internal static class CheckpointForm
 
     public static byte[] Write(Checkpoint checkpoint)
     {
-        byte[] file = new byte[FixedBytes + (checkpoint.Voids.Count * 2 * sizeof(long)) + checkpoint.Attachment.Length];
-        BinaryPrimitives.WriteUInt32LittleEndian(file, FormatVersion);
+        byte[] file = new byte[FixedBytes + (checkpoint.Voids.Count * 2 * sizeof(long)) + checkpoint.Attachment.Length
+            + checkpoint.Metadata.Length];
+        BinaryPrimitives.WriteUInt32LittleEndian(file, checkpoint.Metadata.IsEmpty ? FormatVersion : RevisionsVersion);
         long[] numbers =
         [
             checkpoint.Sequence, checkpoint.Id.Term.Value, checkpoint.Id.Index.Value, checkpoint.Timestamp.Value,
@@ -42,6 +46,7 @@ internal static class CheckpointForm
         }
 
         checkpoint.Attachment.Span.CopyTo(rest);
+        checkpoint.Metadata.Span.CopyTo(rest[checkpoint.Attachment.Length..]);
         BinaryPrimitives.WriteUInt32LittleEndian(file.AsSpan(SumOffset), Sum(file));
         return file;
     }
@@ -61,11 +66,11 @@ internal static class CheckpointForm
         }
 
         uint format = BinaryPrimitives.ReadUInt32LittleEndian(file);
-        if (format != FormatVersion)
+        if (format is not (FormatVersion or RevisionsVersion))
         {
             throw new DataDirectoryException(
-                $"{path} has format version {format}; this release reads version {FormatVersion}. Use the release that "
-                    + $"wrote it, or a later one.");
+                $"{path} has format version {format}; this release reads versions up to {RevisionsVersion}. Use the "
+                + "release that wrote it, or a later one.");
         }
 
         ReadOnlySpan<byte> rest = file[BodyOffset..];
@@ -81,7 +86,8 @@ internal static class CheckpointForm
         int voids = BinaryPrimitives.ReadInt32LittleEndian(rest);
         int attachment = BinaryPrimitives.ReadInt32LittleEndian(rest[sizeof(int)..]);
         rest = rest[(2 * sizeof(int))..];
-        if (voids < 0 || attachment < 0 || (voids * 2L * sizeof(long)) + attachment != rest.Length)
+        long metadata = rest.Length - (voids * 2L * sizeof(long)) - attachment;
+        if (voids < 0 || attachment < 0 || (format == FormatVersion ? metadata != 0 : metadata <= 0))
         {
             throw new StorageCorruptedException(path, FixedBytes,
                 "the checkpoint's lengths are inconsistent. " + StorageCorruptedException.WhatToDo);
@@ -93,7 +99,12 @@ internal static class CheckpointForm
             ranges[i] = new AddressRange(TakeLong(ref rest), TakeLong(ref rest));
         }
 
-        return fixedPart with { Voids = ranges, Attachment = rest.ToArray() };
+        return fixedPart with
+        {
+            Voids = ranges,
+            Attachment = rest[..attachment].ToArray(),
+            Metadata = rest[attachment..].ToArray(),
+        };
     }
 
     private static uint Sum(ReadOnlySpan<byte> file) =>

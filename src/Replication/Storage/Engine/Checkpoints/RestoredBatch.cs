@@ -52,7 +52,7 @@ internal sealed class RestoredBatch
 
         key.CopyTo(_keys.AsSpan(_keyBytes));
         _records[Count++] = new Record(head, _keyBytes, valueBytes, address, Bytes);
-        Bytes += ValueRecord.HeaderBytes + key.Length + valueBytes;
+        Bytes += head.KeyAt + key.Length + valueBytes;
         _keyBytes += key.Length;
     }
 

@@ -26,6 +26,9 @@ internal sealed class StateInstallation(
     /// <summary>Gets the address in the value log below which nothing of the new state lies.</summary>
     public long FirstAddress { get; private set; }
 
+    /// <summary>Gets or sets the metadata of the new state; set before it is written.</summary>
+    public IEngineMetadata? Metadata { get; set; }
+
     /// <inheritdoc/>
     public void Run(
         LogId id, HybridTimestamp timestamp, ReadOnlyMemory<byte> attachment, IEnumerable<KeyValueRecord> records)
@@ -45,6 +48,7 @@ internal sealed class StateInstallation(
             Timestamp = timestamp,
             EndAddress = long.MaxValue,
             Attachment = attachment.ToArray(),
+            Metadata = Metadata?.Encode(),
         };
         State = new ValueLogRestore(draft, directory);
         (FirstAddress, long end, long last) = values.Write(records, State);

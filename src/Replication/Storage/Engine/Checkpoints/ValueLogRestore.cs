@@ -23,10 +23,16 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
     /// <summary>Gets the keys with their values.</summary>
     public VersionTree Tree { get; } = new();
 
+    /// <summary>Gets the rows of the system key space.</summary>
+    public VersionTree SystemTree => field ??= new() { Nodes = Tree.Nodes };
+
+    /// <summary>Gets how many of <see cref="LiveKeys"/> are system rows.</summary>
+    public long SystemRows { get; private set; }
+
     /// <summary>Gets how many keys there are.</summary>
     public long LiveKeys { get; private set; }
 
-    /// <summary>Gets the total length of those keys.</summary>
+    /// <summary>Gets the total length of the user keys.</summary>
     public long LiveKeyBytes { get; private set; }
 
     /// <summary>Gets whether the log holds records that the checkpoint doesn't.</summary>
@@ -57,7 +63,7 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
             throw Corrupted(address, "the record does not belong to this checkpoint");
         }
 
-        ReadOnlySpan<byte> rest = payload[ValueRecord.HeaderBytes..];
+        ReadOnlySpan<byte> rest = payload[record.KeyAt..];
         _batch.Add(record, rest[..record.KeyBytes], rest.Length - record.KeyBytes, address);
         if (_batch.IsFull)
         {
@@ -144,7 +150,7 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
             LandedChunk chunk = chunks[at / LandedChunk.Places];
             if (batch[at].Head.IsTombstone)
             {
-                Remove(batch.KeyOf(at));
+                Remove(batch[at].Head.Space, batch.KeyOf(at));
             }
             else
             {
@@ -159,11 +165,10 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
 
     private KeyVersion Put(in RestoredBatch.Record record, ReadOnlySpan<byte> key)
     {
-        ref KeyVersion? slot = ref Tree.SlotOfMany(key, out byte[] stored);
+        ref KeyVersion? slot = ref TreeOf(record.Head.Space).SlotOfMany(key, out byte[] stored);
         if (slot is null)
         {
-            LiveKeys++;
-            LiveKeyBytes += key.Length;
+            Count(record.Head.Space, key.Length, 1);
         }
         else
         {
@@ -180,18 +185,28 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
         {
             Address = record.Address,
             BytesBefore = record.BytesBefore,
+            Space = record.Head.Space,
+            Revisions = record.Head.Revisions,
         };
         return slot;
     }
 
-    private void Remove(ReadOnlySpan<byte> key)
+    private VersionTree TreeOf(KeySpace space) => space == KeySpace.User ? Tree : SystemTree;
+
+    private void Count(KeySpace space, int keyBytes, int change)
     {
-        if (VersionTree.Find(Tree.Root, key) is { } version)
+        LiveKeys += change;
+        SystemRows += space == KeySpace.System ? change : 0;
+        LiveKeyBytes += space == KeySpace.User ? change * keyBytes : 0;
+    }
+
+    private void Remove(KeySpace space, ReadOnlySpan<byte> key)
+    {
+        if (VersionTree.Find(TreeOf(space).Root, key) is { } version)
         {
             Landed.Unlist(version);
-            Tree.Remove(key);
-            LiveKeys--;
-            LiveKeyBytes -= key.Length;
+            TreeOf(space).Remove(key);
+            Count(space, key.Length, -1);
         }
     }
 

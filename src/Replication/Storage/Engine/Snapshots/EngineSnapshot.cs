@@ -40,6 +40,38 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
     /// <inheritdoc/>
     public HybridTimestamp Timestamp { get; }
 
+    public required TreeNode SystemRoot { private get; init; }
+
+    public IEngineMetadata? Metadata { get; init; }
+
+    /// <summary>Finds a live key without reading its value. Keep the snapshot open while using the result.</summary>
+    public KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key) =>
+        Visible(VersionTree.Find(RootOf(space), key)) is { IsTombstone: false } version ? version : null;
+
+    /// <summary>Lists the live keys of a range, as <see cref="Find"/> does.</summary>
+    public IEnumerable<KeyVersion> Versions(
+        KeySpace space, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before, bool reverse = false)
+    {
+        TreeCursor cursor = new(RootOf(space), reverse ? before.Span : from.Span, reverse);
+        while (cursor.MoveNext() && (reverse
+            ? cursor.Key.SequenceCompareTo(from.Span) >= 0
+            : before.IsEmpty || cursor.Key.SequenceCompareTo(before.Span) < 0))
+        {
+            if (Visible(cursor.Current) is { IsTombstone: false } version)
+            {
+                yield return version;
+            }
+        }
+    }
+
+    /// <summary>Reads a key that this snapshot found, from disk if needed.</summary>
+    public KeyValueRecord RecordOf(KeyVersion version)
+    {
+        bool isKept = _versionGate is not null && version.Space == KeySpace.User;
+        _values.TryRead(version, out KeyValueRecord record, isKept);
+        return record;
+    }
+
     /// <inheritdoc/>
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
@@ -72,6 +104,8 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
             LeaveGates();
         }
     }
+
+    private TreeNode RootOf(KeySpace space) => space == KeySpace.User ? _root : SystemRoot;
 
     private TreeCursor CursorBefore(ReadOnlySpan<byte> from)
     {

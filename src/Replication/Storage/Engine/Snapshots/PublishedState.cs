@@ -10,6 +10,10 @@ internal sealed class PublishedState
     /// <summary>Gets the tree.</summary>
     public required TreeNode Root { get; init; }
 
+    public required TreeNode SystemRoot { get; init; }
+
+    public required IEngineMetadata? Metadata { get; init; }
+
     /// <summary>Gets the last entry that the tree holds.</summary>
     public required LogId Id { get; init; }
 

@@ -1,5 +1,7 @@
+using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Files;
 using Replication.Storage.Snapshots;
 
@@ -11,6 +13,9 @@ namespace Replication.Storage.Engine.States;
 /// <param name="kind">Whose state it is.</param>
 internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem files, KeyValueStateKind kind)
 {
+    /// <summary>Gets the decoder of the metadata in a format 2 state; null if the owner cannot use one.</summary>
+    public Func<ReadOnlyMemory<byte>, IEngineMetadata>? DecodeMetadata { get; init; }
+
     /// <summary>Captures what is applied, to be written as a snapshot file.</summary>
     /// <exception cref="ArgumentException">A later entry is applied.</exception>
     public IBackgroundWork CaptureExport(
@@ -51,6 +56,13 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
             {
                 check?.Invoke(id, attachment);
                 KeyValueStateReader reader = new(state, path, kind, id);
+                if (reader.Metadata is { } encoded)
+                {
+                    IEngineMetadata metadata = DecodeMetadata?.Invoke(encoded) ?? throw new NewerFormatException(
+                        $"{path} holds a store with revisions (format 2). Use the built-in engine on this node.");
+                    ((StateInstallation)installation).Metadata = metadata;
+                }
+
                 installation.Run(id, reader.Timestamp, attachment, reader.Records());
             }),
             () =>

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Storage.Engine.States;
 
@@ -15,10 +16,12 @@ internal enum KeyValueStateKind
 /// <summary>The state of an engine within a snapshot file, the same whichever engine wrote it: a header (mark, format
 /// version, kind, timestamp), then the keys in order (lengths of key and value, version, timestamp, key, value), then a
 /// length of zero.</summary>
-/// <remarks>Numbers are little-endian. The snapshot file checks the bytes.</remarks>
+/// <remarks>Numbers are little-endian. The snapshot file checks the bytes. Format 2 has the metadata (length,
+/// bytes) after the header, revisions before each key, and the system rows as a second list of keys.</remarks>
 internal static class KeyValueStateForm
 {
     public const int Version = 1;
+    public const int RevisionsVersion = 2;
     public const int HeaderBytes = 24;
     public const int RecordHeadBytes = 24;
 
@@ -35,18 +38,45 @@ internal static class KeyValueStateForm
     public static void Write(Stream destination, KeyValueStateKind kind, IKeyValueSnapshot state)
     {
         Span<byte> head = stackalloc byte[HeaderBytes];
+        byte[]? metadata = (state as EngineSnapshot)?.Metadata?.Encode();
         Mark.CopyTo(head);
-        BinaryPrimitives.WriteInt32LittleEndian(head[8..], Version);
+        BinaryPrimitives.WriteInt32LittleEndian(head[8..], metadata is null ? Version : RevisionsVersion);
         BinaryPrimitives.WriteInt32LittleEndian(head[12..], (int)kind);
         BinaryPrimitives.WriteInt64LittleEndian(head[16..], state.Timestamp.Value);
         destination.Write(head);
-        foreach (KeyValueRecord record in state.Scan(default, default))
+        if (metadata is null)
+        {
+            WriteRecords(destination, state.Scan(default, default), withRevisions: false);
+            return;
+        }
+
+        BinaryPrimitives.WriteInt32LittleEndian(head, metadata.Length);
+        destination.Write(head[..sizeof(int)]);
+        destination.Write(metadata);
+        var spaces = (EngineSnapshot)state;
+        foreach (KeySpace space in Enum.GetValues<KeySpace>())
+        {
+            WriteRecords(destination, spaces.Versions(space, default, default).Select(spaces.RecordOf), true);
+        }
+    }
+
+    private static void WriteRecords(Stream destination, IEnumerable<KeyValueRecord> records, bool withRevisions)
+    {
+        Span<byte> head = stackalloc byte[RecordHeadBytes];
+        Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];
+        foreach (KeyValueRecord record in records)
         {
             BinaryPrimitives.WriteInt32LittleEndian(head, record.Key.Length);
             BinaryPrimitives.WriteInt32LittleEndian(head[4..], record.Value.Length);
             BinaryPrimitives.WriteInt64LittleEndian(head[8..], record.Version.Value);
             BinaryPrimitives.WriteInt64LittleEndian(head[16..], record.Timestamp.Value);
             destination.Write(head);
+            if (withRevisions)
+            {
+                record.Revisions.Write(revisions);
+                destination.Write(revisions);
+            }
+
             destination.Write(record.Key.Span);
             destination.Write(record.Value.Span);
         }

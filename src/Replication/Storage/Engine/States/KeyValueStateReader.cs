@@ -34,11 +34,11 @@ internal sealed class KeyValueStateReader
         }
 
         int version = BinaryPrimitives.ReadInt32LittleEndian(header[8..]);
-        if (version != KeyValueStateForm.Version)
+        if (version is not (KeyValueStateForm.Version or KeyValueStateForm.RevisionsVersion))
         {
             throw new NewerFormatException(
-                $"{path} holds a state of format {version}; this release supports format {KeyValueStateForm.Version}. "
-                + "Upgrade this node.");
+                $"{path} holds a state of format {version}; this release supports formats up to "
+                + $"{KeyValueStateForm.RevisionsVersion}. Upgrade this node.");
         }
 
         var found = (KeyValueStateKind)BinaryPrimitives.ReadInt32LittleEndian(header[12..]);
@@ -48,21 +48,42 @@ internal sealed class KeyValueStateReader
         }
 
         Timestamp = new HybridTimestamp(BinaryPrimitives.ReadInt64LittleEndian(header[16..]));
+        if (version == KeyValueStateForm.RevisionsVersion)
+        {
+            Fill(header[..sizeof(int)]);
+            Metadata = BinaryPrimitives.ReadInt32LittleEndian(header) is > 0 and <= KeyValueStateForm.PartBytesMax
+                and int length ? new byte[length] : throw Foreign("its metadata has an invalid length");
+            Fill(Metadata);
+        }
     }
 
     /// <summary>Gets the log time of the last entry that the engine had heard of.</summary>
     public HybridTimestamp Timestamp { get; }
 
+    /// <summary>Gets the encoded metadata; null in format 1.</summary>
+    public byte[]? Metadata { get; }
+
     /// <summary>Reads the keys, up to the end of the file; the bytes of each are valid until the next one.</summary>
     /// <exception cref="StorageCorruptedException">What is next can't be.</exception>
-    public IEnumerable<KeyValueRecord> Records()
+    public IEnumerable<KeyValueRecord> Records() => Metadata is null
+        ? Records(KeySpace.User, isLast: true)
+        : Records(KeySpace.User, isLast: false).Concat(Records(KeySpace.System, isLast: true));
+
+    private IEnumerable<KeyValueRecord> Records(KeySpace space, bool isLast)
     {
         byte[] head = new byte[KeyValueStateForm.RecordHeadBytes];
+        byte[] revisions = new byte[KeyRevisions.Bytes];
         byte[] value = [];
         (byte[] Bytes, int Length) key = ([], 0);
         (byte[] Bytes, int Length) last = ([], 0);
         while (ReadHead(head, out int valueBytes, out KeyValueRecord record) is > 0 and int keyBytes)
         {
+            if (Metadata is not null)
+            {
+                Fill(revisions);
+                record = record with { Space = space, Revisions = KeyRevisions.Read(revisions) };
+            }
+
             (key, last) = (last, key);
             key = (Resized(key.Bytes, keyBytes), keyBytes);
             value = Resized(value, valueBytes);
@@ -76,7 +97,7 @@ internal sealed class KeyValueStateReader
             yield return record with { Key = key.Bytes.AsMemory(0, keyBytes), Value = value.AsMemory(0, valueBytes) };
         }
 
-        if (_source.Read(head) > 0)
+        if (isLast && _source.Read(head) > 0)
         {
             throw Foreign("it has trailing bytes");
         }

@@ -13,7 +13,7 @@ namespace Replication.Storage.Engine.Tree;
 internal sealed class KeyVersion
 {
     /// <summary>About the bytes that the object itself takes.</summary>
-    public const int ObjectBytes = 96;
+    public const int ObjectBytes = 128;
 
     /// <summary>The bytes that an array takes besides its elements.</summary>
     public const int ArrayHeaderBytes = 24;
@@ -61,6 +61,10 @@ internal sealed class KeyVersion
     public LogIndex Index { get; private set; }
 
     public HybridTimestamp Timestamp { get; private set; }
+
+    public KeySpace Space { get; set; }
+
+    public KeyRevisions Revisions { get; set; }
 
     public bool IsTombstone => ValueLength < 0;
 

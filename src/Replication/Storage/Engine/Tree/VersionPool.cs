@@ -14,19 +14,23 @@ namespace Replication.Storage.Engine.Tree;
 /// <param name="bytesMax">The most bytes of memory that wait to be used again.</param>
 internal sealed class VersionPool(long bytesMax)
 {
+    /// <summary>The one large value size that is pooled too: that of history chunks.</summary>
+    public const int ChunkBytes = 16 << 10;
+
     // Their memory is as long as the next multiple, so that another value fits.
     private const int StepBytes = 32;
     private const int ValueBytesMax = 4096;
 
     // What a version takes beside its value.
-    private const int VersionBytes = 128;
+    private const int VersionBytes = 160;
 
     // As much as a copy would take besides the value: the head of an array, and padding.
     private const int KeptBesideMin = 32;
 
     private const int VersionsAhead = 8;
     private const int ValuesAhead = 3;
-    private const int Lengths = (ValueBytesMax / StepBytes) + 1;
+    private const int ChunkSteps = (ValueBytesMax / StepBytes) + 1;
+    private const int Lengths = ChunkSteps + 1;
 
     // By steps of memory; the last is used first.
     private readonly List<KeyVersion>?[] _free = new List<KeyVersion>?[Lengths];
@@ -47,7 +51,7 @@ internal sealed class VersionPool(long bytesMax)
 
     /// <summary>Gets the length of the pooled array for a value; null if the value is too large to pool.</summary>
     public static int? PooledLengthOf(int valueBytes) =>
-        valueBytes <= ValueBytesMax ? StepsOf(valueBytes) * StepBytes : null;
+        valueBytes is <= ValueBytesMax or ChunkBytes ? LengthOf(StepsOf(valueBytes)) : null;
 
     /// <summary>Makes a version.</summary>
     /// <param name="key">The key; shared with the tree.</param>
@@ -57,7 +61,7 @@ internal sealed class VersionPool(long bytesMax)
     public KeyVersion Create(
         byte[] key, in KeyValueMutation mutation, LogIndex index, HybridTimestamp timestamp)
     {
-        if (mutation.IsDelete || mutation.Value.Length > ValueBytesMax)
+        if (mutation.IsDelete || mutation.Value.Length is > ValueBytesMax and not ChunkBytes)
         {
             return new KeyVersion(key, LastingValueOf(mutation), index, timestamp);
         }
@@ -168,7 +172,7 @@ internal sealed class VersionPool(long bytesMax)
         }
 
         version ??= new KeyVersion();
-        version.Take(memory ?? new byte[steps * StepBytes]);
+        version.Take(memory ?? new byte[LengthOf(steps)]);
         return version;
     }
 
@@ -186,9 +190,11 @@ internal sealed class VersionPool(long bytesMax)
         }
     }
 
-    private static int StepsOf(int valueBytes) => (valueBytes + StepBytes - 1) / StepBytes;
+    private static int StepsOf(int valueBytes) => Math.Min((valueBytes + StepBytes - 1) / StepBytes, ChunkSteps);
 
-    private static int BytesOf(int steps) => (steps * StepBytes) + VersionBytes;
+    private static int LengthOf(int steps) => steps == ChunkSteps ? ChunkBytes : steps * StepBytes;
+
+    private static int BytesOf(int steps) => LengthOf(steps) + VersionBytes;
 
     private static ArraySegment<byte> LastingValueOf(in KeyValueMutation mutation)
     {

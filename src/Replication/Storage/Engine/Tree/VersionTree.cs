@@ -32,7 +32,7 @@ internal sealed class VersionTree
     public KeyCache Cache => _cache;
 
     /// <summary>Gets what uses replaced nodes again; for the owner.</summary>
-    public NodePool Nodes { get; } = new();
+    public NodePool Nodes { get; init; } = new();
 
     /// <summary>Gets the newest root, sealed or not; for the owner.</summary>
     public TreeNode Root => _root;

@@ -10,7 +10,7 @@ namespace Replication.Storage.Engine.Values;
 internal sealed class ReadBackValues(long bytesMax, CacheBudget.Share? share = null)
 {
     // What a version takes beside its key and value, alive or not.
-    private const int VersionBytes = 176;
+    private const int VersionBytes = 208;
 
     // A call never waits for long.
     private const int StepsMax = 1024;

@@ -30,6 +30,9 @@ internal sealed class ValueLedger
 
     // Dead ones that the worker may still read, in the order in which they died.
     private readonly BlockQueue<KeyVersion> _dying = new();
+
+    // Values of system rows, which leave memory as soon as they are durable so that they never displace user data.
+    private readonly Queue<(KeyVersion Version, int Batch)> _systemValues = new();
     private RecordBatch _pending = new(1);
     private long _selectedBytes;
     private long _inFlightRecordBytes;
@@ -108,7 +111,14 @@ internal sealed class ValueLedger
     }
 
     /// <summary>Takes a new version, to be written by the next checkpoint.</summary>
-    public void Add(KeyVersion version) => _pending.Add(version);
+    public void Add(KeyVersion version)
+    {
+        _pending.Add(version);
+        if (version is { Space: KeySpace.System, ValueBytes: > 0 })
+        {
+            _systemValues.Enqueue((version, version.Batch));
+        }
+    }
 
     /// <summary>Nothing that starts from now on can need a version, and no snapshot of a moment sees it. Lasting ones
     /// may, and whoever holds on to it because it <see cref="KeyVersion.IsShared"/>.</summary>
@@ -231,6 +241,28 @@ internal sealed class ValueLedger
         CachedBytes += handOver.Batch.ValueBytes;
         InFlightBytes = 0;
         _lastLanded = handOver.Batch.Number;
+        EvictSystemValues();
+    }
+
+    private void EvictSystemValues()
+    {
+        while (_systemValues.TryPeek(out var next) && next.Batch <= _lastLanded)
+        {
+            // The object may have been recycled for another key since it was queued.
+            if (_systemValues.Dequeue().Version is { Space: KeySpace.System, IsDead: false } version
+                && !IsWithWorker(version))
+            {
+                Uncount(version);
+                if (Pool.EvictedBytes < 2 * Pool.BytesMax)
+                {
+                    Pool.Evict(version);
+                }
+                else
+                {
+                    version.Evict();
+                }
+            }
+        }
     }
 
     private IReadOnlyList<LandedChunk> LandCopies(ValueHandOver handOver)

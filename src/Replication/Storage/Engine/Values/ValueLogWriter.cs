@@ -67,7 +67,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
         byte[] buffer = new byte[4096];
         foreach (KeyValueRecord record in records)
         {
-            int bytes = ValueRecord.HeaderBytes + record.Key.Length + record.Value.Length;
+            int bytes = ValueRecord.HeaderBytes + KeyRevisions.Bytes + record.Key.Length + record.Value.Length;
             buffer = buffer.Length >= bytes ? buffer : new byte[Math.Max(bytes, 2 * buffer.Length)];
             ReadOnlySpan<byte> payload = buffer.AsSpan(0, ValueRecord.Write(record, buffer));
             bool isFirst = last == 0;
@@ -137,9 +137,9 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
             return AppendFromLog(version);
         }
 
-        if (_head.Length < ValueRecord.HeaderBytes + version.KeyBytes)
+        if (_head.Length < ValueRecord.HeaderBytes + KeyRevisions.Bytes + version.KeyBytes)
         {
-            _head = new byte[ValueRecord.HeaderBytes + version.KeyBytes];
+            _head = new byte[ValueRecord.HeaderBytes + KeyRevisions.Bytes + version.KeyBytes];
         }
 
         return Append(_head.AsSpan(0, ValueRecord.WriteHead(version, _head)), value.Span);

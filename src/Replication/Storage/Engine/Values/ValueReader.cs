@@ -26,7 +26,11 @@ internal sealed class ValueReader(IRecordLog log, string directory, ReadBackValu
 
         ReadOnlyMemory<byte> value =
             version.TryRead(out ReadOnlyMemory<byte> cached) ? cached : ReadFromLog(version, isKept);
-        record = new KeyValueRecord(version.Key, value, version.Index, version.Timestamp);
+        record = new KeyValueRecord(version.Key, value, version.Index, version.Timestamp)
+        {
+            Space = version.Space,
+            Revisions = version.Revisions,
+        };
         return true;
     }
 
@@ -50,7 +54,7 @@ internal sealed class ValueReader(IRecordLog log, string directory, ReadBackValu
         int bytes = ValueRecord.SizeOf(version);
         byte[] payload = ArrayPool<byte>.Shared.Rent(bytes);
         ReadRecord(version, version.Address, payload.AsSpan(0, bytes));
-        byte[] value = payload.AsSpan(ValueRecord.HeaderBytes + version.Key.Length, version.ValueBytes).ToArray();
+        byte[] value = payload.AsSpan(bytes - version.ValueBytes, version.ValueBytes).ToArray();
         ArrayPool<byte>.Shared.Return(payload);
         if (isKept)
         {

@@ -6,7 +6,8 @@ using Replication.Storage.Engine.Tree;
 namespace Replication.Storage.Engine.Values;
 
 /// <summary>The form of a version in the value log: kind (1 byte), length of the key (4), index (8), timestamp (8),
-/// the key, the value.</summary>
+/// the key, the value. Format 2 adds two flags to the kind: system key space, and revisions (32) before the key.
+/// </summary>
 /// <remarks>Little-endian. The record log frames and checks it. The format version stands in the checkpoint.</remarks>
 /// <param name="IsTombstone">Whether the key was deleted.</param>
 /// <param name="KeyBytes">Length of the key.</param>
@@ -22,20 +23,38 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
 
     private const byte Put = 1;
     private const byte Tombstone = 2;
+    private const byte HasRevisions = 4;
+    private const byte InSystemSpace = 8;
+
+    public KeySpace Space { get; init; }
+
+    public KeyRevisions Revisions { get; init; }
+
+    /// <summary>Gets the offset of the key.</summary>
+    public int KeyAt => KeyOffset(Revisions);
 
     /// <summary>Gets the bytes of a version's record.</summary>
-    public static int SizeOf(KeyVersion version) => HeaderBytes + version.KeyBytes + version.ValueBytes;
+    public static int SizeOf(KeyVersion version) =>
+        KeyOffset(version.Revisions) + version.KeyBytes + version.ValueBytes;
 
     /// <summary>Writes everything but the value.</summary>
     /// <returns>How many bytes.</returns>
     public static int WriteHead(KeyVersion version, Span<byte> destination) =>
-        WriteHead(version.IsTombstone ? Tombstone : Put, version.Key, version.Index, version.Timestamp, destination);
+        new ValueRecord(version.IsTombstone, version.KeyBytes, version.Index, version.Timestamp)
+        {
+            Space = version.Space,
+            Revisions = version.Revisions,
+        }.WriteHead(version.Key, destination);
 
     /// <summary>Writes the whole record of a key that another node sent.</summary>
     /// <returns>How many bytes.</returns>
     public static int Write(in KeyValueRecord record, Span<byte> destination)
     {
-        int head = WriteHead(Put, record.Key.Span, record.Version, record.Timestamp, destination);
+        int head = new ValueRecord(IsTombstone: false, record.Key.Length, record.Version, record.Timestamp)
+        {
+            Space = record.Space,
+            Revisions = record.Revisions,
+        }.WriteHead(record.Key.Span, destination);
         record.Value.Span.CopyTo(destination[head..]);
         return head + record.Value.Length;
     }
@@ -45,17 +64,23 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
     public static bool TryRead(ReadOnlySpan<byte> payload, out ValueRecord record)
     {
         record = default;
-        if (payload.Length < HeaderBytes || payload[0] is not (Put or Tombstone))
+        if (payload.Length < HeaderBytes || (payload[0] & ~(HasRevisions | InSystemSpace)) is not (Put or Tombstone)
+            || ((payload[0] & HasRevisions) != 0 && payload.Length < HeaderBytes + KeyRevisions.Bytes))
         {
             return false;
         }
 
         record = new ValueRecord(
-            payload[0] == Tombstone,
+            (payload[0] & Tombstone) != 0,
             BinaryPrimitives.ReadInt32LittleEndian(payload[1..]),
             new LogIndex(BinaryPrimitives.ReadInt64LittleEndian(payload[5..])),
             new HybridTimestamp(BinaryPrimitives.ReadInt64LittleEndian(payload[13..])));
-        long keyEnd = HeaderBytes + (long)record.KeyBytes;
+        record = record with
+        {
+            Space = (payload[0] & InSystemSpace) != 0 ? KeySpace.System : KeySpace.User,
+            Revisions = (payload[0] & HasRevisions) != 0 ? KeyRevisions.Read(payload[HeaderBytes..]) : default,
+        };
+        long keyEnd = record.KeyAt + (long)record.KeyBytes;
         return record.KeyBytes is > 0 and <= KeyBytesMax
             && (record.IsTombstone ? payload.Length == keyEnd : payload.Length >= keyEnd);
     }
@@ -66,16 +91,24 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
         && record.IsTombstone == version.IsTombstone
         && record.Index == version.Index
         && payload.Length == SizeOf(version)
-        && payload.Slice(HeaderBytes, record.KeyBytes).SequenceEqual(version.Key);
+        && payload.Slice(record.KeyAt, record.KeyBytes).SequenceEqual(version.Key);
 
-    private static int WriteHead(
-        byte kind, ReadOnlySpan<byte> key, LogIndex index, HybridTimestamp timestamp, Span<byte> destination)
+    private static int KeyOffset(in KeyRevisions revisions) =>
+        HeaderBytes + (revisions.IsEmpty ? 0 : KeyRevisions.Bytes);
+
+    private int WriteHead(ReadOnlySpan<byte> key, Span<byte> destination)
     {
-        destination[0] = kind;
+        destination[0] = (byte)((IsTombstone ? Tombstone : Put) | (Space == KeySpace.System ? InSystemSpace : 0));
+        if (!Revisions.IsEmpty)
+        {
+            destination[0] |= HasRevisions;
+            Revisions.Write(destination[HeaderBytes..]);
+        }
+
         BinaryPrimitives.WriteInt32LittleEndian(destination[1..], key.Length);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[5..], index.Value);
-        BinaryPrimitives.WriteInt64LittleEndian(destination[13..], timestamp.Value);
-        key.CopyTo(destination[HeaderBytes..]);
-        return HeaderBytes + key.Length;
+        BinaryPrimitives.WriteInt64LittleEndian(destination[5..], Index.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(destination[13..], Timestamp.Value);
+        key.CopyTo(destination[KeyAt..]);
+        return KeyAt + key.Length;
     }
 }

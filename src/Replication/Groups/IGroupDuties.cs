@@ -1,0 +1,23 @@
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Groups;
+
+/// <summary>Work that a kind of state machine needs from its group besides applying entries, such as expiring leases.
+/// Stepped by the group's executor.</summary>
+internal interface IGroupDuties
+{
+    /// <summary>Runs at the end of each turn, and returns when it wants the next one.</summary>
+    Instant Run(ReplicaGroup group, TurnContext turn);
+
+    /// <summary>Tells whether the leader must keep clients' writes waiting.</summary>
+    bool HoldsWrites(ReplicaGroup group, TurnContext turn);
+
+    /// <summary>Sees each peer message first. Returns true if the group must ignore it.</summary>
+    bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message);
+
+    /// <summary>Tells which timestamp an entry should exceed, and whether its proposer wants a response as soon as it
+    /// is appended.</summary>
+    (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload);
+}

@@ -1,0 +1,80 @@
+using System.Numerics;
+using Replication.Groups;
+using Replication.Kv.History;
+using Replication.Kv.Machine;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Kv.Duties;
+
+/// <summary>On the leader, replicates the store's limits and has history trimmed by age and holds expired. The state
+/// machine trims by size itself.</summary>
+internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnvironment environment)
+{
+    private const long MinDiskBytes = 1 << 20;
+
+    // Replacing the largest value by another must fit.
+    private const long MinEntryBytes = 8 << 20;
+
+    private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan RaiseInterval = TimeSpan.FromSeconds(5);
+
+    private readonly LeaderProposer _proposer = new();
+    private StoreHead? _checked;
+    private Instant _checkAt;
+    private Instant _dueAt;
+    private Instant _raiseAt;
+    private Instant _ageAt;
+
+    /// <summary>Gets the configured limits, lowered to what the disk and the memory allow.</summary>
+    public StoreLimits LimitsFor(ReplicaGroup group, TurnContext turn, long historyBytes)
+    {
+        // A quarter, because the value log may be half garbage. Powers of two keep the limits from changing often.
+        long space = ((turn.CheckpointSpaceBytes - environment.DiskReserveBytes) / 4) + (historyBytes / 4);
+        long disk = group.IsOutOfSpace ? MinDiskBytes : RoundDown(Math.Max(space, MinDiskBytes));
+        long memory = RoundDown(Math.Min(environment.MemoryLimitBytes / 3, group.Resources.Allowance.Bytes) | 1);
+        return new StoreLimits(
+            Math.Min(options.MaxHistoryBytes, disk),
+            Math.Min(Math.Min(options.MaxHeldHistoryBytes, disk) / 2, environment.MemoryLimitBytes) * 2,
+            Math.Clamp(memory / 8, MinEntryBytes, StoreLimits.MaxEntryBytes),
+            options.MaxLeases);
+    }
+
+    public Instant Run(ReplicaGroup group, TurnContext turn, StoreHead head, HybridTimestamp logTime)
+    {
+        Instant readyAt = Instant.Max(_checkAt, _proposer.ReadyAt);
+        if (turn.Now < readyAt)
+        {
+            return ReferenceEquals(head, _checked) ? Instant.Max(readyAt, _dueAt) : readyAt;
+        }
+
+        (_checked, _checkAt) = (head, turn.Now + CheckInterval);
+        StoreLimits limits = LimitsFor(group, turn, head.HistoryBytes);
+        _dueAt = Instant.Min(
+            limits == head.Limits ? Instant.Never
+                : limits.HistoryBytes < head.Limits.HistoryBytes ? turn.Now : _raiseAt,
+            TrimAt(head, turn.Now, Math.Max(turn.UtcUnixMilliseconds, logTime.UnixMilliseconds)));
+        if (_dueAt > turn.Now)
+        {
+            return _dueAt;
+        }
+
+        (_raiseAt, _ageAt) = (turn.Now + RaiseInterval, turn.Now + (options.MaxHistoryAge / 10));
+        long maxAge = (long)options.MaxHistoryAge.TotalMilliseconds;
+        _proposer.Propose(group, StoreCommand.Of(StoreCommandKind.Retain, [maxAge, .. limits.ToNumbers()]).ToPayload());
+        return _proposer.ReadyAt;
+    }
+
+    private static long RoundDown(long bytes) => 1L << BitOperations.Log2((ulong)bytes);
+
+    private Instant TrimAt(StoreHead head, Instant now, long logMilliseconds)
+    {
+        Instant at = head.HistoryBytes == 0 ? Instant.Never : Instant.Max(
+            _ageAt, When(head.Start.Timestamp.UnixMilliseconds + (long)options.MaxHistoryAge.TotalMilliseconds));
+        return head.Holds.Length == 0 ? at
+            : head.Holds[0].Revision < head.OldestRevision ? now
+            : Instant.Min(at, When(head.Holds.Min(hold => hold.Until)));
+
+        Instant When(long milliseconds) => now + TimeSpan.FromMilliseconds(Math.Max(0, milliseconds - logMilliseconds));
+    }
+}

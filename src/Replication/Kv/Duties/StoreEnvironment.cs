@@ -1,0 +1,21 @@
+using Replication.Raft.Primitives;
+
+namespace Replication.Kv.Duties;
+
+/// <summary>What a store needs to know about its node.</summary>
+/// <param name="Node">This node.</param>
+/// <param name="Entropy">Random bits, different at each start, for a new history id.</param>
+internal sealed record StoreEnvironment(NodeId Node, long Entropy)
+{
+    /// <summary>Gets the cluster's incarnation, which a joining node learns after its start.</summary>
+    public Func<int> Incarnation { get; init; } = () => 1;
+
+    /// <summary>Gets whether the node allows revisions for any store.</summary>
+    public bool AllowsRevisions { get; init; } = true;
+
+    public double ClockDrift { get; init; } = 0.1;
+
+    public long DiskReserveBytes { get; init; }
+
+    public long MemoryLimitBytes { get; init; } = long.MaxValue;
+}

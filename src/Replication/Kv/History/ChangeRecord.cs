@@ -1,0 +1,83 @@
+using System.Buffers.Binary;
+using Replication.Codecs;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv.History;
+
+/// <summary>One change in the history stream.</summary>
+/// <remarks>
+/// The stream is a sequence of revisions, little-endian. A revision has a header (end offset, revision, timestamp, log
+/// index; 8 bytes each) and its changes. A change has a header (the lengths of the key, the value and the previous
+/// state, 4 bytes each, then the lease, 8) and those three parts. A value length of -1 marks a delete. The previous
+/// state is empty for a new key, and otherwise holds its revisions (32), version (8) and value.
+/// </remarks>
+internal readonly struct ChangeRecord
+{
+    public const int RevisionHeaderBytes = 32;
+    public const int HeaderBytes = 20;
+    public const int PreviousHeaderBytes = KeyRevisions.Bytes + sizeof(long);
+
+    private readonly ReadOnlyMemory<byte> _bytes;
+    private readonly int _keyBytes;
+    private readonly int _valueBytes;
+
+    /// <summary>Reads the change with which some bytes begin.</summary>
+    public ChangeRecord(ReadOnlyMemory<byte> bytes)
+    {
+        ReadOnlySpan<byte> header = bytes.Span;
+        _bytes = bytes;
+        _keyBytes = BinaryPrimitives.ReadInt32LittleEndian(header);
+        _valueBytes = BinaryPrimitives.ReadInt32LittleEndian(header[4..]);
+        PreviousBytes = BinaryPrimitives.ReadInt32LittleEndian(header[8..]);
+    }
+
+    public ReadOnlyMemory<byte> Key => _bytes.Slice(HeaderBytes, _keyBytes);
+
+    public int PreviousAt => HeaderBytes + _keyBytes + Math.Max(_valueBytes, 0);
+
+    public int PreviousBytes { get; }
+
+    public int Length => PreviousAt + PreviousBytes;
+
+    public static int SizeOf(int keyBytes, int valueBytes, KeyVersion? previous) =>
+        HeaderBytes + keyBytes + valueBytes + SizeOf(previous);
+
+    public static void WriteHeader(Span<byte> header, in PendingChange change)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(header, change.Key.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(header[4..], change.IsDelete ? -1 : change.Value.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(header[8..], SizeOf(change.Before));
+        BinaryPrimitives.WriteInt64LittleEndian(header[12..], change.Lease);
+    }
+
+    public static void WritePreviousHeader(Span<byte> header, KeyVersion previous)
+    {
+        previous.Revisions.Write(header);
+        BinaryPrimitives.WriteInt64LittleEndian(header[KeyRevisions.Bytes..], previous.Index.Value);
+    }
+
+    public static KeyValueItem ReadPrevious(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> state) => KeyValueItem.Of(
+        key, state[PreviousHeaderBytes..], new LogIndex(LittleEndian.At(state.Span, 4)), KeyRevisions.Read(state.Span));
+
+    public KeyValueChange ToChange(in HistoryMark mark, LogIndex index, long origin, bool includePrevious)
+    {
+        KeyValueItem? previous = PreviousBytes == 0 ? null : ReadPrevious(Key, _bytes[PreviousAt..Length]);
+        KeyRevisions revisions = new(
+            previous?.CreateRevision ?? mark.Revision, mark.Revision, (previous?.ChangeCount ?? 0) + 1,
+            BinaryPrimitives.ReadInt64LittleEndian(_bytes.Span[12..]));
+        return new KeyValueChange
+        {
+            IsDelete = _valueBytes < 0,
+            Item = _valueBytes < 0
+                ? new KeyValueItem { Key = Key, ModRevision = mark.Revision }
+                : KeyValueItem.Of(Key, _bytes.Slice(HeaderBytes + _keyBytes, _valueBytes), index, revisions),
+            Previous = includePrevious ? previous : null,
+            Timestamp = mark.Timestamp,
+            Origin = origin,
+        };
+    }
+
+    private static int SizeOf(KeyVersion? previous) => previous is null ? 0 : PreviousHeaderBytes + previous.ValueBytes;
+}

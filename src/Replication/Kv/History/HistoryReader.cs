@@ -1,0 +1,133 @@
+using Replication.Codecs;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Kv.History;
+
+/// <summary>Reads the history stream of one open snapshot. May read the disk.</summary>
+internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, HistoryCache cache)
+{
+    /// <summary>Finds the last revision that satisfies a condition which holds for a prefix of the history.</summary>
+    /// <returns>Its mark; the head's start if no retained revision does.</returns>
+    public HistoryMark FindLast(Func<HistoryMark, bool> condition)
+    {
+        HistoryMark found = head.Start;
+        (long low, long high) = (found.Offset / head.ChunkBytes, head.TailChunk - 1);
+
+        // Most readers are near the end, so the binary search starts there.
+        for (long chunk = high; low <= high; chunk = (low + high) / 2)
+        {
+            HistoryMark mark = MarkOfChunk(chunk);
+            (found, low, high) = condition(mark) ? (mark, chunk + 1, high) : (found, low, chunk - 1);
+        }
+
+        while (found.Offset < head.EndOffset && ReadHeader(found.Offset, out _) is var next && condition(next))
+        {
+            found = next;
+        }
+
+        return found;
+    }
+
+    /// <summary>Reads whole revisions after a position, and advances the position past them.</summary>
+    public List<KeyValueChange> ReadChanges(ref HistoryMark position, ChangeQuery query)
+    {
+        List<KeyValueChange> changes = [];
+        long end = Math.Min(head.EndOffset, position.Offset + query.MaxBytes);
+        while (position.Offset < end)
+        {
+            ReadOnlyMemory<byte> rest = ReadRevision(position.Offset, out position, out LogIndex index);
+            while (!rest.IsEmpty)
+            {
+                ChangeRecord record = new(rest);
+                if (query.Range.Contains(record.Key.Span))
+                {
+                    long origin = head.OriginOf(position.Revision);
+                    changes.Add(record.ToChange(position, index, origin, query.IncludePrevious));
+                }
+
+                rest = rest[record.Length..];
+            }
+        }
+
+        return changes;
+    }
+
+    /// <summary>Gets indexes that cover the history from an offset to its end, oldest first.</summary>
+    public IEnumerable<ChangeIndex> IndexesFrom(long offset)
+    {
+        cache.DropIndexesBefore(head.Start.Offset);
+        while (offset < head.EndOffset)
+        {
+            long chunk = offset / head.ChunkBytes;
+            ChangeIndex index = chunk == head.TailChunk
+                ? BuildIndex(offset, head.EndOffset)
+                : cache.FindIndex(offset) ?? cache.AddIndex(offset, BuildIndex(offset, MarkOfChunk(chunk).Offset));
+            yield return index;
+            offset = index.EndOffset;
+        }
+    }
+
+    /// <summary>Indexes the revisions from an offset through the one that reaches another.</summary>
+    public ChangeIndex BuildIndex(long offset, long end)
+    {
+        List<PastKey> keys = [];
+        while (offset < end)
+        {
+            ReadOnlyMemory<byte> rest = ReadRevision(offset, out HistoryMark mark, out _);
+            while (!rest.IsEmpty)
+            {
+                ChangeRecord record = new(rest);
+                keys.Add(new PastKey(record.Key, mark.Offset - rest.Length + record.PreviousAt, record.PreviousBytes));
+                rest = rest[record.Length..];
+            }
+
+            offset = mark.Offset;
+        }
+
+        return new ChangeIndex(keys, offset);
+    }
+
+    /// <summary>Reads bytes of the stream. They never change and stay valid.</summary>
+    public ReadOnlyMemory<byte> Read(long offset, int length)
+    {
+        (long chunk, long at) = Math.DivRem(offset, head.ChunkBytes);
+        if (at + length <= head.ChunkBytes)
+        {
+            return ReadChunk(chunk).Slice((int)at, length);
+        }
+
+        byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
+        for (int done = 0; done < length; chunk++, at = 0)
+        {
+            int count = Math.Min(length - done, head.ChunkBytes - (int)at);
+            ReadChunk(chunk).Slice((int)at, count).CopyTo(bytes.AsMemory(done));
+            done += count;
+        }
+
+        return bytes;
+    }
+
+    private ReadOnlyMemory<byte> ReadRevision(long offset, out HistoryMark mark, out LogIndex index)
+    {
+        mark = ReadHeader(offset, out index);
+        offset += ChangeRecord.RevisionHeaderBytes;
+        int length = (int)(mark.Offset - offset);
+        return length <= head.ChunkBytes
+            ? Read(offset, length)
+            : cache.FindLarge(offset) ?? cache.AddLarge(offset, Read(offset, length));
+    }
+
+    private HistoryMark ReadHeader(long offset, out LogIndex index)
+    {
+        ReadOnlySpan<byte> header = Read(offset, ChangeRecord.RevisionHeaderBytes).Span;
+        index = new LogIndex(LittleEndian.At(header, 3));
+        return new HistoryMark(LittleEndian.At(header, 1), new(LittleEndian.At(header, 2)), LittleEndian.At(header, 0));
+    }
+
+    private HistoryMark MarkOfChunk(long chunk) => SystemRows.MarkOf(state.Row(SystemTable.History, chunk));
+
+    private ReadOnlyMemory<byte> ReadChunk(long chunk) => chunk == head.TailChunk
+        ? head.Tail
+        : cache.FindChunk(chunk) ?? cache.AddChunk(chunk, state.RecordOf(state.Row(SystemTable.History, chunk)!).Value);
+}

@@ -1,0 +1,176 @@
+using Replication.Codecs;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Kv.History;
+
+/// <summary>Appends revisions to the history stream and discards old ones. Called by the state machine only.</summary>
+/// <remarks>Full chunks are rows of the engine, so they share its checkpoints and snapshots, and the index grows by one
+/// entry for each chunk rather than for each change.</remarks>
+internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head)
+{
+    public const int MaxHolds = 1024;
+
+    private HistoryMark _writing;
+    private long _entryOffset = head.EndOffset;
+    private int _tailBytes = head.TailBytes;
+
+    /// <summary>Gets the history that the current log entry has added.</summary>
+    public long EntryBytes => head.EndOffset - _entryOffset;
+
+    private long HeldRevision => head.Holds is [var oldest, ..] ? oldest.Revision : long.MaxValue;
+
+    /// <summary>Trims before an entry rather than after it, so that watchers can see even a huge revision.</summary>
+    public void BeginEntry()
+    {
+        _entryOffset = head.EndOffset;
+        TrimToSize();
+    }
+
+    /// <summary>Appends the record of the head's revision, before its changes reach the engine.</summary>
+    public void Append(in ApplyContext context, ReadOnlySpan<PendingChange> changes, long bytes)
+    {
+        if (EntryBytes + bytes > head.Limits.EntryBytes)
+        {
+            // Batches and lease revocations must succeed whatever they replace, within bounded memory.
+            Discard(new HistoryMark(head.Revision, context.Timestamp, head.EndOffset));
+            return;
+        }
+
+        _writing = new(head.Revision, context.Timestamp, head.EndOffset + ChangeRecord.RevisionHeaderBytes + bytes);
+        Span<byte> header = stackalloc byte[ChangeRecord.PreviousHeaderBytes];
+        Span<byte> rest = header;
+        LittleEndian.Write(ref rest, _writing.Offset, head.Revision, context.Timestamp.Value, context.Id.Index.Value);
+        Append(header[..ChangeRecord.RevisionHeaderBytes]);
+        foreach (ref readonly PendingChange change in changes)
+        {
+            if (change.HasEffect)
+            {
+                ChangeRecord.WriteHeader(header, change);
+                Append(header[..ChangeRecord.HeaderBytes]);
+                Append(change.Key.Span);
+                Append(change.Value.Span);
+            }
+
+            if (change.Before is { } previous)
+            {
+                ChangeRecord.WritePreviousHeader(header, previous);
+                Append(header);
+                Append(engine.BorrowValue(previous).Span);
+            }
+        }
+
+        Invariant.Check(head.EndOffset == _writing.Offset, "a revision has its announced length");
+    }
+
+    public StoreError Compact(long revision)
+    {
+        StoreError error = CheckRetained(revision);
+        if (error == StoreError.None)
+        {
+            DiscardWhile(mark => mark.Revision < revision);
+            head.OldestRevision = revision;
+        }
+
+        return error;
+    }
+
+    /// <summary>Drops expired holds, and then the history beyond the limits.</summary>
+    public void Trim(HybridTimestamp now, long maxAgeMilliseconds)
+    {
+        head.Holds = Array.FindAll(
+            head.Holds, hold => hold.Until > now.UnixMilliseconds && hold.Revision >= head.OldestRevision);
+        DiscardWhile(mark => mark.Revision <= HeldRevision
+            && now.UnixMilliseconds - mark.Timestamp.UnixMilliseconds >= maxAgeMilliseconds);
+        TrimToSize();
+    }
+
+    public StoreError Hold(long id, long revision, long milliseconds, HybridTimestamp now)
+    {
+        HistoryHold[] holds = Array.FindAll(head.Holds, hold => hold.Id != id);
+        if (milliseconds > 0)
+        {
+            StoreError error = holds.Length < MaxHolds ? CheckRetained(revision) : StoreError.TooManyHolds;
+            if (error != StoreError.None)
+            {
+                return error;
+            }
+
+            holds = [.. holds.Append(new(id, revision, now.UnixMilliseconds + milliseconds)).OrderBy(h => h.Revision)];
+        }
+
+        head.Holds = holds;
+        TrimToSize();
+        return StoreError.None;
+    }
+
+    public void TrimToSize()
+    {
+        while (head.HistoryBytes > head.Limits.HistoryBytes && head.Start.Offset / head.ChunkBytes < head.TailChunk)
+        {
+            HistoryMark next = SystemRows.MarkOf(engine.Row(SystemTable.History, head.Start.Offset / head.ChunkBytes));
+            if (next.Revision > HeldRevision && head.HistoryBytes <= head.Limits.HeldBytes)
+            {
+                return;
+            }
+
+            Discard(next);
+        }
+    }
+
+    private StoreError CheckRetained(long revision) => revision > head.Revision ? StoreError.FutureRevision
+        : revision < head.OldestRevision ? StoreError.Compacted : StoreError.None;
+
+    private void DiscardWhile(Func<HistoryMark, bool> isOld)
+    {
+        HistoryMark last;
+        using (EngineSnapshot state = engine.CaptureApplied())
+        {
+            last = new HistoryReader(state, head, new HistoryCache(maxIndexBytes: 0)).FindLast(isOld);
+        }
+
+        Discard(last);
+    }
+
+    private void Discard(in HistoryMark through)
+    {
+        for (long chunk = head.Start.Offset / head.ChunkBytes; chunk < through.Offset / head.ChunkBytes; chunk++)
+        {
+            engine.DeleteRow(SystemRows.KeyOf(SystemTable.History, chunk));
+        }
+
+        head.Start = through;
+        head.OldestRevision = Math.Max(head.OldestRevision, through.Revision);
+    }
+
+    private void Append(ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            if (_tailBytes == head.Tail.Length)
+            {
+                // The buffer starts small, because a node may have thousands of nearly idle stores.
+                byte[] larger = new byte[Math.Min(head.ChunkBytes, Math.Max(128, 4 * _tailBytes))];
+                head.Tail.CopyTo(larger, 0);
+                head.Tail = larger;
+            }
+
+            int count = Math.Min(bytes.Length, head.Tail.Length - _tailBytes);
+            bytes[..count].CopyTo(head.Tail.AsSpan(_tailBytes));
+            bytes = bytes[count..];
+            _tailBytes += count;
+            head.EndOffset += count;
+            if (_tailBytes == head.ChunkBytes)
+            {
+                KeyRevisions mark = new(_writing.Revision, _writing.Timestamp.Value, _writing.Offset, 0);
+                engine.PutRow(SystemRows.KeyOf(SystemTable.History, head.TailChunk - 1), mark, head.Tail);
+
+                // Readers may still hold the old buffer.
+                (head.Tail, _tailBytes) = (GC.AllocateUninitializedArray<byte>(head.ChunkBytes), 0);
+            }
+        }
+    }
+}

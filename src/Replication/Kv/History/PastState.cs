@@ -1,0 +1,94 @@
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv.History;
+
+/// <summary>The state of a store at a retained revision. A key that has changed since had the previous state of its
+/// first later change; any other key had its current state.</summary>
+internal sealed class PastState(EngineSnapshot current, HistoryReader history, HistoryMark at)
+{
+    private const int MinWindow = 64;
+    private const int MaxWindow = 16_384;
+
+    public KeyValueItem? Get(ReadOnlyMemory<byte> key)
+    {
+        if (current.Find(KeySpace.User, key.Span) is { } version && version.Revisions.Mod <= at.Revision)
+        {
+            return KeyValueItem.Of(current.RecordOf(version));
+        }
+
+        KeyRange range = KeyRange.Key(key);
+        foreach (ChangeIndex index in history.IndexesFrom(at.Offset))
+        {
+            if (index.Find(range) is var (first, end) && first < end)
+            {
+                return index[first].Length == 0 ? null : Load(index[first], withValue: true);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Scans in windows of a bounded number of keys, each of which takes one pass over the indexes.</summary>
+    public IEnumerable<KeyValueItem> Scan(RangeQuery query, CancellationToken cancellationToken)
+    {
+        int size = query.CountOnly ? MaxWindow : Math.Clamp(query.Limit, MinWindow, MaxWindow) + 1;
+        for (KeyRange rest = query.Range; ; size = Math.Min(2 * size, MaxWindow))
+        {
+            SortedSet<Candidate> window = FillWindow(rest, query.Reverse, size, cancellationToken);
+            foreach (Candidate key in window)
+            {
+                if (key.Unchanged is { } version)
+                {
+                    yield return KeyValueItem.Of(
+                        version, query.NeedsValues ? current.RecordOf(version).Value : default);
+                }
+                else if (key.Past.Length > 0)
+                {
+                    yield return query.CountOnly ? default : Load(key.Past, query.NeedsValues);
+                }
+            }
+
+            if (window.Count < size)
+            {
+                yield break;
+            }
+
+            rest = rest.After(window.Max.Past.Key, query.Reverse);
+        }
+    }
+
+    // Collects the first keys of a range that exist now or have changed since the revision.
+    private SortedSet<Candidate> FillWindow(KeyRange range, bool reverse, int size, CancellationToken cancellationToken)
+    {
+        SortedSet<Candidate> window = new(Comparer<Candidate>.Create(
+            (left, right) => (reverse ? -1 : 1) * left.Past.Key.Span.SequenceCompareTo(right.Past.Key.Span)));
+        List<KeyVersion> live = [.. current.Versions(KeySpace.User, range.From, range.To, reverse).Take(size)];
+        range = live.Count == size ? range.Through(live[^1].Key, reverse) : range;
+        window.UnionWith(live.Where(version => version.Revisions.Mod <= at.Revision)
+            .Select(version => new Candidate(new PastKey(version.Key, 0, 0), version)));
+        foreach (ChangeIndex index in history.IndexesFrom(at.Offset))
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            (int first, int end) = index.Find(range);
+            for (int i = 0; i < Math.Min(end - first, size); i++)
+            {
+                // The set keeps the earlier of two changes to a key.
+                if (window.Add(new Candidate(index[reverse ? end - 1 - i : first + i], null)) && window.Count > size)
+                {
+                    window.Remove(window.Max);
+                    range = range.Through(window.Max.Past.Key, reverse);
+                }
+            }
+        }
+
+        return window;
+    }
+
+    // Copies, so that a page of small values does not keep a chunk in memory for each.
+    private KeyValueItem Load(in PastKey key, bool withValue) => ChangeRecord.ReadPrevious(
+        key.Key, history.Read(key.Offset, withValue ? key.Length : ChangeRecord.PreviousHeaderBytes).ToArray());
+
+    private readonly record struct Candidate(PastKey Past, KeyVersion? Unchanged);
+}

@@ -1,0 +1,27 @@
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv.History;
+
+/// <summary>A change that a request will make to a key.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Before">The key before the request; null if it was absent.</param>
+internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, KeyVersion? Before)
+{
+    public ReadOnlyMemory<byte> Value { get; init; }
+
+    public bool IsDelete { get; init; }
+
+    public long Lease { get; init; }
+
+    /// <summary>Gets the time to live in milliseconds if <see cref="Lease"/> is to be created; otherwise 0.</summary>
+    public long Ttl { get; init; }
+
+    public bool HasEffect => !IsDelete || Before is not null;
+
+    public int HistoryBytes => HasEffect ? ChangeRecord.SizeOf(Key.Length, Value.Length, Before) : 0;
+
+    public KeyRevisions RevisionsAt(long revision) => Before?.Revisions.OrUpgradedFrom(Before.Index) is { } old
+        ? new(old.Create, revision, old.Changes + 1, Lease)
+        : new(revision, revision, 1, Lease);
+}

@@ -1,0 +1,166 @@
+using System.Buffers;
+using MessagePack;
+using Replication.Codecs;
+using Replication.Primitives;
+using Replication.Storage.Engine;
+
+namespace Replication.Kv.History;
+
+/// <summary>The replicated state of a store with revisions, apart from its rows.</summary>
+/// <remarks>The state machine changes its own instance and publishes shallow copies, which never change. Arrays are
+/// replaced rather than written, except that <see cref="Tail"/> is appended to.</remarks>
+internal sealed record StoreHead : IEngineMetadata
+{
+    public long Revision { get; set; }
+
+    /// <summary>Gets or sets the oldest revision that can be read.</summary>
+    public long OldestRevision { get; set; }
+
+    /// <summary>Gets or sets the last discarded revision. The history holds all later ones.</summary>
+    public HistoryMark Start { get; set; }
+
+    /// <summary>Gets or sets the length of the history stream, including its discarded part.</summary>
+    public long EndOffset { get; set; }
+
+    public int ChunkBytes { get; init; }
+
+    /// <summary>Gets or sets the buffer of the last, incomplete chunk.</summary>
+    public byte[] Tail { get; set; } = [];
+
+    public HistoryEpoch[] Epochs { get; set; } = [];
+
+    /// <summary>Gets or sets the cluster incarnation in which the current epoch began.</summary>
+    public long Incarnation { get; set; }
+
+    public StoreLimits Limits { get; set; }
+
+    /// <summary>Gets or sets the holds, ordered by revision.</summary>
+    public HistoryHold[] Holds { get; set; } = [];
+
+    public long LeaseClock { get; set; }
+
+    public long LastLeaseId { get; set; }
+
+    public long Leases { get; set; }
+
+    /// <summary>Gets or sets the memory that leases count against the quota.</summary>
+    public long LeaseBytes { get; set; }
+
+    public long TentativeOutcomes { get; set; }
+
+    /// <summary>Gets or sets the last log index whose tentative outcome may have been discarded.</summary>
+    public long TentativeFloor { get; set; }
+
+    public long HistoryId => Epochs[^1].HistoryId;
+
+    public long HistoryBytes => EndOffset - Start.Offset;
+
+    /// <summary>Gets the number of the chunk in <see cref="Tail"/>. Earlier ones are rows.</summary>
+    public long TailChunk => EndOffset / ChunkBytes;
+
+    public int TailBytes => (int)(EndOffset % ChunkBytes);
+
+    public static StoreHead Decode(ReadOnlyMemory<byte> bytes)
+    {
+        StrictReader reader = new(bytes);
+        Queue<long> fields = new(NumberList.Read(ref reader));
+        return new StoreHead
+        {
+            Revision = Next(),
+            OldestRevision = Next(),
+            Start = new(Next(), new(Next()), Next()),
+            EndOffset = Next(),
+            ChunkBytes = (int)Next(),
+            Incarnation = Next(),
+            Limits = new(Next(), Next(), Next(), Next()),
+            LeaseClock = Next(),
+            LastLeaseId = Next(),
+            Leases = Next(),
+            LeaseBytes = Next(),
+            TentativeOutcomes = Next(),
+            TentativeFloor = Next(),
+            Epochs = [.. NumberList.Read(ref reader).Chunk(3).Select(at => new HistoryEpoch(at[0], at[1], new(at[2])))],
+            Holds = [.. NumberList.Read(ref reader).Chunk(3).Select(at => new HistoryHold(at[0], at[1], at[2]))],
+            Tail = reader.ReadBytesArray(),
+        };
+
+        long Next() => fields.Dequeue();
+    }
+
+    public byte[] Encode()
+    {
+        ArrayBufferWriter<byte> buffer = new();
+        MessagePackWriter writer = new(buffer);
+        NumberList.Write(ref writer,
+        [
+            Revision, OldestRevision, Start.Revision, Start.Timestamp.Value, Start.Offset, EndOffset, ChunkBytes,
+            Incarnation, .. Limits.ToNumbers(), LeaseClock, LastLeaseId, Leases, LeaseBytes, TentativeOutcomes,
+            TentativeFloor,
+        ]);
+        NumberList.Write(ref writer,
+            [.. Epochs.SelectMany(each => new[] { each.HistoryId, each.AfterRevision, each.AfterTimestamp.Value })]);
+        NumberList.Write(ref writer, [.. Holds.SelectMany(each => new[] { each.Id, each.Revision, each.Until })]);
+        writer.Write(Tail.AsSpan(0, TailBytes));
+        writer.Flush();
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    /// <summary>Tells whether this state includes a position. A history id of 0 means the current one.</summary>
+    /// <returns>None if it does, FutureRevision if a later state may, otherwise why no state will.</returns>
+    public StoreError Check(in StorePosition position)
+    {
+        long id = position.HistoryId;
+        if (id == 0 || id == HistoryId)
+        {
+            return position.Revision <= Revision ? StoreError.None : StoreError.FutureRevision;
+        }
+
+        for (int i = 1; i < Epochs.Length; i++)
+        {
+            // A recovered node may have committed entries that the lost majority replaced. The replacements can have
+            // the same revisions, but have later timestamps.
+            if (Epochs[i - 1].HistoryId == id && position.Revision <= Epochs[i].AfterRevision
+                && position.Timestamp <= Epochs[i].AfterTimestamp)
+            {
+                return StoreError.None;
+            }
+        }
+
+        return HistoryIds.LineageOf(id) != HistoryIds.LineageOf(HistoryId) ? StoreError.TokenForeign
+            : position.Epoch > HistoryIds.EpochOf(HistoryId) ? StoreError.FutureRevision
+            : StoreError.SessionLost;
+    }
+
+    /// <summary>Gets the id of the history in which a revision was written.</summary>
+    public long OriginOf(long revision)
+    {
+        int at = Epochs.Length - 1;
+        while (at > 0 && Epochs[at].AfterRevision >= revision)
+        {
+            at--;
+        }
+
+        return Epochs[at].HistoryId;
+    }
+}
+
+/// <summary>A revision, its log time, and the offset in the history stream at which its record ends.</summary>
+internal readonly record struct HistoryMark(long Revision, HybridTimestamp Timestamp, long Offset);
+
+/// <summary>A history, and the point at which it branched from the one before.</summary>
+internal readonly record struct HistoryEpoch(long HistoryId, long AfterRevision, HybridTimestamp AfterTimestamp);
+
+/// <summary>Keeps the changes after a revision until a log time, in Unix milliseconds.</summary>
+internal readonly record struct HistoryHold(long Id, long Revision, long Until);
+
+/// <summary>The limits that applying depends on. The leader replicates them, so that replicas agree.</summary>
+/// <param name="HistoryBytes">The most history without holds.</param>
+/// <param name="HeldBytes">The most history with holds.</param>
+/// <param name="EntryBytes">The most history that one log entry adds.</param>
+/// <param name="Leases">The most leases.</param>
+internal readonly record struct StoreLimits(long HistoryBytes, long HeldBytes, long EntryBytes, long Leases)
+{
+    public const int MaxEntryBytes = 64 << 20;
+
+    public long[] ToNumbers() => [HistoryBytes, HeldBytes, EntryBytes, Leases];
+}

@@ -1,0 +1,66 @@
+using System.Buffers.Binary;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv.History;
+
+/// <summary>The tables in the engine's system key space. The numbers are part of the format.</summary>
+internal enum SystemTable : byte
+{
+    /// <summary>By chunk number. The fields are the mark of the revision that filled the chunk.</summary>
+    History = 1,
+
+    /// <summary>By lease id.</summary>
+    Leases = 2,
+
+    /// <summary>By lease id and user key.</summary>
+    LeasedKeys = 3,
+
+    /// <summary>By log index.</summary>
+    TentativeOutcomes = 4,
+}
+
+/// <summary>A row's key is its table, a big-endian number, and an optional suffix. Its fields take the place of the
+/// <see cref="KeyRevisions"/>, so reading them never touches the disk.</summary>
+internal static class SystemRows
+{
+    public const int PrefixBytes = 1 + sizeof(long);
+
+    public static byte[] KeyOf(SystemTable table, long number, ReadOnlySpan<byte> suffix = default)
+    {
+        byte[] key = new byte[PrefixBytes + suffix.Length];
+        key[0] = (byte)table;
+        BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(1), number);
+        suffix.CopyTo(key.AsSpan(PrefixBytes));
+        return key;
+    }
+
+    public static long NumberOf(KeyVersion row) => BinaryPrimitives.ReadInt64BigEndian(row.Key.AsSpan(1));
+
+    public static HistoryMark MarkOf(KeyVersion? chunk)
+    {
+        Invariant.Check(chunk is not null, "the history has no gaps");
+        (long revision, long timestamp, long offset, _) = chunk!.Revisions;
+        return new HistoryMark(revision, new HybridTimestamp(timestamp), offset);
+    }
+
+    public static KeyVersion? Row(this IRevisionEngine engine, SystemTable table, long number) =>
+        engine.Find(KeySpace.System, KeyOf(table, number));
+
+    public static KeyVersion? Row(this EngineSnapshot state, SystemTable table, long number) =>
+        state.Find(KeySpace.System, KeyOf(table, number));
+
+    public static IEnumerable<KeyVersion> Rows(
+        this EngineSnapshot state, SystemTable table, long from = 0, long before = long.MaxValue) =>
+        state.Versions(KeySpace.System, KeyOf(table, from), KeyOf(table, before));
+
+    public static void PutRow(
+        this IRevisionEngine engine, byte[] key, in KeyRevisions fields, ReadOnlyMemory<byte> value = default) =>
+        engine.Write(KeySpace.System, new KeyValueMutation(key, value, IsDelete: false), fields);
+
+    public static void DeleteRow(this IRevisionEngine engine, byte[] key) =>
+        engine.Write(KeySpace.System, new KeyValueMutation(key, default, IsDelete: true), default);
+}

@@ -1,0 +1,125 @@
+using Replication.Codecs;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
+using Replication.Kv.Machine;
+using Replication.Kv.Transactions;
+using Replication.StateMachines;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Kv;
+
+/// <content>The operations that need revisions. They validate their arguments and delegate.</content>
+public sealed partial class KeyValueStore
+{
+    /// <inheritdoc/>
+    public ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
+        _feed.ReadAsync(ChangeQuery.Validated(query), cancellationToken);
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
+        _watches.WatchAsync(ChangeQuery.Validated(query), cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<TransactionResult> CommitAsync(
+        KeyValueTransaction transaction, CommitOptions options = default,
+        CancellationToken cancellationToken = default) =>
+        _writer.CommitAsync(TransactionCodec.ToCommand(transaction, _limits), WithOwnRule(options), cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+
+        // Format 1 works without revisions and can be merged. A retry must have the same bytes on every node, though.
+        if (options.Session is not { IsEmpty: false } token || (options.Request.IsNone && _writer.Follows(token)))
+        {
+            return (options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this)
+                .WriteAsync(batch.AsSpan(), options.Request, cancellationToken);
+        }
+
+        KeyValueChecks.Check(batch.AsSpan(), _limits);
+        byte[] plain = KeyValueCommandCodec.ToPayload(
+            CommandEnvelope.ForCommand(default), batch.AsSpan(), _limits.ValueBytesMax, new ExactBufferWriter());
+        StoreCommand command = new(StoreCommandKind.Batch, plain.AsMemory(CommandEnvelope.Plain.Length));
+        return _writer.CommitBatchAsync(command, WithOwnRule(options), cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<TentativeWrite> WriteTentativeAsync(
+        KeyValueTransaction transaction, CancellationToken cancellationToken = default) =>
+        _writer.WriteTentativeAsync(TransactionCodec.ToCommand(transaction, _limits), cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask<TentativeOutcome> GetOutcomeAsync(
+        TentativeWrite write, CancellationToken cancellationToken = default)
+    {
+        await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        return _replica.Read(_group.Status.AppliedId, (state, applied) =>
+            TentativeOutcomes.Find((EngineSnapshot)state, applied, write, _replica.StoreId));
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(revision);
+        var command = StoreCommand.Of(StoreCommandKind.Compact, revision);
+        await _writer.ExecuteAsync(command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask HoldHistoryAsync(
+        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.Zero);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(
+            duration, TimeSpan.FromMilliseconds(RevisionMachine.MaxHoldMilliseconds));
+        long milliseconds = (long)Math.Ceiling(duration.TotalMilliseconds);
+        var command = StoreCommand.Of(StoreCommandKind.Hold, holdId, revision, milliseconds);
+        await _writer.ExecuteAsync(command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
+    {
+        long milliseconds = LeaseRow.CheckTtl(ttl);
+        long id = await LeaseAsync(StoreCommandKind.Grant, milliseconds, cancellationToken).ConfigureAwait(false);
+        return Renewed(id, milliseconds);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default)
+    {
+        long ttl = await LeaseAsync(StoreCommandKind.KeepAlive, leaseId, cancellationToken).ConfigureAwait(false);
+        return ttl > 0 ? Renewed(leaseId, ttl) : null;
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
+        await LeaseAsync(StoreCommandKind.Revoke, leaseId, cancellationToken).ConfigureAwait(false) > 0;
+
+    /// <inheritdoc/>
+    public async ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
+    {
+        await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        StoreHead head = await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        LeaseRow? found = _replica.Read(leaseId, static (state, id) =>
+            ((EngineSnapshot)state).Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : default(LeaseRow?));
+        return found is not { } lease ? null : Renewed(leaseId, lease.Ttl) with
+        {
+            Remaining = _replica.Duties!.Machine.Timers.Remaining(lease, head.LeaseClock, _group.Now),
+        };
+    }
+
+    /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
+    internal void EndWatches(Exception reason) => _watches.Idle.End(reason);
+
+    private static LeaseInfo Renewed(long id, long ttl) =>
+        new(id, TimeSpan.FromMilliseconds(ttl), TimeSpan.FromMilliseconds(ttl));
+
+    private ValueTask<long> LeaseAsync(StoreCommandKind kind, long argument, CancellationToken cancellationToken) =>
+        _writer.ExecuteAsync(StoreCommand.Of(kind, argument), "the lease", cancellationToken);
+
+    private CommitOptions WithOwnRule(CommitOptions options) =>
+        options with { Durability = new WriteDurability(options.Durability.Rule ?? _acknowledgement) };
+}

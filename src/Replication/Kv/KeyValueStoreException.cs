@@ -1,0 +1,72 @@
+using Replication.Errors;
+
+namespace Replication.Kv;
+
+/// <summary>A store refused a request. The request changed nothing.</summary>
+/// <param name="error">Why.</param>
+/// <param name="message">What failed, with which values, and what to do.</param>
+public sealed class KeyValueStoreException(StoreError error, string message) : ReplicationException(message)
+{
+    /// <summary>Gets why the request was refused.</summary>
+    public StoreError Error => error;
+
+    /// <summary>Gets the oldest revision that the same request could use if <see cref="StoreError.Compacted"/>, or the
+    /// node's current revision if the request was ahead of it; otherwise 0.</summary>
+    public long AvailableRevision { get; init; }
+
+    /// <summary>Gets the bound that the node can meet if <see cref="StoreError.TooStale"/>; null if unknown.</summary>
+    public TimeSpan? Staleness { get; init; }
+
+    /// <summary>Gets whether the same request may succeed later or on another node.</summary>
+    public override bool IsSafeToRetry =>
+        error is StoreError.SessionNotReady or StoreError.TooStale or StoreError.TooManyWatchers;
+}
+
+/// <summary>Why a store refused a request. The numbers are part of the log and wire formats.</summary>
+public enum StoreError
+{
+    /// <summary>No error, or one that this version does not know.</summary>
+    None = 0,
+
+    /// <summary>The store has no revisions yet, because a member does not support them.</summary>
+    RevisionsUnavailable = 1,
+
+    /// <summary>The revision or timestamp is no longer retained.</summary>
+    Compacted = 2,
+
+    /// <summary>The store has not reached the revision.</summary>
+    FutureRevision = 3,
+
+    /// <summary>A timestamp is more than a second ahead of the leader's clock.</summary>
+    FutureTimestamp = 4,
+
+    /// <summary>This node is behind the session token and cannot catch up now.</summary>
+    SessionNotReady = 5,
+
+    /// <summary>The token or position is from a part of the history that was abandoned.</summary>
+    SessionLost = 6,
+
+    /// <summary>The token or position is from another cluster's store.</summary>
+    TokenForeign = 7,
+
+    /// <summary>This node cannot meet the staleness bound now.</summary>
+    TooStale = 8,
+
+    /// <summary>The lease has expired, was revoked, never existed, or is another key's own lease.</summary>
+    LeaseNotFound = 9,
+
+    /// <summary>The value to increment is not a 64-bit decimal integer, or the sum is not.</summary>
+    NotAnInteger = 10,
+
+    /// <summary>The transaction would read or change too much.</summary>
+    TransactionTooLarge = 11,
+
+    /// <summary>The store has reached MaxLeases.</summary>
+    TooManyLeases = 12,
+
+    /// <summary>The store has reached MaxWatchers on this node.</summary>
+    TooManyWatchers = 13,
+
+    /// <summary>The store has reached its limit of history holds.</summary>
+    TooManyHolds = 14,
+}

@@ -1,0 +1,65 @@
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv;
+
+/// <summary>The settings of a key-value store. Use the same values on all nodes; the leader's limits apply.</summary>
+public sealed class KeyValueStoreOptions
+{
+    /// <summary>Gets or sets whether this node agrees to turn revisions on. That happens once all members agree, is
+    /// permanent, and ends rollback to release 0.1.</summary>
+    /// <value>The default value is true.</value>
+    public bool EnableRevisions { get; set; } = true;
+
+    /// <summary>Gets or sets the level of reads that name none, in the syntax of
+    /// <see cref="ReadConsistency.Parse"/>.</summary>
+    /// <value>The default value is linearizable.</value>
+    public string DefaultConsistency { get; set; } = "linearizable";
+
+    /// <summary>Gets or sets how long history is kept, in log time.</summary>
+    /// <value>The default value is 1 hour. From 1 s to 3,650 days.</value>
+    public TimeSpan MaxHistoryAge { get; set; } = TimeSpan.FromHours(1);
+
+    /// <summary>Gets or sets how much history is kept. A change counts with its key, new value and old value.</summary>
+    /// <value>In bytes. The default value is 256 MiB. At least 64 KiB.</value>
+    public long MaxHistoryBytes { get; set; } = 256L << 20;
+
+    /// <summary>Gets or sets how far holds, such as those of paged scans, may grow the history.</summary>
+    /// <value>In bytes. The default value is 4 GiB. At least 0.</value>
+    public long MaxHeldHistoryBytes { get; set; } = 4L << 30;
+
+    /// <summary>Gets or sets the most leases. Each key with a time to live has one.</summary>
+    /// <value>The default value is 1,000,000. At least 0.</value>
+    public int MaxLeases { get; set; } = 1_000_000;
+
+    /// <summary>Gets or sets the most watches on each node.</summary>
+    /// <value>The default value is 10,000. At least 0.</value>
+    public int MaxWatchers { get; set; } = 10_000;
+
+    /// <summary>Gets or sets the size of history chunks. Simulations use small ones.</summary>
+    internal int ChunkBytes { get; set; } = VersionPool.ChunkBytes;
+
+    /// <summary>Lists the invalid settings.</summary>
+    internal IEnumerable<string> Problems(string path)
+    {
+        List<string> problems = [];
+        Require(MaxHistoryAge is { TotalSeconds: >= 1, TotalDays: <= 3650 }, nameof(MaxHistoryAge), MaxHistoryAge,
+            "from 1 s to 3650 days");
+        Require(MaxHistoryBytes >= 64 << 10, nameof(MaxHistoryBytes), MaxHistoryBytes, "at least 65536");
+        Require(MaxHeldHistoryBytes >= 0, nameof(MaxHeldHistoryBytes), MaxHeldHistoryBytes, "at least 0");
+        Require(MaxLeases >= 0, nameof(MaxLeases), MaxLeases, "at least 0");
+        Require(MaxWatchers >= 0, nameof(MaxWatchers), MaxWatchers, "at least 0");
+        try
+        {
+            _ = ReadConsistency.Parse(DefaultConsistency ?? "");
+        }
+        catch (FormatException error)
+        {
+            problems.Add($"{path}.{nameof(DefaultConsistency)}: {error.Message}");
+        }
+
+        return problems;
+
+        void Require(bool isValid, string name, object value, string range) =>
+            problems.AddRange(isValid ? [] : [$"{path}.{name} is {value}; it must be {range}."]);
+    }
+}

@@ -1,0 +1,42 @@
+namespace Replication.Kv;
+
+/// <summary>If all conditions hold, runs one list of operations, and otherwise another. Atomic.</summary>
+/// <remarks>Each operation sees those before it, and all changes share one revision. Not thread-safe. Keys and values
+/// are copied by the call that sends the transaction.</remarks>
+public sealed class KeyValueTransaction
+{
+    private readonly List<TxnCondition> _conditions = [];
+    private readonly List<TxnOperation> _then = [];
+    private readonly List<TxnOperation> _else = [];
+
+    /// <summary>Gets the conditions.</summary>
+    public IReadOnlyList<TxnCondition> Conditions => _conditions;
+
+    /// <summary>Gets the operations that run if all conditions hold.</summary>
+    public IReadOnlyList<TxnOperation> ThenOperations => _then;
+
+    /// <summary>Gets the operations that run otherwise.</summary>
+    public IReadOnlyList<TxnOperation> ElseOperations => _else;
+
+    internal IEnumerable<TxnOperation> Operations => _then.Concat(_else);
+
+    /// <summary>Adds conditions.</summary>
+    public KeyValueTransaction If(params ReadOnlySpan<TxnCondition> conditions) => Add(_conditions, conditions);
+
+    /// <summary>Adds operations that run if all conditions hold.</summary>
+    public KeyValueTransaction Then(params ReadOnlySpan<TxnOperation> operations) => Add(_then, operations);
+
+    /// <summary>Adds operations that run if any condition does not hold.</summary>
+    public KeyValueTransaction Else(params ReadOnlySpan<TxnOperation> operations) => Add(_else, operations);
+
+    private KeyValueTransaction Add<T>(List<T> list, ReadOnlySpan<T> items)
+        where T : class
+    {
+        foreach (T item in items)
+        {
+            list.Add(item ?? throw new ArgumentNullException(nameof(items)));
+        }
+
+        return this;
+    }
+}

@@ -1,0 +1,212 @@
+using System.Buffers;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
+using Replication.Kv.Transactions;
+using Replication.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv.Machine;
+
+/// <summary>The part of the state machine that exists once a store has revisions. Executes format 2 commands.</summary>
+internal sealed class RevisionMachine
+{
+    public const long MaxHoldMilliseconds = 24 * 3600 * 1000;
+
+    // Lease ids of a new epoch skip those that the abandoned history may have issued.
+    private const int LeaseIdBits = 44;
+
+    private readonly IRevisionEngine _engine;
+    private readonly HistoryWriter _history;
+    private readonly LeaseTable _leases;
+    private readonly TransactionRunner _transactions;
+    private HybridTimestamp _previousTimestamp;
+
+    /// <summary>Takes over the state that an engine holds, and restarts the timers of its leases.</summary>
+    public RevisionMachine(IRevisionEngine engine, StoreHead head, LeaseTimers timers)
+    {
+        (_engine, Head) = (engine, head);
+        _history = new HistoryWriter(engine, head);
+        _leases = new LeaseTable(engine, head, timers);
+        _transactions = new TransactionRunner(engine, head, _leases);
+        Writer = new RevisionWriter(engine, head, _history, _leases);
+
+        timers.Notify(default);
+        using EngineSnapshot state = engine.CaptureApplied();
+        foreach (KeyVersion row in state.Rows(SystemTable.Leases))
+        {
+            timers.Notify(LeaseRow.Of(row));
+        }
+    }
+
+    public StoreHead Head { get; }
+
+    public RevisionWriter Writer { get; }
+
+    /// <summary>Turns revisions on if the command says so; otherwise returns null.</summary>
+    public static RevisionMachine? TryEnable(
+        IRevisionEngine engine, in ApplyContext context, in StoreCommand command, LeaseTimers timers)
+    {
+        if (command.Kind != StoreCommandKind.Begin
+            || command.ReadNumbers() is not [long random, long incarnation, long chunkBytes, .. var rest]
+            || chunkBytes is < 16 or > VersionPool.ChunkBytes || LimitsOf(rest) is not { } limits)
+        {
+            return null;
+        }
+
+        // Existing keys use their versions as revisions, so the counter starts above those.
+        long first = engine.AppliedTimestamp == default ? 1 : context.Id.Index.Value;
+        StoreHead head = new()
+        {
+            Revision = first,
+            OldestRevision = first,
+            Start = new HistoryMark(first - 1, context.Timestamp, 0),
+            ChunkBytes = (int)chunkBytes,
+            Epochs = [new HistoryEpoch(HistoryIds.First(random), 0, default)],
+            Incarnation = incarnation,
+            Limits = limits,
+            TentativeFloor = context.Id.Index.Value,
+        };
+        RevisionMachine machine = new(engine, head, timers);
+        machine.BeginEntry(context);
+        machine._history.Append(context, [], 0);
+        return machine;
+    }
+
+    public void BeginEntry(in ApplyContext context)
+    {
+        _previousTimestamp = _engine.AppliedTimestamp;
+        _engine.Apply(context, []);
+        _history.BeginEntry();
+    }
+
+    /// <summary>Checks the position that a command must follow, and writes the refusal if it cannot.</summary>
+    public bool Admit(in ApplyContext context, in StorePosition after, IBufferWriter<byte> result)
+    {
+        // The timestamp may be another store's.
+        StoreError error = context.Timestamp <= after.Timestamp
+            ? StoreError.FutureTimestamp
+            : Head.Check(after with { Timestamp = default });
+        if (error != StoreError.None)
+        {
+            StoreResult.Write(result, error, Head.Revision);
+        }
+
+        return error == StoreError.None;
+    }
+
+    /// <summary>Executes a command other than a batch, and writes its result without the trailer.</summary>
+    public void Execute(in ApplyContext context, in StoreCommand command, IBufferWriter<byte> result)
+    {
+        if (command.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(command.Body) is { } transaction)
+        {
+            bool succeeded = _transactions.Run(context, transaction, Writer, result);
+            if (command.IsTentative)
+            {
+                TentativeOutcomes.Record(_engine, Head, context, succeeded);
+            }
+        }
+        else if (Execute(context, command.Kind, command.ReadNumbers()) is var (error, number))
+        {
+            StoreResult.Write(result, error, number);
+        }
+        else
+        {
+            KeyValueResultCodec.WriteFailed(result, KeyValueStatus.Malformed, 0);
+        }
+    }
+
+    private static StoreLimits? LimitsOf(long[] numbers) =>
+        numbers is [> 0, >= 0, > 0 and <= StoreLimits.MaxEntryBytes, >= 0]
+            ? new StoreLimits(numbers[0], numbers[1], numbers[2], numbers[3])
+            : null;
+
+    private (StoreError, long)? Execute(in ApplyContext context, StoreCommandKind kind, long[]? numbers)
+    {
+        switch (kind, numbers)
+        {
+            case (StoreCommandKind.Grant, [>= LeaseRow.MinTtl and <= LeaseRow.MaxTtl and long ttl]):
+                if (Head.Leases >= Head.Limits.Leases)
+                {
+                    return (StoreError.TooManyLeases, Head.Limits.Leases);
+                }
+
+                _leases.Grant(Head.LastLeaseId + 1, ttl, isKeyTtl: false, context.Id.Index);
+                return (StoreError.None, Head.LastLeaseId);
+            case (StoreCommandKind.KeepAlive, [long id]) when _leases.Find(id) is { } lease:
+                _leases.Renew(lease, context.Id.Index);
+                return (StoreError.None, lease.Ttl);
+            case (StoreCommandKind.Revoke, [long id]) when _leases.Find(id) is { } lease:
+                Revoke(context, lease, _leases.DeletesOf(id));
+                return (StoreError.None, lease.Ttl);
+            case (StoreCommandKind.KeepAlive or StoreCommandKind.Revoke, [_]) or (StoreCommandKind.Tick, []):
+                break;
+            case (StoreCommandKind.Expire, { } pairs) when pairs.Length % 2 == 0:
+                Expire(context, pairs);
+                break;
+            case (StoreCommandKind.AdvanceLeaseClock, [long from]):
+                Head.LeaseClock += from == Head.LeaseClock ? LeaseTable.TickMilliseconds : 0;
+                break;
+            case (StoreCommandKind.Compact, [long revision]):
+                return WithAvailableRevision(_history.Compact(revision));
+            case (StoreCommandKind.Hold, [long id, long revision, >= 0 and <= MaxHoldMilliseconds and long duration]):
+                return WithAvailableRevision(_history.Hold(id, revision, duration, context.Timestamp));
+            case (StoreCommandKind.Retain, [> 0 and long maxAge, .. var rest]) when LimitsOf(rest) is { } limits:
+                Head.Limits = limits;
+                _history.Trim(context.Timestamp, maxAge);
+                break;
+            case (StoreCommandKind.Begin, [long random, long incarnation, ..]):
+                BeginEpoch(random, incarnation);
+                break;
+            default:
+                return null;
+        }
+
+        return (StoreError.None, 0);
+    }
+
+    private (StoreError, long) WithAvailableRevision(StoreError error) =>
+        (error, error == StoreError.Compacted ? Head.OldestRevision : Head.Revision);
+
+    private void BeginEpoch(long random, long incarnation)
+    {
+        if (incarnation > Head.Incarnation)
+        {
+            Head.Incarnation = incarnation;
+            Head.LastLeaseId = ((Head.LastLeaseId >> LeaseIdBits) + 1) << LeaseIdBits;
+            Head.Epochs =
+                [.. Head.Epochs, new(HistoryIds.Next(Head.HistoryId, random), Head.Revision, _previousTimestamp)];
+        }
+    }
+
+    private void Expire(in ApplyContext context, long[] pairs)
+    {
+        for (int i = 0; i < pairs.Length; i += 2)
+        {
+            // A keep-alive that reached the log first has been acknowledged, and wins.
+            if (_leases.Find(pairs[i]) is { } lease && lease.RenewedBy == pairs[i + 1])
+            {
+                PendingChange[] deletes = _leases.DeletesOf(lease.Id);
+                long used = _history.EntryBytes;
+                if (used > 0 && used + deletes.Sum(change => (long)change.HistoryBytes) > Head.Limits.EntryBytes)
+                {
+                    // The leader proposes the rest again.
+                    return;
+                }
+
+                Revoke(context, lease, deletes);
+            }
+        }
+    }
+
+    private void Revoke(in ApplyContext context, in LeaseRow lease, PendingChange[] deletes)
+    {
+        Writer.Commit(context, deletes);
+        if (!lease.IsKeyTtl)
+        {
+            _leases.Remove(lease.Id);
+        }
+    }
+}

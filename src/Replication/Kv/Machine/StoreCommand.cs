@@ -1,0 +1,138 @@
+using System.Buffers;
+using MessagePack;
+using Replication.Codecs;
+using Replication.Kv.Transactions;
+using Replication.Primitives;
+using Replication.StateMachines;
+
+namespace Replication.Kv.Machine;
+
+/// <summary>What a format 2 command does. Unless noted, its body is a list of numbers.</summary>
+internal enum StoreCommandKind : byte
+{
+    /// <summary>Turns revisions on, or starts an epoch: random bits, incarnation, chunk size, limits.</summary>
+    Begin = 1,
+
+    /// <summary>The body is a format 1 command.</summary>
+    Batch = 2,
+
+    /// <summary>The body is a format 1 command of puts, each of which is a request of its own.</summary>
+    MergedPuts = 3,
+
+    /// <summary>See <see cref="TransactionCodec"/>.</summary>
+    Transaction = 4,
+
+    /// <summary>Only advances log time.</summary>
+    Tick = 5,
+
+    /// <summary>The time to live.</summary>
+    Grant = 6,
+
+    /// <summary>The lease.</summary>
+    KeepAlive = 7,
+
+    /// <summary>The reading of the lease clock from which to advance it.</summary>
+    AdvanceLeaseClock = 8,
+
+    /// <summary>The lease. This kind and the later ones may take long to apply.</summary>
+    Revoke = 9,
+
+    /// <summary>Pairs of a lease and the renewal whose time has elapsed.</summary>
+    Expire = 10,
+
+    /// <summary>The revision.</summary>
+    Compact = 11,
+
+    /// <summary>The hold's id, revision and duration.</summary>
+    Hold = 12,
+
+    /// <summary>Applies the retention policy: maximum age, limits.</summary>
+    Retain = 13,
+}
+
+/// <summary>A command of format 2, in MessagePack: format, kind, flags, the position that it follows (timestamp,
+/// history id, revision), then the body. Durations are milliseconds.</summary>
+internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemory<byte> Body)
+{
+    public const byte Format = 2;
+
+    public bool IsTentative { get; init; }
+
+    public bool HasRanges { get; init; }
+
+    /// <summary>Gets the revision that the store must include, and the timestamp that the entry must exceed.</summary>
+    public StorePosition After { get; init; }
+
+    public bool IsKnown => Kind <= StoreCommandKind.Retain;
+
+    public bool MayTakeLong => HasRanges || Kind >= StoreCommandKind.Revoke;
+
+    public static StoreCommand Of(StoreCommandKind kind, params ReadOnlySpan<long> numbers)
+    {
+        ArrayBufferWriter<byte> body = new();
+        MessagePackWriter writer = new(body);
+        NumberList.Write(ref writer, numbers);
+        writer.Flush();
+        return new StoreCommand(kind, body.WrittenMemory);
+    }
+
+    /// <summary>Reads the header. Returns false for another format or a malformed header.</summary>
+    public static bool TryRead(ReadOnlyMemory<byte> bytes, out StoreCommand command)
+    {
+        command = default;
+        return bytes.Span is [Format, ..] && TryReadFields(bytes[1..], ref command);
+    }
+
+    /// <summary>Reads the body as numbers; null if it is malformed.</summary>
+    public long[]? ReadNumbers()
+    {
+        try
+        {
+            StrictReader reader = new(Body);
+            long[] numbers = NumberList.Read(ref reader);
+            return reader.End ? numbers : null;
+        }
+        catch (MessagePackSerializationException)
+        {
+            return null;
+        }
+    }
+
+    public byte[] ToPayload(in CommandEnvelope envelope)
+    {
+        ArrayBufferWriter<byte> header = new(64);
+        MessagePackWriter writer = new(header);
+        envelope.Write(ref writer);
+        writer.Write(Format);
+        writer.Write((byte)Kind);
+        writer.Write((IsTentative ? 1 : 0) | (HasRanges ? 2 : 0));
+        writer.Write(After.Timestamp.Value);
+        writer.Write(After.HistoryId);
+        writer.Write(After.Revision);
+        writer.Flush();
+        return [.. header.WrittenSpan, .. Body.Span];
+    }
+
+    public byte[] ToPayload() => ToPayload(CommandEnvelope.ForCommand(default));
+
+    private static bool TryReadFields(ReadOnlyMemory<byte> bytes, ref StoreCommand command)
+    {
+        try
+        {
+            StrictReader reader = new(bytes);
+            (byte kind, long flags, long timestamp) = (reader.ReadByte(), reader.ReadInRange(0, 3), reader.ReadInt64());
+            StorePosition after = new(0, reader.ReadInt64(), reader.ReadInt64(), new HybridTimestamp(timestamp));
+            command = new StoreCommand((StoreCommandKind)kind, bytes[(int)reader.Consumed..])
+            {
+                IsTentative = (flags & 1) != 0,
+                HasRanges = (flags & 2) != 0,
+                After = after,
+            };
+            return true;
+        }
+        catch (MessagePackSerializationException)
+        {
+            return false;
+        }
+    }
+}

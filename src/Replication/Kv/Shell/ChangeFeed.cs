@@ -1,0 +1,66 @@
+using Replication.Kv.History;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>Reads the changes that this node has applied. Thread-safe.</summary>
+internal sealed class ChangeFeed(LocalReplica replica)
+{
+    public async ValueTask<ChangeBatch> ReadAsync(ChangeQuery query, CancellationToken cancellationToken)
+    {
+        HistoryMark position = await SeekAsync(query, cancellationToken).ConfigureAwait(false);
+        return Read(position, query).Batch;
+    }
+
+    /// <summary>Finds the position after which a query starts.</summary>
+    public async ValueTask<HistoryMark> SeekAsync(ChangeQuery query, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        if (query.FromRevision == 0)
+        {
+            await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        StoreHead reached = await replica.ReachAsync(
+            new StorePosition(0, query.HistoryId, Math.Max(0, query.FromRevision - 1), default),
+            () => $"revision {query.FromRevision}", cancellationToken).ConfigureAwait(false);
+        await replica.Group.LeaveStepAsync();
+        long after = query.FromRevision == 0 ? reached.Revision : query.FromRevision - 1;
+        return ReadHistory(after, (history, _) => history.FindLast(mark => mark.Revision <= after));
+    }
+
+    /// <summary>Reads the next batch, and returns it with its end.</summary>
+    public (ChangeBatch Batch, HistoryMark End) Read(HistoryMark position, ChangeQuery query) =>
+        ReadHistory(position.Revision, (history, head) =>
+        {
+            List<KeyValueChange> changes = history.ReadChanges(ref position, query);
+            return (BatchOf(changes, position, head), position);
+        });
+
+    /// <summary>Indexes the keys of about the next <paramref name="bytes"/> of history.</summary>
+    public (ChangeIndex Keys, HistoryMark End) ReadKeys(HistoryMark position, int bytes) =>
+        ReadHistory(position.Revision, (history, head) =>
+        {
+            ChangeIndex keys = history.BuildIndex(position.Offset, Math.Min(head.EndOffset, position.Offset + bytes));
+            return (keys, history.FindLast(mark => mark.Offset <= keys.EndOffset));
+        });
+
+    public ChangeBatch BatchOf(IReadOnlyList<KeyValueChange> changes, in HistoryMark end, StoreHead head) => new()
+    {
+        Changes = changes,
+        Position = new StorePosition(replica.StoreId, head.HistoryId, end.Revision, end.Timestamp),
+        HasMore = end.Revision < head.Revision,
+        Node = replica.Node,
+    };
+
+    private T ReadHistory<T>(long after, Func<HistoryReader, StoreHead, T> read) =>
+        replica.Read((replica, after, read), static (snapshot, call) =>
+        {
+            var state = (EngineSnapshot)snapshot;
+            var head = (StoreHead)state.Metadata!;
+            return call.after >= head.Start.Revision
+                ? call.read(new HistoryReader(state, head, call.replica.Cache), head)
+                : throw StoreErrors.Of(
+                    call.replica.Name, StoreError.Compacted, head.Start.Revision + 1, $"revision {call.after + 1}");
+        });
+}

@@ -1,0 +1,145 @@
+using Replication.Groups.Shell;
+using Replication.Kv.History;
+using Replication.Raft.Primitives;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>The watchers that have read everything. One pass over new history wakes those whose keys changed, and
+/// advances the others. Thread-safe.</summary>
+internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
+{
+    private const int PassBytes = 4 << 20;
+
+    // A pass costs time for each watcher. Pausing after it leaves the processors to the writers.
+    private const int WatchersPerPauseMillisecond = 250;
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<Waiter> _waiters = [];
+    private volatile bool _hasWaiters;
+    private Exception? _end;
+    private int _signals;
+
+    /// <summary>Notes that the store has published changes. Never blocks.</summary>
+    public void Signal()
+    {
+        // Pairs with the barrier in WaitAsync: either this sees the waiter, or the waiter sees the changes.
+        Interlocked.MemoryBarrier();
+        if (_hasWaiters && Interlocked.Increment(ref _signals) == 1)
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(static idle => _ = idle.RunAsync(), this, preferLocal: false);
+        }
+    }
+
+    /// <summary>Fails all waits, now and later.</summary>
+    public void End(Exception reason)
+    {
+        lock (_gate)
+        {
+            _end ??= reason;
+        }
+
+        Array.ForEach(Waiters(), waiter => waiter.TrySetResult());
+    }
+
+    /// <summary>Waits for a change in a range or for a deadline, and returns a position that skips no change in the
+    /// range. May return early.</summary>
+    public async ValueTask<HistoryMark> WaitAsync(
+        KeyRange range, HistoryMark position, Instant deadline, CancellationToken cancellationToken)
+    {
+        if (replica.Head!.EndOffset - position.Offset > PassBytes / 4)
+        {
+            // A slow consumer catches up by itself, so that passes do not go back for it.
+            return position;
+        }
+
+        Waiter waiter = new(range) { Position = position };
+        lock (_gate)
+        {
+            _hasWaiters = _end is null ? _waiters.Add(waiter) : throw HostErrors.For(_end);
+        }
+
+        Interlocked.MemoryBarrier();
+        if (replica.Head.Revision > position.Revision)
+        {
+            Signal();
+        }
+
+        TimeSpan timeout = deadline == Instant.Never
+            ? Timeout.InfiniteTimeSpan
+            : TimeSpan.FromMilliseconds(Math.Max(0, (deadline - replica.Group.Now).TotalMilliseconds) + 1);
+        await waiter.Task.WaitAsync(timeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate)
+        {
+            _waiters.Remove(waiter);
+            _hasWaiters = _waiters.Count > 0;
+            return _end is null ? waiter.Position : throw HostErrors.For(_end);
+        }
+    }
+
+    private Waiter[] Waiters()
+    {
+        lock (_gate)
+        {
+            return [.. _waiters];
+        }
+    }
+
+    // Runs only while there are signals, and one at a time.
+    private async Task RunAsync()
+    {
+        int handled;
+        do
+        {
+            handled = Volatile.Read(ref _signals);
+            Waiter[] waiters = Waiters();
+            CatchUp([.. waiters], replica.Head!.Revision);
+            await Task.Delay(waiters.Length / WatchersPerPauseMillisecond).ConfigureAwait(false);
+        }
+        while (Interlocked.Add(ref _signals, -handled) > 0);
+    }
+
+    private void CatchUp(List<Waiter> behind, long revision)
+    {
+        Predicate<Waiter> isDone = waiter => waiter.Task.IsCompleted || waiter.Position.Revision >= revision;
+        try
+        {
+            for (behind.RemoveAll(isDone); behind.Count > 0; behind.RemoveAll(isDone))
+            {
+                HistoryMark from = behind.MinBy(waiter => waiter.Position.Revision)!.Position;
+                (ChangeIndex keys, HistoryMark end) = feed.ReadKeys(from, PassBytes);
+                lock (_gate)
+                {
+                    behind.ForEach(waiter => waiter.Offer(keys, end));
+                }
+            }
+        }
+        catch (Exception)
+        {
+            // Each watcher reads for itself, and reports the error if it concerns it.
+            behind.ForEach(waiter => waiter.TrySetResult());
+        }
+    }
+
+    private sealed class Waiter(KeyRange range)
+        : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public HistoryMark Position { get; set; }
+
+        public void Offer(ChangeIndex keys, in HistoryMark end)
+        {
+            if (Position.Revision >= end.Revision)
+            {
+                return;
+            }
+
+            if (keys.Find(range) is var (first, last) && first < last)
+            {
+                TrySetResult();
+            }
+            else
+            {
+                Position = end;
+            }
+        }
+    }
+}

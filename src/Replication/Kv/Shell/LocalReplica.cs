@@ -1,0 +1,138 @@
+using Replication.Errors;
+using Replication.Groups.Shell;
+using Replication.Kv.Duties;
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>This node's replica of a store, as the store's readers and writers share it. Thread-safe.</summary>
+internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, NodeId node, StoreDuties? duties)
+{
+    private const int GateWaits = 20;
+
+    private static readonly TimeSpan GateDelay = TimeSpan.FromMilliseconds(50);
+
+    public GroupClient Group => group;
+
+    public string Name => group.Name;
+
+    public NodeId Node => node;
+
+    public long StoreId { get; } = GroupId.FromName(group.Name).Value;
+
+    public KeyValueStoreOptions Options { get; } = duties?.Options ?? new();
+
+    public StoreEnvironment Environment { get; } = duties?.Environment ?? new(node, 0);
+
+    public StoreDuties? Duties => duties;
+
+    /// <summary>Gets the published head; null until this node has applied the entry that turns revisions on.</summary>
+    public StoreHead? Head => duties?.Machine.PublishedHead;
+
+    /// <summary>Gets the timestamp of the last published command.</summary>
+    public HybridTimestamp LogTime => duties?.Machine.LogTime ?? default;
+
+    public HistoryCache Cache => field ??= new HistoryCache(Math.Min(256 << 20, Environment.MemoryLimitBytes / 32));
+
+    /// <summary>Runs a read on the published state.</summary>
+    public TResult Read<TState, TResult>(TState state, Func<IKeyValueSnapshot, TState, TResult> read)
+    {
+        group.ThrowIfUnreadable();
+        try
+        {
+            using IKeyValueSnapshot snapshot = engine.CaptureSnapshot();
+            return read(snapshot, state);
+        }
+        catch (ObjectDisposedException)
+        {
+            // The store was closed meanwhile, and the group says why.
+            group.ThrowIfStopped();
+            throw;
+        }
+        catch (ArgumentException error)
+        {
+            // The arguments were validated before the engine saw them, so this is not the caller's mistake.
+            throw new ReplicationException(
+                $"The engine of store '{Name}' failed during a read: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Waits until this node has applied every write acknowledged so far.</summary>
+    public async ValueTask CatchUpAsync(CancellationToken cancellationToken)
+    {
+        group.ThrowIfUnreadable();
+        await group.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Gets the head. Waits briefly if the store is about to get revisions.</summary>
+    public async ValueTask<StoreHead> RequireHeadAsync(CancellationToken cancellationToken)
+    {
+        if (Head is null && duties is not null)
+        {
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            for (int i = 0; i < GateWaits && Head is null && duties.Gate.IsWilling; i++)
+            {
+                await group.DelayAsync(GateDelay, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (Head is null)
+            {
+                await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        return Head ?? throw NoRevisions();
+    }
+
+    /// <summary>Gets a head that includes a position, catching up first if this node is behind it.</summary>
+    public async ValueTask<StoreHead> ReachAsync(
+        StorePosition position, Func<string> subject, CancellationToken cancellationToken)
+    {
+        StoreHead head = await RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        if (head.Check(position) == StoreError.FutureRevision)
+        {
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            head = Head!;
+        }
+
+        StoreError error = head.Check(position);
+        if (error == StoreError.FutureRevision && position.HistoryId != 0
+            && (position.HistoryId != head.HistoryId || head.Incarnation < Environment.Incarnation()))
+        {
+            error = StoreError.SessionLost;
+        }
+
+        return error == StoreError.None ? head : throw StoreErrors.Of(Name, error, head.Revision, subject());
+    }
+
+    /// <summary>Gets what a token requires of this store; zero if nothing. A token may cover several clusters' stores
+    /// of this name.</summary>
+    public StorePosition PositionIn(SessionToken token, StoreHead head)
+    {
+        StorePosition found = default;
+        foreach (StorePosition position in token.Positions)
+        {
+            if (position.StoreId == StoreId && (found.HistoryId == 0 || head.Check(found) == StoreError.TokenForeign))
+            {
+                found = position;
+            }
+        }
+
+        return found;
+    }
+
+    public KeyValueStoreException NoRevisions()
+    {
+        // A leader that does not poll is itself the obstacle.
+        IReadOnlyList<long> nodes = duties?.Gate.WaitingFor ?? [node.Value];
+        nodes = nodes.Count > 0 ? nodes : [group.Status.Raft.Leader.Value];
+        return new(
+            StoreError.RevisionsUnavailable,
+            $"Store '{Name}' has no revisions yet, and this operation needs them. It is waiting for "
+            + $"{(nodes.Count == 1 ? "node" : "nodes")} {string.Join(", ", nodes)}. Every member must be running and "
+            + "upgraded, use the built-in engine, and have EnableRevisions set.");
+    }
+}

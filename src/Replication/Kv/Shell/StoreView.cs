@@ -1,0 +1,121 @@
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>The one state that a granted read sees. Valid while its snapshot is open.</summary>
+internal readonly struct StoreView
+{
+    private readonly LocalReplica _replica;
+    private readonly IKeyValueSnapshot _snapshot;
+    private readonly ReadGrant _grant;
+    private readonly StorePosition _position;
+    private readonly PastState? _past;
+
+    public StoreView(LocalReplica replica, IKeyValueSnapshot snapshot, in ReadGrant grant)
+    {
+        (_replica, _snapshot, _grant) = (replica, snapshot, grant);
+        if (snapshot is not EngineSnapshot { Metadata: StoreHead head } state)
+        {
+            return;
+        }
+
+        _position = new StorePosition(replica.StoreId, head.HistoryId, head.Revision, state.Timestamp);
+        if (grant.Revision > 0 || grant.Timestamp != default)
+        {
+            HistoryReader history = new(state, head, replica.Cache);
+            HistoryMark at = Locate(replica.Name, history, head, grant.Revision, grant.Timestamp);
+            _past = at.Revision < head.Revision ? new PastState(state, history, at) : null;
+            _position = _position with
+            {
+                Revision = at.Revision,
+                Timestamp = grant.Revision > 0 ? at.Timestamp : grant.Timestamp,
+            };
+        }
+    }
+
+    public KeyValueReadResult Get(ReadOnlyMemory<byte> key)
+    {
+        KeyValueItem? found = _past is not null ? _past.Get(key)
+            : _snapshot.TryGet(key.Span, out KeyValueRecord record) ? KeyValueItem.Of(record) : null;
+        KeyValueItem item = found.GetValueOrDefault();
+        return new KeyValueReadResult
+        {
+            Found = found is not null,
+            Value = item.Value,
+            Version = item.Version,
+            CreateRevision = item.CreateRevision,
+            ModRevision = item.ModRevision,
+            ChangeCount = item.ChangeCount,
+            LeaseId = item.LeaseId,
+            Level = _grant.Level,
+            Staleness = _grant.Staleness,
+            Position = _position,
+            AppliedId = _snapshot.Id.Index > _grant.Applied.Index ? _snapshot.Id : _grant.Applied,
+            Node = _replica.Node,
+        };
+    }
+
+    /// <summary>Reads keys, and stops after the one with which the values reach a size.</summary>
+    public KeyValueReadResult[] Get(IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes)
+    {
+        KeyValueReadResult[] results = new KeyValueReadResult[keys.Count];
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = Get(keys[i]);
+            maxBytes -= results[i].Value.Length;
+            if (maxBytes <= 0)
+            {
+                return results[..(i + 1)];
+            }
+        }
+
+        return results;
+    }
+
+    public KeyValuePage Page(RangeQuery query, CancellationToken cancellationToken)
+    {
+        IEnumerable<KeyValueItem> items = Scan(query, cancellationToken);
+        KeyValuePage page =
+            query.CountOnly ? new() { Items = [], Count = items.LongCount() } : KeyValuePage.Take(items, query.Limit);
+        return page with
+        {
+            Level = _grant.Level,
+            Staleness = _grant.Staleness,
+            Position = _position,
+            Node = _replica.Node,
+        };
+    }
+
+    /// <summary>Lists a range lazily, beyond the query's limit too.</summary>
+    public IEnumerable<KeyValueItem> Scan(RangeQuery query, CancellationToken cancellationToken)
+    {
+        KeyRange range = query.Range;
+        return _past is not null ? _past.Scan(query, cancellationToken)
+            : _snapshot is EngineSnapshot state
+                ? state.Versions(KeySpace.User, range.From, range.To, query.Reverse).Select(version =>
+                    Checked(KeyValueItem.Of(version, query.NeedsValues ? state.RecordOf(version).Value : default)))
+            : query.Reverse ? throw _replica.NoRevisions()
+            : _snapshot.Scan(range.From, range.To).Select(record =>
+                Checked(KeyValueItem.Of(query.NeedsValues ? record : record with { Value = default })));
+
+        KeyValueItem Checked(in KeyValueItem item)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return item;
+        }
+    }
+
+    private static HistoryMark Locate(
+        string store, HistoryReader history, StoreHead head, long revision, HybridTimestamp timestamp)
+    {
+        Func<HistoryMark, bool> isIncluded =
+            revision > 0 ? mark => mark.Revision <= revision : mark => mark.Timestamp <= timestamp;
+        HistoryMark at = history.FindLast(isIncluded);
+        return isIncluded(at) && at.Revision >= head.OldestRevision ? at : throw StoreErrors.Of(
+            store, StoreError.Compacted, head.OldestRevision,
+            revision > 0 ? $"revision {revision}" : $"the state at timestamp {timestamp.Value}");
+    }
+}

@@ -1,0 +1,77 @@
+using System.Runtime.CompilerServices;
+using Replication.Errors;
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.Raft;
+using Replication.Raft.Primitives;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>Serves the watches of a store. A watch is only a position in the history, and reads on when its consumer
+/// asks for more, so a slow one costs neither memory nor the writers' time.</summary>
+internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
+{
+    private const int MaxLeaderlessChecks = 3;
+
+    private static readonly TimeSpan LeaderCheckInterval = TimeSpan.FromSeconds(1);
+
+    private int _count;
+
+    public IdleWatchers Idle { get; } = new(replica, feed);
+
+    public async IAsyncEnumerable<ChangeBatch> WatchAsync(
+        ChangeQuery query, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (Interlocked.Increment(ref _count) > replica.Options.MaxWatchers)
+            {
+                throw StoreErrors.Of(replica.Name, StoreError.TooManyWatchers, replica.Options.MaxWatchers);
+            }
+
+            HistoryMark position = await feed.SeekAsync(query, cancellationToken).ConfigureAwait(false);
+            yield return feed.BatchOf([], position, replica.Head!);
+
+            Instant progressAt = After(query.ProgressInterval);
+            Instant checkAt = After(query.RequireLeader ? LeaderCheckInterval : null);
+            for (int leaderless = 0; ;)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                (ChangeBatch batch, position) = feed.Read(position, query);
+                if (batch.Changes.Count > 0 || replica.Group.Now >= progressAt)
+                {
+                    yield return batch;
+                    progressAt = After(query.ProgressInterval);
+                }
+
+                if (!batch.HasMore && replica.Group.Now >= checkAt)
+                {
+                    (leaderless, checkAt) = (CheckLeader(leaderless), After(LeaderCheckInterval));
+                }
+
+                if (!batch.HasMore)
+                {
+                    position = await Idle.WaitAsync(
+                        query.Range, position, Instant.Min(progressAt, checkAt), cancellationToken)
+                        .ConfigureAwait(false);
+                }
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _count);
+        }
+    }
+
+    private Instant After(TimeSpan? delay) => delay is { } time ? replica.Group.Now + time : Instant.Never;
+
+    private int CheckLeader(int failures)
+    {
+        RaftStatus status = replica.Group.Status.Raft;
+        return !status.Leader.IsNone && status.Membership.Find(replica.Node) is not null ? 0
+            : failures + 1 < MaxLeaderlessChecks ? failures + 1
+            : throw new QuorumUnavailableException(
+                $"Store '{replica.Name}': node {replica.Node} has no leader. Resume the watch at another node.",
+                RejectReason.NoQuorum, NodeId.None);
+    }
+}

@@ -1,0 +1,139 @@
+using Replication.Errors;
+using Replication.Groups.Shell;
+using Replication.Kv.History;
+using Replication.Kv.Machine;
+using Replication.Kv.Transactions;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>Proposes format 2 commands and decodes their results. Thread-safe.</summary>
+/// <remarks>It proposes only after this node has applied the entry that turns revisions on, so no such command can
+/// reach a member that would not understand it.</remarks>
+internal sealed class StoreWriter(LocalReplica replica)
+{
+    public async ValueTask<TransactionResult> CommitAsync(
+        StoreCommand command, CommitOptions options, CancellationToken cancellationToken)
+    {
+        ProposalCompletion completion = await ProposeAsync(command, options, cancellationToken).ConfigureAwait(false);
+        CommandResult? applied = ResultOf(ref completion, "the session token");
+        bool succeeded = false;
+        return new TransactionResult
+        {
+            Outcome = completion.Outcome,
+            Reason = completion.Reason,
+            Results = applied is null ? [] : TransactionCodec.ReadResult(applied.Value.Body, out succeeded),
+            Succeeded = succeeded,
+            Position = applied is null ? default : StoreResult.PositionOf(applied.Value, replica.StoreId),
+            Durability = options.Durability,
+            DataCopies = completion.DataCopies,
+            Node = replica.Node,
+            Leader = completion.Leader,
+        };
+    }
+
+    public async ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        StoreCommand command, CommitOptions options, CancellationToken cancellationToken) =>
+        BatchResultOf(
+            await ProposeAsync(command, options, cancellationToken).ConfigureAwait(false), options.Durability);
+
+    public KeyValueWriteResult BatchResultOf(in ProposalCompletion completion, WriteDurability durability) =>
+        KeyValueChecks.ResultOf(completion, replica.Name, replica.StoreId) with
+        {
+            Node = replica.Node,
+            Durability = durability,
+        };
+
+    public async ValueTask<TentativeWrite> WriteTentativeAsync(
+        StoreCommand command, CancellationToken cancellationToken)
+    {
+        // The leader responds early with "indeterminate, at this entry".
+        ProposalCompletion completion =
+            await ProposeAsync(command with { IsTentative = true }, default, cancellationToken).ConfigureAwait(false);
+        return completion.Id != LogId.Zero
+            ? new TentativeWrite(replica.Head!.HistoryId, completion.Id.Term.Value, completion.Id.Index.Value)
+            : throw new WriteFailedException(completion.Outcome, completion.Reason);
+    }
+
+    /// <summary>Commits a command whose result is one number.</summary>
+    public async ValueTask<long> ExecuteAsync(StoreCommand command, string subject, CancellationToken cancellationToken)
+    {
+        ProposalCompletion completion = await ProposeAsync(command, default, cancellationToken).ConfigureAwait(false);
+        return ResultOf(ref completion, subject) is { } result
+            ? StoreResult.Read(result).Number
+            : throw new WriteFailedException(completion.Outcome, completion.Reason);
+    }
+
+    /// <summary>Commits an entry later than a timestamp, and waits until this node has applied it.</summary>
+    public async ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken)
+    {
+        try
+        {
+            StoreCommand tick = StoreCommand.Of(StoreCommandKind.Tick) with { After = new() { Timestamp = after } };
+            await ExecuteAsync(tick, $"timestamp {after.Value}", cancellationToken).ConfigureAwait(false);
+        }
+        catch (WriteFailedException error)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            RejectReason reason = error.Reason == RejectReason.None ? RejectReason.NoQuorum : error.Reason;
+            throw new QuorumUnavailableException(
+                $"Store '{replica.Name}' could not advance its log time for a snapshot read ({reason}). Retry, or "
+                + "read at another node.", reason, replica.Group.Status.Raft.Leader);
+        }
+
+        await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Tells whether any later entry follows a token anyway.</summary>
+    public bool Follows(SessionToken token) => replica.Head is { } head && token.Timestamp <= replica.LogTime
+        && head.Check(replica.PositionIn(token, head)) == StoreError.None;
+
+    private async ValueTask<ProposalCompletion> ProposeAsync(
+        StoreCommand command, CommitOptions options, CancellationToken cancellationToken)
+    {
+        CommandEnvelope envelope = GroupSessions.EnvelopeOf(options.Request);
+        StoreHead head;
+        try
+        {
+            head = replica.Head ?? await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (QuorumUnavailableException error)
+        {
+            return new() { Outcome = WriteOutcome.Rejected, Reason = error.Reason, Leader = error.Leader };
+        }
+
+        if (options.Session is { IsEmpty: false } token)
+        {
+            StorePosition needed = replica.PositionIn(token, head);
+            command = head.Check(needed) is (StoreError.SessionLost or StoreError.TokenForeign) and var error
+                ? throw StoreErrors.Of(replica.Name, error, head.Revision, "the session token")
+                : command with { After = needed with { Timestamp = token.Timestamp } };
+        }
+
+        return await replica.Group.ProposeAsync(
+            command.ToPayload(envelope), options.Durability.Rule, static (in completion) => completion,
+            cancellationToken).ConfigureAwait(false);
+    }
+
+    // Returns null if the command is not known to have run; the completion then says why.
+    private CommandResult? ResultOf(ref ProposalCompletion completion, string subject)
+    {
+        if (completion.Outcome != WriteOutcome.Committed)
+        {
+            return null;
+        }
+
+        CommandResult result = CommandResult.Read(completion);
+        if (!result.IsApplied)
+        {
+            completion = completion with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
+            return null;
+        }
+
+        StoreErrors.ThrowIfRefused(replica.Name, result, subject);
+        return result.Body.Span is [(byte)KeyValueStatus.Done, ..] ? result : throw new ReplicationException(
+            $"The store could not read the command of entry {completion.Id} and did not execute it.");
+    }
+}

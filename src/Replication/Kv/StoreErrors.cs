@@ -1,0 +1,57 @@
+using Replication.Kv.History;
+using Replication.Kv.Machine;
+using Replication.Kv.Transactions;
+using Replication.StateMachines;
+
+namespace Replication.Kv;
+
+/// <summary>The messages of <see cref="KeyValueStoreException"/>.</summary>
+internal static class StoreErrors
+{
+    /// <summary>Describes an error.</summary>
+    /// <param name="store">The store's name.</param>
+    /// <param name="error">The error.</param>
+    /// <param name="number">The available revision, the limit, the lease or the operation that it concerns.</param>
+    /// <param name="subject">What the request asked for, such as "revision 7".</param>
+    public static KeyValueStoreException Of(string store, StoreError error, long number, string subject = "the request")
+    {
+        string text = error switch
+        {
+            StoreError.Compacted => $"{subject} has been compacted. The oldest available revision is {number}. Read "
+                + "the current state again, or keep more history (MaxHistoryAge, MaxHistoryBytes).",
+            StoreError.FutureRevision => $"{subject} is in the future. The current revision is {number}.",
+            StoreError.FutureTimestamp =>
+                $"{subject} is more than 1 s ahead of the leader's clock. Check it, and synchronize the clocks.",
+            StoreError.SessionNotReady => $"this node is at revision {number}, behind {subject}, and cannot catch up "
+                + "now. Retry, or read at another node.",
+            StoreError.SessionLost => $"{subject} is from a part of the history that was lost in a recovery. Start "
+                + "again from the current state.",
+            StoreError.TokenForeign =>
+                $"{subject} is from another cluster or store. Check the endpoints, or start a new session.",
+            StoreError.LeaseNotFound => $"lease {number} has expired, was revoked, never existed, or is the time to "
+                + "live of another key. Grant a new lease.",
+            StoreError.NotAnInteger => $"operation {number} increments a value that is not a 64-bit decimal integer, "
+                + "or the sum would overflow. Nothing was changed.",
+            StoreError.TransactionTooLarge => $"the transaction would visit more than {TransactionRunner.MaxRangeKeys} "
+                + $"keys, return more than {KeyValueFormat.ResultBytesMax} bytes, or change more than {number} bytes "
+                + "including old values. Nothing was changed. Split it, or set limits on its ranges.",
+            StoreError.TooManyLeases => $"the limit of {number} leases is reached. Revoke some, or raise MaxLeases.",
+            StoreError.TooManyWatchers =>
+                $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
+            StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
+            _ => $"{subject} was refused ({error}).",
+        };
+        bool isRevision = error is StoreError.Compacted or StoreError.FutureRevision or StoreError.SessionNotReady;
+        return new(error, $"Store '{store}': {text}") { AvailableRevision = isRevision ? number : 0 };
+    }
+
+    /// <summary>Throws if the state machine refused a command.</summary>
+    public static void ThrowIfRefused(string store, in CommandResult result, string subject = "the session token")
+    {
+        if (result.Body.Span is [(byte)KeyValueStatus.Refused, ..])
+        {
+            (StoreError error, long number) = StoreResult.Read(result);
+            throw Of(store, error, number, subject);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Kv;
+
+/// <summary>How a transaction ended.</summary>
+public sealed record TransactionResult
+{
+    /// <summary>Gets the outcome: Committed if either branch ran, otherwise Rejected or Indeterminate.</summary>
+    public WriteOutcome Outcome { get; init; }
+
+    /// <summary>Gets why it was rejected.</summary>
+    public RejectReason Reason { get; init; }
+
+    /// <summary>Gets whether it committed and all conditions held.</summary>
+    public bool Succeeded { get; init; }
+
+    /// <summary>Gets one result for each operation of the branch that ran.</summary>
+    public IReadOnlyList<TxnOperationResult> Results { get; init; } = [];
+
+    /// <summary>Gets the position of the store after the transaction, if it committed.</summary>
+    public StorePosition Position { get; init; }
+
+    /// <summary>Gets the revision of the changes, or the current revision if nothing changed.</summary>
+    public long Revision => Position.Revision;
+
+    /// <summary>Gets a token with which a session read sees this transaction.</summary>
+    public SessionToken SessionToken => SessionToken.At(Position);
+
+    /// <summary>Gets the requested durability. The outcome is Committed only if it was achieved.</summary>
+    public WriteDurability Durability { get; init; }
+
+    /// <inheritdoc cref="KeyValueWriteResult.DataCopies"/>
+    public int DataCopies { get; init; }
+
+    /// <summary>Gets the node that responded.</summary>
+    public NodeId Node { get; init; }
+
+    /// <inheritdoc cref="KeyValueWriteResult.Leader"/>
+    public NodeId Leader { get; init; }
+}
+
+/// <summary>What one operation of a transaction read or did.</summary>
+public sealed record TxnOperationResult
+{
+    /// <summary>Gets the keys that a read found.</summary>
+    public IReadOnlyList<KeyValueItem> Items { get; init; } = [];
+
+    /// <summary>Gets how many keys were read, counted or deleted.</summary>
+    public long Count { get; init; }
+
+    /// <summary>Gets whether a range operation stopped at its limit before the end of the range.</summary>
+    public bool HasMore { get; init; }
+
+    /// <summary>Gets the value after an increment.</summary>
+    public long Number { get; init; }
+
+    /// <summary>Gets the key's lease after a put or an increment; 0 for none.</summary>
+    public long LeaseId { get; init; }
+}

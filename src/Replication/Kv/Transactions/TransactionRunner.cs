@@ -1,0 +1,223 @@
+using System.Buffers;
+using System.Buffers.Text;
+using System.Globalization;
+using System.Text;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
+using Replication.Kv.Machine;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+
+namespace Replication.Kv.Transactions;
+
+/// <summary>Executes transactions. Nothing reaches the engine until every operation has succeeded.</summary>
+internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, LeaseTable leases)
+{
+    /// <summary>The most keys that the range operations of a transaction visit. Part of the format.</summary>
+    public const int MaxRangeKeys = 100_000;
+
+    private static readonly TxnOperationResult Nothing = new();
+
+    private readonly TransactionState _state = new(engine, head);
+    private readonly List<TxnOperationResult> _results = [];
+    private (StoreError Error, long Detail) _failure;
+    private long _resultBytes;
+    private int _rangeKeys;
+    private int _newLeases;
+
+    /// <summary>Runs a transaction, writes its result, and returns whether its Then branch took effect.</summary>
+    public bool Run(
+        in ApplyContext context, KeyValueTransaction transaction, RevisionWriter writer, IBufferWriter<byte> result)
+    {
+        (_failure, _resultBytes, _rangeKeys, _newLeases, _state.Index) = (default, 0, 0, 0, context.Id.Index);
+        bool holds = transaction.Conditions.All(Holds);
+        IReadOnlyList<TxnOperation> operations = holds ? transaction.ThenOperations : transaction.ElseOperations;
+        while (_results.Count < operations.Count && _failure == default)
+        {
+            _results.Add(Execute(operations[_results.Count]));
+            if (_state.HistoryBytes > head.Limits.EntryBytes || _resultBytes > KeyValueFormat.ResultBytesMax)
+            {
+                TooLarge();
+            }
+        }
+
+        if (_newLeases > 0 && AddedLeases() is > 0 and int added && head.Leases + added > head.Limits.Leases)
+        {
+            Fail(StoreError.TooManyLeases, head.Limits.Leases);
+        }
+
+        if (_failure == default)
+        {
+            TransactionCodec.WriteResult(result, holds, _results);
+            writer.Commit(context, _state.Changes);
+        }
+        else
+        {
+            StoreResult.Write(result, _failure.Error, _failure.Detail);
+        }
+
+        _state.Clear();
+        _results.Clear();
+        return holds && _failure == default;
+    }
+
+    private static int SizeOf(in KeyValueItem item) =>
+        item.Key.Length + item.Value.Length + KeyValuePage.ItemOverheadBytes;
+
+    private bool Holds(TxnCondition condition)
+    {
+        KeyValueItem? found = _state.Get(condition.Key, withValue: condition.Target == TxnTarget.Value);
+        KeyValueItem item = found.GetValueOrDefault();
+        int order = condition.Target switch
+        {
+            TxnTarget.Value => item.Value.Span.SequenceCompareTo(condition.Bytes.Span),
+            TxnTarget.ModRevision => item.ModRevision.CompareTo(condition.Number),
+            TxnTarget.CreateRevision => item.CreateRevision.CompareTo(condition.Number),
+            TxnTarget.ChangeCount => item.ChangeCount.CompareTo(condition.Number),
+            _ => item.LeaseId.CompareTo(condition.Number),
+        };
+        return (found is not null || condition.Target != TxnTarget.Value) && condition.Comparison switch
+        {
+            TxnComparison.Equal => order == 0,
+            TxnComparison.NotEqual => order != 0,
+            TxnComparison.Less => order < 0,
+            _ => order > 0,
+        };
+    }
+
+    private TxnOperationResult Execute(TxnOperation operation)
+    {
+        switch (operation.Kind)
+        {
+            case TxnOperationKind.Get when _state.Get(operation.Key, withValue: true) is { } item:
+                _resultBytes += SizeOf(item);
+                return new() { Items = [item], Count = 1 };
+            case TxnOperationKind.Delete when _state.Get(operation.Key, withValue: false) is not null:
+                _state.Set(DeleteOf(operation.Key));
+                return new() { Count = 1 };
+            case TxnOperationKind.Put:
+                return Put(operation);
+            case TxnOperationKind.Increment:
+                return Increment(operation);
+            case TxnOperationKind.GetRange:
+                return GetRange(operation.Query!);
+            case TxnOperationKind.DeleteRange:
+                return DeleteRange(operation.Query!);
+            default:
+                return Nothing;
+        }
+    }
+
+    private TxnOperationResult Put(TxnOperation put)
+    {
+        PendingChange change = _state.Edit(put.Key) with { Value = put.Value, Lease = put.LeaseId, Ttl = 0 };
+        if (put.LeaseId != 0 && put.LeaseId != change.Before?.Revisions.Lease
+            && leases.Find(put.LeaseId) is not { IsKeyTtl: false })
+        {
+            return Fail(StoreError.LeaseNotFound, put.LeaseId);
+        }
+
+        return Store(change, put.Ttl) is not 0 and long lease ? new() { LeaseId = lease } : Nothing;
+    }
+
+    private TxnOperationResult Increment(TxnOperation increment)
+    {
+        long number = 0;
+        KeyValueItem? item = _state.Get(increment.Key, withValue: true);
+        bool isNumber = item is not { Value: var text }
+            || (Utf8Parser.TryParse(text.Span, out number, out int length) && length == text.Length);
+        Int128 sum = (Int128)number + increment.Delta;
+        if (!isNumber || sum > long.MaxValue || sum < long.MinValue)
+        {
+            return Fail(StoreError.NotAnInteger, _results.Count);
+        }
+
+        byte[] value = Encoding.UTF8.GetBytes(sum.ToString(CultureInfo.InvariantCulture));
+        long lease = Store(_state.Edit(increment.Key) with { Value = value }, item is null ? increment.Ttl : null);
+        return new() { Number = (long)sum, LeaseId = lease };
+    }
+
+    private long Store(PendingChange change, TimeSpan? ttl)
+    {
+        if (ttl is { Ticks: long ticks })
+        {
+            _newLeases++;
+            change = change with { Lease = head.LastLeaseId + _newLeases, Ttl = ticks / TimeSpan.TicksPerMillisecond };
+        }
+
+        _state.Set(change);
+        return change.Lease;
+    }
+
+    private TxnOperationResult GetRange(RangeQuery query)
+    {
+        List<KeyValueItem> items = [];
+        long count = 0;
+        foreach (ReadOnlyMemory<byte> key in _state.Keys(query.Range, query.Reverse))
+        {
+            KeyValueItem? found = _state.Get(key, query.NeedsValues);
+            if (found is { } item && !query.CountOnly)
+            {
+                if (count == query.Limit || (count > 0 && _resultBytes + SizeOf(item) > KeyValueFormat.ResultBytesMax))
+                {
+                    return new() { Items = items, Count = count, HasMore = true };
+                }
+
+                _resultBytes += SizeOf(item);
+                items.Add(item);
+            }
+
+            count += found is null ? 0 : 1;
+            if (++_rangeKeys > MaxRangeKeys)
+            {
+                return TooLarge();
+            }
+        }
+
+        return new() { Items = items, Count = count };
+    }
+
+    private TxnOperationResult DeleteRange(RangeQuery query)
+    {
+        long count = 0;
+        foreach (ReadOnlyMemory<byte> key in _state.Keys(query.Range, reverse: false))
+        {
+            bool exists = _state.Get(key, withValue: false) is not null;
+            PendingChange delete = DeleteOf(key);
+            if (_rangeKeys == MaxRangeKeys || (exists
+                && (count == query.Limit || _state.HistoryBytes + delete.HistoryBytes > head.Limits.EntryBytes)))
+            {
+                return query.Limit < int.MaxValue && count > 0 ? new() { Count = count, HasMore = true } : TooLarge();
+            }
+
+            _state.Set(delete);
+            _rangeKeys++;
+            count += exists ? 1 : 0;
+        }
+
+        return new() { Count = count };
+    }
+
+    // Replacing a key's own lease by a new one works even at the limit.
+    private int AddedLeases()
+    {
+        int added = 0;
+        foreach (ref readonly PendingChange change in _state.Changes)
+        {
+            long before = change.Before?.Revisions.Lease ?? 0;
+            added += change.Ttl > 0 && leases.Find(before) is not { IsKeyTtl: true } ? 1 : 0;
+        }
+
+        return added;
+    }
+
+    private PendingChange DeleteOf(ReadOnlyMemory<byte> key) => new(key, _state.Edit(key).Before) { IsDelete = true };
+
+    private TxnOperationResult TooLarge() => Fail(StoreError.TransactionTooLarge, head.Limits.EntryBytes);
+
+    private TxnOperationResult Fail(StoreError error, long detail)
+    {
+        _failure = (error, detail);
+        return Nothing;
+    }
+}

@@ -1,0 +1,54 @@
+using Replication.Primitives;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Storage.Engine;
+
+/// <summary>What a store needs from its engine to have revisions: four numbers for each key, a second key space for
+/// the store's own rows, and metadata that is published and checkpointed together with the keys.</summary>
+/// <remarks>Its snapshots are <see cref="EngineSnapshot"/>s. Only the engine's owner calls these members, except for
+/// <see cref="PublishedMetadata"/> and <see cref="PublishedTimestamp"/>.</remarks>
+internal interface IRevisionEngine : IKeyValueEngine
+{
+    /// <summary>Gets or sets the metadata of the applied state. Once it is set, the engine writes format 2.</summary>
+    IEngineMetadata? Metadata { get; set; }
+
+    IEngineMetadata? PublishedMetadata { get; }
+
+    /// <summary>Gets the log time of the last published entry; 0 if the engine never applied one.</summary>
+    HybridTimestamp PublishedTimestamp { get; }
+
+    HybridTimestamp AppliedTimestamp { get; }
+
+    /// <summary>Gets the encoded metadata of the newest checkpoint; empty in format 1.</summary>
+    ReadOnlyMemory<byte> CheckpointMetadata { get; }
+
+    int MaxRecordBytes { get; }
+
+    /// <summary>Finds a live key in the applied state. The result is valid until the next publication.</summary>
+    KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key);
+
+    /// <summary>Reads a value, from disk if needed. The memory is valid until the next publication.</summary>
+    ReadOnlyMemory<byte> BorrowValue(KeyVersion version);
+
+    /// <summary>Adds a mutation to the entry that <see cref="IKeyValueEngine.Apply"/> began.</summary>
+    void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions);
+
+    /// <summary>Loads the index entries of keys into the processor's cache.</summary>
+    void Prefetch(ReadOnlySpan<KeyValueMutation> mutations);
+
+    /// <summary>Opens the applied state for reading. Dispose it before the next write.</summary>
+    EngineSnapshot CaptureApplied();
+}
+
+/// <summary>State of the engine's owner. It does not change once the engine has it.</summary>
+internal interface IEngineMetadata
+{
+    byte[] Encode();
+}
+
+internal enum KeySpace : byte
+{
+    User,
+    System,
+}
