@@ -100,6 +100,8 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
             Host = { ClusterId = ClusterId, NodeId = self.NodeId, LogBusyPolling = false },
             Network = { Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port) },
         };
+        settings.Host.LeaseDuration = shared.Host.LeaseDuration;
+        StoreSettings.Copy(shared.Host, settings.Host);
 
         // The stored addresses are those of the first run, which may have had another --port.
         foreach (ClusterMember member in _members)

@@ -19,7 +19,7 @@ internal static class DevCommand
         Option<string> directory = CommandLine.Option(
             "--data-directory", "PATH", "keep the data here (default: deleted on exit)", SettingText.Path);
         Command command = new("dev", "Run a local cluster until Ctrl+C.") { Nodes, Port, directory };
-        command.WithSettings("Stores", "Logs", "LogLevel");
+        command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
         return command.Runs(ExecuteAsync);
     }

@@ -122,6 +122,7 @@ internal static class SettingSources
         }
 
         string form = setting.IsPerNode ? "one string per node id"
+            : setting.Name == StoreSettings.Overrides ? "an object of settings per store"
             : setting.IsList ? "either one string or an array of strings"
             : "a single value, not an array or an object";
         return entries.Select(entry => new Assignment(setting, ValueOf(entry), entry.Source));
@@ -130,6 +131,8 @@ internal static class SettingSources
         {
             [_] => entry.Value,
             [_, string node] when setting.IsPerNode => isArray ? entry.Value : $"{node}={entry.Value}",
+            [_, string store, string name] when setting.Name == StoreSettings.Overrides =>
+                $"{store}:{name}={entry.Value}",
             _ => throw new NodeException(
                 ExitCode.BadSetting, $"{entry.Source} is not a setting: {setting.Name} takes {form}; see --help."),
         };
@@ -141,7 +144,8 @@ internal static class SettingSources
 
         // Certificates come first, because they decide the scheme of an address that has none. The sort is stable.
         foreach ((Setting setting, string value, string source) in
-            assignments.OrderBy(a => a.Setting.Name is not ("Certificate" or "Authority")))
+            assignments.OrderBy(a => a.Setting.Name is not ("Certificate" or "Authority"))
+                .ThenBy(a => a.Setting.Name == StoreSettings.Overrides))
         {
             try
             {
@@ -152,7 +156,7 @@ internal static class SettingSources
             }
             catch (FormatException e)
             {
-                throw new NodeException(ExitCode.BadSetting, $"{source} is \"{value}\": {e.Message}.", e);
+                throw new NodeException(ExitCode.BadSetting, $"{source} is \"{value}\": {e.Message.TrimEnd('.')}.", e);
             }
         }
 

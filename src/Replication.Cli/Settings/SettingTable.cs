@@ -114,6 +114,7 @@ internal static class SettingTable
         new("BatchBytesMax", "SIZE", "largest batch (2MiB)", (s, t) => s.Host.KeyValue.BatchBytesMax = SmallSize(t)),
         new("BatchOperationsMax", "NUMBER", "maximum operations in a batch (1024)", (s, t) =>
             s.Host.KeyValue.BatchOperationsMax = Count(t)),
+        .. StoreSettings.All,
         new("VersionWindow", "DURATION", "log time for which overwritten values are kept (0s)", (s, t) =>
             s.Host.Engine.VersionWindow = Duration(t)),
         new("ValueCacheBytesMax", "SIZE", "values kept in memory (256MiB)", (s, t) =>

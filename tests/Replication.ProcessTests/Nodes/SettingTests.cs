@@ -29,6 +29,9 @@ public sealed class SettingTests
     [InlineData("--region-priorities", "north", "NAME=PRIORITY is expected")]
     [InlineData("--region-priorities", "north=first", "a whole number")]
     [InlineData("--region-priorities", "north=2,north=1", "must be named once")]
+    [InlineData("--default-consistency", "strongest", "not a consistency level")]
+    [InlineData("--store-overrides", "cache:max-leases=1", "'cache' is not one of --stores (kv)")]
+    [InlineData("--store-overrides", "kv:leases=1", "'leases' is not one of EnableRevisions")]
     [InlineData("--log-level", "Loud", "one of Trace")]
     public void A_bad_value_is_refused_with_the_option_the_value_and_what_was_expected(
         string option, string value, string expected)
@@ -164,6 +167,21 @@ public sealed class SettingTests
     }
 
     [Fact]
+    public void A_store_override_inherits_the_defaults_of_every_source()
+    {
+        using TemporaryDirectory directory = new("replication-settings");
+        string file = Path.Combine(directory.Path, "node.json");
+        File.WriteAllText(file, """{ "Replication": { "StoreOverrides": { "b": { "MaxLeases": 5 } } } }""");
+
+        Hosting.ReplicaHostOptions host = Read("--config", file, "--stores", "a,b", "--max-leases", "7",
+            "--store-overrides", "b:default-consistency=bounded:2s,prefix", "--max-history-bytes", "1MiB").Host;
+
+        Kv.KeyValueStoreOptions own = host.StoreOverrides["b"];
+        Assert.Equal((5, 1L << 20, "bounded:2s,prefix"), (own.MaxLeases, own.MaxHistoryBytes, own.DefaultConsistency));
+        Assert.Equal((7, "linearizable"), (host.StoreDefaults.MaxLeases, host.StoreDefaults.DefaultConsistency));
+    }
+
+    [Fact]
     public void A_learner_has_a_region_and_is_no_witness()
     {
         Assert.Equal("north", Assert.Single(Read("--learner", "5=http://a:1,region=north").Change.Learners).Region);
@@ -180,14 +198,14 @@ public sealed class SettingTests
         HashSet<string> known = SettingTable.All.Select(s => s.Name).ToHashSet();
         IEnumerable<string> options = new[]
             {
-                typeof(Hosting.ReplicaHostOptions), typeof(Kv.KeyValueLimits),
+                typeof(Hosting.ReplicaHostOptions), typeof(Kv.KeyValueLimits), typeof(Kv.KeyValueStoreOptions),
                     typeof(Storage.Engine.KeyValueEngineOptions), typeof(Grpc.GrpcTransportOptions),
             }
             .SelectMany(t => t.GetProperties())
             .Where(p => !Attribute.IsDefined(p, typeof(System.ComponentModel.EditorBrowsableAttribute)))
             .Select(p => p.Name)
             .Except(["CertificateFiles", "IntermediateCertificates"])
-            .Except(["KeyValue", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"]);
+            .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"]);
 
         Assert.All(options, o => Assert.Contains(o, known));
     }

@@ -1,0 +1,75 @@
+using Replication.Hosting;
+using Replication.Kv;
+using static Replication.Cli.Settings.Quantities;
+
+namespace Replication.Cli.Settings;
+
+/// <summary>The settings that apply to all stores, and that a single store may override.</summary>
+internal static class StoreSettings
+{
+    public const string Overrides = nameof(ReplicaHostOptions.StoreOverrides);
+
+    private static readonly Row[] Rows =
+    [
+        new("EnableRevisions", "BOOL", "turn revisions on once all members agree; this ends rollback to 0.1 (true)",
+            (o, t) => o.EnableRevisions = SettingText.Flag(t)),
+        new("DefaultConsistency", "LEVELS", "level of reads that name none (linearizable)", (o, t) =>
+        {
+            _ = ReadConsistency.Parse(t);
+            o.DefaultConsistency = t;
+        }),
+        new("MaxHistoryAge", "DURATION", "how long history is kept (1h)", (o, t) => o.MaxHistoryAge = Duration(t)),
+        new("MaxHistoryBytes", "SIZE", "history kept per store (256MiB)", (o, t) => o.MaxHistoryBytes = Size(t)),
+        new("MaxHeldHistoryBytes", "SIZE", "history kept per store while a scan holds it (4GiB)",
+            (o, t) => o.MaxHeldHistoryBytes = Size(t)),
+        new("MaxLeases", "NUMBER", "maximum leases per store (1000000)", (o, t) => o.MaxLeases = Count(t)),
+        new("MaxWatchers", "NUMBER", "maximum watches per store and node (10000)", (o, t) => o.MaxWatchers = Count(t)),
+    ];
+
+    public static IReadOnlyList<Setting> All { get; } =
+    [
+        .. Rows.Select(row =>
+            new Setting(row.Name, row.Form, row.Description, (s, t) => row.Apply(s.Host.StoreDefaults, t))),
+        new(Overrides, "STORE:NAME=VALUE", "a setting for one store, such as cache:max-leases=100; repeatable",
+            Override),
+    ];
+
+    /// <summary>Copies the defaults and the overrides to another node.</summary>
+    public static void Copy(ReplicaHostOptions from, ReplicaHostOptions to)
+    {
+        Copy(from.StoreDefaults, to.StoreDefaults);
+        foreach (KeyValuePair<string, KeyValueStoreOptions> store in from.StoreOverrides)
+        {
+            to.StoreOverrides.Add(store);
+        }
+    }
+
+    private static void Copy(KeyValueStoreOptions from, KeyValueStoreOptions to) => Array.ForEach(
+        typeof(KeyValueStoreOptions).GetProperties(), property => property.SetValue(to, property.GetValue(from)));
+
+    // Runs after all other settings, so the stores and the defaults are final.
+    private static void Override(NodeSettings settings, string text)
+    {
+        if (text.Split([':', '='], 3, StringSplitOptions.TrimEntries) is not [string store, string name, string value])
+        {
+            throw new FormatException("STORE:NAME=VALUE is expected, such as cache:max-leases=100");
+        }
+
+        if (!settings.Stores.Contains(store))
+        {
+            throw new FormatException($"'{store}' is not one of --stores ({string.Join(", ", settings.Stores)})");
+        }
+
+        string plain = name.Replace("-", "", StringComparison.Ordinal);
+        Row row = Array.Find(Rows, r => r.Name.Equals(plain, StringComparison.OrdinalIgnoreCase))
+            ?? throw new FormatException($"'{name}' is not one of {string.Join(", ", Rows.Select(r => r.Name))}");
+        if (settings.Host.StoreOverrides.TryAdd(store, new KeyValueStoreOptions()))
+        {
+            Copy(settings.Host.StoreDefaults, settings.Host.StoreOverrides[store]);
+        }
+
+        row.Apply(settings.Host.StoreOverrides[store], value);
+    }
+
+    private sealed record Row(string Name, string Form, string Description, Action<KeyValueStoreOptions, string> Apply);
+}
