@@ -86,7 +86,7 @@ public sealed class GrpcTransport : ITransport
             open => ConnectionBudget.OfProcess(options.MaxClientConnections, open), _time, _logger);
         _closed = new Lazy<Task>(CloseAsync);
         _errors = new(identity.NodeId, _addresses);
-        _keyValue = new KeyValueApi(identity.NodeId, _addresses, _errors);
+        _keyValue = new KeyValueApi(identity.NodeId, _addresses, _errors, _time);
         _membership = new MembershipApi(
             identity.NodeId, _addresses, _errors, AuthorizeChange,
             member => GrpcTransportOptionsValidation.RefusalOf(_options, member));
@@ -157,6 +157,8 @@ public sealed class GrpcTransport : ITransport
         services
             .Add(new HealthService(_health, () => _host!.IsReadyAsync(), _time))
             .Add(new KeyValueService(_keyValue, _time, _logger))
+            .Add(new HistoryService(_keyValue.Calls, _time, _logger))
+            .Add(new LeaseService(_keyValue.Calls))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
             .Add(_membership);
@@ -198,7 +200,9 @@ public sealed class GrpcTransport : ITransport
 
     /// <inheritdoc/>
     public int ProtocolVersionOf(NodeId peer) =>
-        _links.Find(peer) is { IsUp: true } link ? link.Version : PeerMessageCodec.Version;
+        _links.Find(peer) is { IsUp: true } link ? link.Version
+        : peer == _judge.Hello.Identity.NodeId ? PeerMessageCodec.VersionMax
+        : PeerMessageCodec.Version;
 
     /// <inheritdoc/>
     public void SetMembers(IReadOnlyList<ClusterMember> members)

@@ -25,12 +25,16 @@ namespace Replication.Grpc;
 public sealed class RemoteKeyValueStore : IKeyValueStore
 {
     private readonly RemoteCaller _caller;
+    private readonly StoreCalls _calls;
+    private readonly RemoteWatcher _watcher;
     private CopyRule? _acknowledgement;
 
     internal RemoteKeyValueStore(string name, RemoteCaller caller)
     {
         Name = name;
         _caller = caller;
+        _calls = new StoreCalls(name, caller);
+        _watcher = new RemoteWatcher(name, caller, _calls);
     }
 
     /// <summary>Gets the name of the group.</summary>
@@ -50,7 +54,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
     /// <summary>Reads a key.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="consistency">How fresh the answer must be; linearizable by default.</param>
+    /// <param name="consistency">How fresh the answer must be; the store's default if omitted.</param>
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>The value and what was served.</returns>
     /// <exception cref="QuorumUnavailableException">No node could serve the read in time. Safe to retry.</exception>
@@ -58,11 +62,17 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        GetRequest request =
-            new() { Group = Name, Key = ApiConversions.Wrap(key), Level = (Api.V1.ReadLevel)consistency.Level };
+        GetRequest request = new()
+        {
+            Group = Name,
+            Key = ApiConversions.Wrap(key),
+            Level = (Api.V1.ReadLevel)consistency.Level,
+            Options = ReadConversions.OptionsOf(consistency),
+            UseDefaultLevel = !consistency.IsSpecified,
+        };
         RemoteResult<GetResponse> result = await _caller
             .CallAsync(StoreMethods.Get, request, CallKinds.Of(consistency), cancellationToken).ConfigureAwait(false);
-        GetResponse response = result.Response ?? throw ReadFailure(result, cancellationToken);
+        GetResponse response = result.Response ?? throw _calls.ReadFailure(result, cancellationToken);
         return new KeyValueReadResult
         {
             Found = response.Found,
@@ -71,6 +81,12 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             Level = (Kv.ReadLevel)response.Header.Level,
             AppliedId = response.Header.Applied.ToLogId(),
             Node = new NodeId(response.Header.NodeId),
+            CreateRevision = response.CreateRevision,
+            ModRevision = response.ModRevision,
+            ChangeCount = response.ChangeCount,
+            LeaseId = response.LeaseId,
+            Position = response.Header.Position,
+            Staleness = response.Header.Staleness,
         };
     }
 
@@ -79,7 +95,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <param name="to">The end, excluded; empty for no end.</param>
     /// <param name="limit">The most keys to return. An answer of more than 3 MiB ends earlier: go on behind its last
     /// key, or use <see cref="ScanPageAsync"/>, which says whether more keys follow.</param>
-    /// <param name="consistency">How fresh the answer must be; linearizable by default.</param>
+    /// <param name="consistency">How fresh the answer must be; the store's default if omitted.</param>
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>The keys with their values, in order of unsigned bytes.</returns>
     /// <exception cref="QuorumUnavailableException">No node could serve the read in time. Safe to retry.</exception>
@@ -97,7 +113,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <see cref="KeyValuePage.NextFrom"/> to continue a scan. Each page reads its own state.</param>
     /// <param name="to">The end, excluded; empty for no end.</param>
     /// <param name="limit">The most keys to return, at least 1.</param>
-    /// <param name="consistency">How fresh the page must be; linearizable by default.</param>
+    /// <param name="consistency">How fresh the page must be; the store's default if omitted.</param>
     /// <param name="cancellationToken">Cancels the read.</param>
     /// <returns>The page, which says whether the range continues.</returns>
     /// <exception cref="QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
@@ -117,18 +133,32 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
             To = ApiConversions.Wrap(to),
             Limit = limit,
             Level = (Api.V1.ReadLevel)consistency.Level,
+            Options = ReadConversions.OptionsOf(consistency),
+            UseDefaultLevel = !consistency.IsSpecified,
         };
-        RemoteResult<ScanResponse> result = await _caller
-            .CallAsync(StoreMethods.Scan, request, CallKinds.Of(consistency), cancellationToken).ConfigureAwait(false);
-        ScanResponse response = result.Response ?? throw ReadFailure(result, cancellationToken);
-        KeyValueItem[] items = [.. response.Items.Select(i => new KeyValueItem
-        {
-            Key = i.Key.Memory,
-            Value = i.Value.Memory,
-            Version = new LogIndex(i.Version),
-        })];
-        return new KeyValuePage { Items = items, HasMore = response.HasMore };
+        return await _calls.ReadAsync(
+            StoreMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken)
+            .ConfigureAwait(false);
     }
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        return _calls.ReadRangeAsync(query, consistency, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
+        _calls.ReadAsync(
+            new ReadChangesMethod(_caller.Time), query.ToApi(Name), CallKind.Read, batch => batch, cancellationToken);
+
+    /// <inheritdoc/>
+    /// <remarks>The first batch has no changes and gives the starting position. From then on the watch resumes by
+    /// itself on any node. It waits through an outage unless <see cref="ChangeQuery.RequireLeader"/> is set.</remarks>
+    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
+        _watcher.WatchAsync(query, cancellationToken);
 
     /// <summary>Sets a key.</summary>
     /// <param name="key">The key.</param>
@@ -258,6 +288,82 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         return WriteAsync(StoreMethods.Batch, message, request, cancellationToken);
     }
 
+    /// <inheritdoc/>
+    public ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        options = Effective(options);
+        if (options.Session is { IsEmpty: false } || options.Durability == WriteDurability.All)
+        {
+            return _calls.CommitBatchAsync(batch, options, cancellationToken);
+        }
+
+        // Older nodes support this much.
+        RemoteKeyValueStore store = options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this;
+        return store.WriteAsync(batch, options.Request, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<TransactionResult> CommitAsync(
+        KeyValueTransaction transaction, CommitOptions options = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        return _calls.CommitAsync(transaction, Effective(options), cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<TentativeWrite> WriteTentativeAsync(
+        KeyValueTransaction transaction, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        return _calls.WriteAsync(
+            StoreMethods.TentativeTxn, transaction.ToApi(Name, default), CallKind.Write,
+            response => TentativeWrite.Parse(response.WriteId), cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<TentativeOutcome> GetOutcomeAsync(
+        TentativeWrite write, CancellationToken cancellationToken = default) => _calls.ReadAsync(
+        StoreMethods.GetOutcome, new GetOutcomeRequest { Group = Name, WriteId = write.ToString() }, CallKind.Read,
+        response => new TentativeOutcome((TentativeState)response.State, response.Header.Position), cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
+    {
+        CompactRequest request = new() { Group = Name, Revision = revision };
+        await _calls.WriteAsync(StoreMethods.Compact, request, CallKind.Write, r => r, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask HoldHistoryAsync(
+        long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default)
+    {
+        HoldRequest request =
+            new() { Group = Name, HoldId = holdId, Revision = revision, DurationMs = Durations.ToMs(duration) };
+        await _calls.WriteAsync(StoreMethods.Hold, request, CallKind.SessionWrite, r => r, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default) =>
+        _calls.WriteAsync(
+            StoreMethods.GrantLease, new GrantLeaseRequest { Group = Name, TtlMs = Durations.ToMs(ttl) },
+            CallKind.SessionWrite, response => LeaseOf(response)!.Value, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default) =>
+        _calls.WriteAsync(StoreMethods.KeepAlive, Lease(leaseId), CallKind.SessionWrite, LeaseOf, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
+        _calls.WriteAsync(StoreMethods.RevokeLease, Lease(leaseId), CallKind.Write, r => r.Found, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
+        _calls.ReadAsync(StoreMethods.GetLease, Lease(leaseId), CallKind.Read, LeaseOf, cancellationToken);
+
     /// <summary>
     /// Opens a client session, with whose request ids a write can be retried and is executed once (thesis §6.3).
     /// </summary>
@@ -286,11 +392,17 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         RemoteResult<WriteResponse> result = await _caller
             .CallAsync(method, message, CallKinds.Of(request), cancellationToken).ConfigureAwait(false);
-        return result.Response is { } response
+        KeyValueWriteResult written = result.Response is { } response
             ? RemoteOutcomes.ToStore(response, (message as BatchRequest)?.Operations.Count ?? 0)
             : RemoteOutcomes.OfFailedWrite(result, Name, cancellationToken);
+        return written with { Durability = new(_acknowledgement) };
     }
 
-    private Exception ReadFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken cancellationToken)
-        where TResponse : class => RemoteOutcomes.OfFailedRead(result, Name, cancellationToken);
+    private static LeaseInfo? LeaseOf(LeaseResponse lease) =>
+        lease.Found ? new(lease.LeaseId, Durations.FromMs(lease.TtlMs), Durations.FromMs(lease.RemainingMs)) : null;
+
+    private LeaseRequest Lease(long id) => new() { Group = Name, LeaseId = id };
+
+    private CommitOptions Effective(in CommitOptions options) =>
+        options with { Durability = new(options.Durability.Rule ?? _acknowledgement) };
 }

@@ -14,9 +14,14 @@ public sealed class ReplicationClientOptions
     /// <summary>
     /// Gets the addresses of some or all nodes: <c>http://host:port</c> or <c>https://host:port</c>. At least one.
     /// </summary>
-    /// <remarks>The leader and the other members are discovered through any of them. Reads of a
-    /// consistent prefix go to the first one as long as it is ready: name the nearest first.</remarks>
+    /// <remarks>The leader and the other members are discovered through any of them. Watches and reads below
+    /// linearizable go to the first one as long as it is ready: name the nearest first.</remarks>
     public IList<Uri> Endpoints { get; private set; } = [];
+
+    /// <summary>Gets or sets whether the client also uses the members and leaders that nodes name. If false, it
+    /// connects only to <see cref="Endpoints"/>, which forward writes to the leader.</summary>
+    /// <value>The default value is true.</value>
+    public bool DiscoverMembers { get; set; } = true;
 
     /// <summary>Gets or sets how long a call may take in all, retries included.</summary>
     /// <value>The default value is 10 s. From 10 ms to 10 min.</value>

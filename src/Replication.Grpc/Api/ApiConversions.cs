@@ -25,6 +25,18 @@ internal static class ApiConversions
     public static ByteString Copy(ReadOnlyMemory<byte> bytes) =>
         bytes.IsEmpty ? ByteString.Empty : ByteString.CopyFrom(bytes.Span);
 
+    /// <summary>Converts each element, without the allocations of an enumerator.</summary>
+    public static TOut[] Map<TIn, TOut>(this IReadOnlyList<TIn> items, Func<TIn, TOut> convert)
+    {
+        TOut[] converted = items.Count == 0 ? [] : new TOut[items.Count];
+        for (int i = 0; i < converted.Length; i++)
+        {
+            converted[i] = convert(items[i]);
+        }
+
+        return converted;
+    }
+
     /// <summary>Adds copies of the operations of a batch. Kinds have the same numbers on both sides.</summary>
     public static void Add(this RepeatedField<Operation> operations, KeyValueBatch batch)
     {
@@ -83,7 +95,7 @@ internal static class ApiConversions
             DataCopiesMin = rule.DataCopiesMin, RegionsMin = rule.RegionsMin, Regions = { rule.Regions },
         };
 
-    /// <summary>Null for a level that this version doesn't know.</summary>
+    /// <summary>Converts the levels that every kind of group serves; null for others.</summary>
     public static ReadConsistency? ToStore(this ReadLevel level) => level switch
     {
         ReadLevel.Linearizable => ReadConsistency.Linearizable,

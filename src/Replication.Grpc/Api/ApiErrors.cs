@@ -21,6 +21,20 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
         SessionRefusedException { Reason: Primitives.RejectReason.None } e =>
             Of(group, RejectReason.None, WriteOutcome.Indeterminate, e.Message, e.Leader, e),
         SessionRefusedException e => Refusal(group, (RejectReason)e.Reason, outcome, e.Leader, e),
+        Kv.KeyValueStoreException e => ErrorDetails.ToException(
+            new ReplicationError
+            {
+                Group = group,
+                NodeId = self.Value,
+                Reason = RejectReason.StoreError,
+                Outcome = outcome,
+                StoreError = (StoreErrorCode)e.Error,
+                AvailableRevision = e.AvailableRevision,
+                StalenessKnown = e.Staleness.HasValue,
+                StalenessMs = e.Staleness?.TotalMilliseconds ?? 0,
+            },
+            e.Message),
+        WriteFailedException e => Refusal(group, (RejectReason)e.Reason, (WriteOutcome)e.Outcome, default, e),
         LogTrimmedException { FirstPosition: long first } => ErrorDetails.ToException(
             new() { Group = group, NodeId = self.Value, Reason = RejectReason.LogTrimmed, FirstPosition = first },
             error.Message),

@@ -79,6 +79,19 @@ internal static class ErrorDetails
             RejectReason.SequenceReused or RejectReason.InvalidArgument => StatusCode.InvalidArgument,
             RejectReason.SequenceOutOfWindow or RejectReason.LogTrimmed => StatusCode.OutOfRange,
             RejectReason.UnknownGroup => StatusCode.NotFound,
+            RejectReason.StoreError => CodeOf(error.StoreError),
             _ => StatusCode.Internal,
         };
+
+    private static StatusCode CodeOf(StoreErrorCode error) => error switch
+    {
+        StoreErrorCode.Compacted or StoreErrorCode.FutureRevision or StoreErrorCode.FutureTimestamp =>
+            StatusCode.OutOfRange,
+        StoreErrorCode.SessionNotReady or StoreErrorCode.TooStale => StatusCode.Unavailable,
+        StoreErrorCode.TokenForeign => StatusCode.InvalidArgument,
+        StoreErrorCode.LeaseNotFound => StatusCode.NotFound,
+        StoreErrorCode.TransactionTooLarge or StoreErrorCode.TooManyLeases or StoreErrorCode.TooManyWatchers
+            or StoreErrorCode.TooManyHolds => StatusCode.ResourceExhausted,
+        _ => StatusCode.FailedPrecondition,
+    };
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Replication.Groups.Shell;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
@@ -11,11 +12,57 @@ namespace Replication.Grpc.Api;
 /// <summary>The steps that calls to stores, logs and state machines have in common.</summary>
 internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors errors, Func<IServedHost?> host)
 {
+    public IServedHost? Host => host();
+
     /// <summary>Finds a group, or ends the call with a message that names the expected kind.</summary>
     public T Find<T>(string group, string kind, WriteOutcome outcome, Func<IServedHost, T?> find)
         where T : class =>
         find(host() ?? throw errors.Starting(group, outcome))
         ?? throw errors.Of(group, RejectReason.UnknownGroup, outcome, $"Node {self} has no {kind} '{group}'.");
+
+    public IServedStore StoreOf(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
+        (host() ?? throw errors.Starting(group, outcome)).FindStore(group)
+        ?? throw errors.Of(group, RejectReason.UnknownGroup, outcome, $"Node {self} has no key-value store '{group}'.");
+
+    /// <summary>Converts a request and writes to a store. Only an <see cref="ArgumentException"/> before the first wait
+    /// blames the caller: after it, the write may have been executed.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<T> WriteStoreAsync<T>(string group, Func<IKeyValueStore, ValueTask<T>> write)
+    {
+        bool isSubmitted = false;
+        try
+        {
+            ValueTask<T> pending = write(StoreOf(group, WriteOutcome.Rejected).Inner);
+            isSubmitted = !pending.IsCompleted;
+            return await pending.ConfigureAwait(false);
+        }
+        catch (ArgumentException e) when (!isSubmitted)
+        {
+            throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Rejected, e.Message);
+        }
+        catch (Exception e) when (errors.Explain(e, group, WriteOutcome.Rejected) is { } explained)
+        {
+            throw explained;
+        }
+    }
+
+    /// <summary>Converts a request and reads from a store, on a pool thread because it may wait for the disk.</summary>
+    public async Task<T> ReadStoreAsync<T>(string group, Func<IKeyValueStore, ValueTask<T>> read)
+    {
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        try
+        {
+            return await read(StoreOf(group).Inner).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is ArgumentException or FormatException)
+        {
+            throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Unspecified, e.Message);
+        }
+        catch (Exception e) when (errors.Explain(e, group, WriteOutcome.Unspecified) is { } explained)
+        {
+            throw explained;
+        }
+    }
 
     /// <summary>Runs an operation and turns the host's exceptions into statuses.</summary>
     public async Task<T> RunAsync<T>(string group, WriteOutcome outcome, Func<ValueTask<T>> operation)

@@ -49,6 +49,11 @@ internal interface IServedStore
 {
     KeyValueLimits Limits { get; }
 
+    ReadConsistency DefaultConsistency { get; }
+
+    /// <summary>Gets the store itself, for transactions, history and leases.</summary>
+    IKeyValueStore Inner { get; }
+
     ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency,
         CancellationToken cancellationToken);
 

@@ -10,25 +10,42 @@ namespace Replication.Grpc.Api;
 internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogger logger) : KeyValue.KeyValueBase
 {
     public override Task<GetResponse> Get(GetRequest request, ServerCallContext context) =>
-        api.GetAsync(request, context.ShortWorkToken()).AsTask();
+        WithTokenAsync(api.Reads.GetAsync(request, new(TimeLeft(context), context.ShortWorkToken())), r => r.Header);
 
     public override Task<ScanResponse> Scan(ScanRequest request, ServerCallContext context) =>
-        api.ScanAsync(request, context.WorkToken()).AsTask();
+        WithTokenAsync<ScanResponse>(
+            new(api.Reads.ScanAsync(request, new(TimeLeft(context), context.WorkToken()))), r => r.Header);
+
+    public override Task<ScanResponse> Range(RangeRequest request, ServerCallContext context) =>
+        WithTokenAsync<ScanResponse>(
+            new(api.Reads.RangeAsync(request, new(TimeLeft(context), context.WorkToken()))), r => r.Header);
 
     public override Task<WriteResponse> Put(PutRequest request, ServerCallContext context) =>
-        api.PutAsync(request, context.ShortWorkToken()).AsTask();
+        WithTokenAsync(api.PutAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> Delete(DeleteRequest request, ServerCallContext context) =>
-        api.DeleteAsync(request, context.ShortWorkToken()).AsTask();
+        WithTokenAsync(api.DeleteAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> Append(AppendRequest request, ServerCallContext context) =>
-        api.AppendAsync(request, context.ShortWorkToken()).AsTask();
+        WithTokenAsync(api.AppendAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> CompareAndSet(CompareAndSetRequest request, ServerCallContext context) =>
-        api.CompareAndSetAsync(request, context.ShortWorkToken()).AsTask();
+        WithTokenAsync(api.CompareAndSetAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> Batch(BatchRequest request, ServerCallContext context) =>
-        api.BatchAsync(request, context.ShortWorkToken()).AsTask();
+        WithTokenAsync(api.BatchAsync(request, context.ShortWorkToken()), r => r.Header);
+
+    public override Task<WriteResponse> CommitBatch(CommitBatchRequest request, ServerCallContext context) =>
+        WithTokenAsync(api.CommitBatchAsync(request, context.ShortWorkToken()), r => r.Header);
+
+    public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context) =>
+        WithTokenAsync(api.Transactions.CommitAsync(request, context.ShortWorkToken()), r => r.Header);
+
+    public override Task<TentativeTxnResponse> TentativeTxn(TxnRequest request, ServerCallContext context) =>
+        api.Transactions.WriteTentativeAsync(request, context.ShortWorkToken());
+
+    public override Task<GetOutcomeResponse> GetOutcome(GetOutcomeRequest request, ServerCallContext context) =>
+        WithTokenAsync(api.Transactions.GetOutcomeAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
         api.OpenSessionAsync(request, context.WorkToken());
@@ -51,6 +68,16 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
         MultiItemStream<PipelinedCall, PipelinedAnswer, PipelinedCalls, PipelinedAnswers> stream =
             new(requestStream, responseStream, message => message.Calls, answers => new() { Answers = { answers } });
         return ServeAsync(stream, context);
+    }
+
+    private static TimeSpan? TimeLeft(ServerCallContext context) =>
+        context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
+
+    private static async Task<T> WithTokenAsync<T>(ValueTask<T> call, Func<T, ResponseHeader> headerOf)
+    {
+        T response = await call.ConfigureAwait(false);
+        headerOf(response).AddSessionToken();
+        return response;
     }
 
     private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context) =>

@@ -11,7 +11,7 @@ using Replication.Hosting;
 namespace Replication.Grpc.Api;
 
 /// <summary>One stream of calls: begins each as it comes, answers each as it ends.</summary>
-[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
+[SuppressMessage("Design", "CA1001", Justification = "The semaphores never create a wait handle.")]
 internal sealed class ServedPipeline
 {
     private const int CallsMax = 4096;
@@ -20,6 +20,9 @@ internal sealed class ServedPipeline
     // Above this backlog, values larger than SmallValueBytes are not buffered: their gets wait for the client to read.
     private const int MaxBacklogBytes = 4 << 20;
     private const int SmallValueBytes = 2 << 10;
+
+    // Each may load a page of 3 MiB.
+    private const int MaxRangeReads = 64;
 
     // Gets that share a read are looked up by one thread, one after the other.
     private const int SharedGetsMax = 64;
@@ -32,6 +35,7 @@ internal sealed class ServedPipeline
     private readonly SharedDeadlines _deadlines;
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _deferredRead = new(1);
+    private readonly SemaphoreSlim _rangeReads = new(MaxRangeReads);
     private volatile bool _isEnding;
     private int _underWay;
     private long _requestBytes;
@@ -96,11 +100,9 @@ internal sealed class ServedPipeline
         }
     }
 
-    private static bool IsLocalGet(PipelinedCall call) => call.Get is { Level: not ReadLevel.Linearizable };
-
     // The store runs a local get on its caller's thread, where a disk read would stall every call of the stream.
-    private static ConfiguredTaskAwaitable YieldIfLocalGet(PipelinedCall call) => Task.CompletedTask.ConfigureAwait(
-        IsLocalGet(call) ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
+    private ConfiguredTaskAwaitable YieldIfLocalGet(PipelinedCall call) => Task.CompletedTask.ConfigureAwait(
+        call.Get is { } get && _api.Reads.IsLocal(get) ? ConfigureAwaitOptions.ForceYielding : default);
 
     private async Task EndAllAsync()
     {
@@ -163,13 +165,21 @@ internal sealed class ServedPipeline
 
     private static bool AreAlikeGets(PipelinedCall one, PipelinedCall other) =>
         one.Get is { } first && other.Get is { } second
-        && first.Group == second.Group && first.Level == second.Level && one.TimeoutMs == other.TimeoutMs;
+        && KeyValueReads.CanShare(first, second) && one.TimeoutMs == other.TimeoutMs;
 
     private async Task AnswerAsync(PipelinedCall call, CancellationToken cancellationToken)
     {
         PipelinedAnswer answer;
+        bool hasTurn = false;
         try
         {
+            if (call.Range is not null)
+            {
+                await _rangeReads.WaitAsync(cancellationToken).ConfigureAwait(false);
+                hasTurn = true;
+                await _answers.WaitForRoomAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+            }
+
             await YieldIfLocalGet(call);
             answer = await _api.AnswerAsync(call, cancellationToken).ConfigureAwait(false);
         }
@@ -186,6 +196,10 @@ internal sealed class ServedPipeline
         }
 
         Answer([call], [answer]);
+        if (hasTurn)
+        {
+            _rangeReads.Release();
+        }
     }
 
     // With a confirmed header these gets were deferred: they are read one page at a time, as the client takes them.
@@ -208,7 +222,7 @@ internal sealed class ServedPipeline
                     .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
-            answers = await _api.AnswerGetsAsync(gets, confirmed, cancellationToken).ConfigureAwait(false);
+            answers = await _api.Reads.AnswerGetsAsync(gets, confirmed, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -287,6 +301,15 @@ internal sealed class ServedPipeline
 
     private void Answer(ReadOnlySpan<PipelinedCall> calls, ReadOnlySpan<PipelinedAnswer> answers)
     {
+        for (int i = 0; i < answers.Length; i++)
+        {
+            if (!calls[i].OmitSessionToken)
+            {
+                PipelinedAnswer each = answers[i];
+                (each.Get?.Header ?? each.Write?.Header ?? each.Txn?.Header ?? each.Range?.Header)?.AddSessionToken();
+            }
+        }
+
         _answers.Add(answers, Volatile.Read(ref _underWay) == 1);
         lock (_lock)
         {

@@ -72,6 +72,10 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     {
         public KeyValueLimits Limits => store.Limits;
 
+        public ReadConsistency DefaultConsistency => store.DefaultConsistency;
+
+        public IKeyValueStore Inner => store;
+
         public ValueTask<KeyValueReadResult> GetAsync(
             ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
             store.GetAsync(key, consistency, cancellationToken);

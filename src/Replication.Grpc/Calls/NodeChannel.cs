@@ -35,7 +35,7 @@ internal sealed class NodeChannel : IDisposable
             CompressionProviders = [new BoundedGzip()],
         });
         (KeyValue, Membership, Health) = (new(_channel), new(_channel), new(_channel));
-        (Log, StateMachine) = (new(_channel), new(_channel));
+        (Log, StateMachine, History, Leases) = (new(_channel), new(_channel), new(_channel), new(_channel));
     }
 
     public Uri Address { get; }
@@ -43,6 +43,10 @@ internal sealed class NodeChannel : IDisposable
     public NodeHttpHandler Http { get; }
 
     public KeyValueClient KeyValue { get; }
+
+    public Api.V1.History.HistoryClient History { get; }
+
+    public Api.V1.Leases.LeasesClient Leases { get; }
 
     public LogClient Log { get; }
 

@@ -49,7 +49,9 @@ internal sealed class EndpointSet : IDisposable
 
         lock (_lock)
         {
-            Endpoint? endpoint = _isDisposed ? null : Find(uri) ?? Add(uri, isConfigured: false);
+            Endpoint? endpoint = _isDisposed
+                ? null
+                : Find(uri) ?? (_options.DiscoverMembers ? Add(uri, isConfigured: false) : null);
             endpoint?.Listed.Record();
             return endpoint;
         }

@@ -18,6 +18,13 @@ internal readonly record struct FailureVerdict(bool MayHaveEntered, bool MayRetr
             return new FailureVerdict(true, kind != CallKind.Write, false);
         }
 
+        if (error is { Reason: RejectReason.StoreError })
+        {
+            bool dependsOnNode = error.StoreError
+                is StoreErrorCode.SessionNotReady or StoreErrorCode.TooStale or StoreErrorCode.TooManyWatchers;
+            return new FailureVerdict(false, dependsOnNode, false);
+        }
+
         if (error is not null)
         {
             // Without a leader to name, the node is cut off or at its connection limit.

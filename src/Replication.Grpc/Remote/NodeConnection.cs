@@ -13,6 +13,7 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
     // The current stream, and retired ones whose calls are still under way.
     private readonly List<CallPipeline> _open = [];
     private CallPipeline? _pipeline;
+    private WatchStream? _watches;
     private bool _isDisposed;
 
     /// <summary>Gets the way for calls that take no part in the stream.</summary>
@@ -39,6 +40,15 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
         }
     }
 
+    /// <summary>Starts a watch on the stream that all watches share; opens a new one if the last has ended.</summary>
+    public WatchStream.Subscription StartWatch(ChangesRequest request)
+    {
+        lock (_lock)
+        {
+            return _watches?.TryStart(request) ?? (_watches = new(Channel, openTimeout, time)).TryStart(request)!;
+        }
+    }
+
     /// <summary>Sends later calls over a new connection. Calls under way finish on the old one.</summary>
     public void Reconnect()
     {
@@ -52,6 +62,7 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
 
             Channel.Http.Reconnect();
             old = _pipeline;
+            _watches = null;
         }
 
         old?.Retire();

@@ -16,7 +16,7 @@ internal enum CallKind
     /// <summary>A write without a request id: again only if it surely entered no log.</summary>
     Write,
 
-    /// <summary>A write with a request id: may always be made again with the same one.</summary>
+    /// <summary>A write that has a request id or is harmless to repeat: may always be made again.</summary>
     SessionWrite,
 }
 
@@ -24,7 +24,9 @@ internal enum CallKind
 internal static class CallKinds
 {
     public static CallKind Of(Kv.ReadConsistency consistency) =>
-        consistency.Level == Kv.ReadLevel.ConsistentPrefix ? CallKind.LocalRead : CallKind.Read;
+        consistency.Level is Kv.ReadLevel.Linearizable or Kv.ReadLevel.LeaseLinearizable
+            ? CallKind.Read
+            : CallKind.LocalRead;
 
     public static CallKind Of(Sessions.RequestId request) => request.IsNone ? CallKind.Write : CallKind.SessionWrite;
 }
@@ -35,6 +37,9 @@ internal readonly record struct RemoteResult<TResponse>
 {
     /// <summary>Gets the response; null if the call failed.</summary>
     public TResponse? Response { get; init; }
+
+    /// <summary>Gets the node that sent the response, or a failure that allows no retry.</summary>
+    public Endpoint? Endpoint { get; init; }
 
     /// <summary>
     /// Gets how the last attempt ended; null if the caller cancelled or the time was up before one ended.

@@ -19,6 +19,10 @@ internal sealed class RemoteCaller(
 
     public bool IsDisposed => endpoints.IsDisposed;
 
+    public bool HasOneEndpoint => endpoints.All.Length == 1;
+
+    public TimeProvider Time => time;
+
     /// <summary>Sends later calls to a leader, if it is ready.</summary>
     public void MoveTo(string leader) => selector.LeaderIs(leader);
 
@@ -28,7 +32,7 @@ internal sealed class RemoteCaller(
     /// <param name="kind">When it may be made again.</param>
     /// <param name="cancellationToken">Ends the call and its attempts.</param>
     public async Task<RemoteResult<TResponse>> CallAsync<TRequest, TResponse>(
-        RemoteMethod<TRequest, TResponse> method,
+        IRemoteMethod<TRequest, TResponse> method,
         TRequest request,
         CallKind kind,
         CancellationToken cancellationToken)
@@ -37,7 +41,7 @@ internal sealed class RemoteCaller(
         long start = time.GetTimestamp();
         RemoteResult<TResponse> result = default;
         bool isPipelined = method.IsPipelined(request);
-        Route route = new(start, Leader: null, WithoutGroup: []);
+        Route route = new(start, Leader: null, Excluded: []);
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
@@ -45,7 +49,7 @@ internal sealed class RemoteCaller(
             TimeSpan left = TimeLeft(start);
             if (endpoint is null || left <= TimeSpan.Zero || cancellationToken.IsCancellationRequested)
             {
-                if (IsGroupUnknown(result.Error, route.WithoutGroup))
+                if (IsGroupUnknown(result.Error, route.Excluded) || HasTooManyWatchers(result.Error))
                 {
                     return result;
                 }
@@ -62,7 +66,7 @@ internal sealed class RemoteCaller(
                 NodeConnection node = endpoint.NextConnection(isPipelined);
                 TResponse response = await method.CallAsync(node, request, isPipelined, options).ConfigureAwait(false);
                 Succeeded(endpoint, kind, method.LeaderOf(response));
-                return new RemoteResult<TResponse> { Response = response };
+                return new RemoteResult<TResponse> { Response = response, Endpoint = endpoint };
             }
             catch (OperationCanceledException)
             {
@@ -73,12 +77,11 @@ internal sealed class RemoteCaller(
             {
                 ReplicationError? error = ErrorDetails.Find(e);
                 FailureVerdict verdict = FailureVerdict.Of(e, error, kind);
-                bool mayHaveEntered = result.MayHaveEntered || verdict.MayHaveEntered;
-                result = new RemoteResult<TResponse> { Failure = e, Error = error, MayHaveEntered = mayHaveEntered };
+                result = Record(result, e, error, verdict);
                 route = Redirect(route, endpoint, error, verdict);
                 if (!verdict.MayRetry)
                 {
-                    return result;
+                    return result with { Endpoint = endpoint };
                 }
 
                 await PauseAsync(attempt, route.Leader is not null, cancellationToken).ConfigureAwait(false);
@@ -86,9 +89,33 @@ internal sealed class RemoteCaller(
         }
 
         bool isExplained = result.Failure is not null
-            && (result.Error?.Reason != RejectReason.UnknownGroup || IsGroupUnknown(result.Error, route.WithoutGroup));
+            && (result.Error?.Reason != RejectReason.UnknownGroup || IsGroupUnknown(result.Error, route.Excluded));
         result = isExplained ? result : result with { Failure = NoResponse(), Error = null };
         return result with { IsCancelled = cancellationToken.IsCancellationRequested };
+    }
+
+    /// <summary>Steers later calls away from a node whose stream has failed.</summary>
+    public void StreamFailed(Endpoint endpoint)
+    {
+        if (!endpoint.IsAvoided)
+        {
+            endpoint.Avoid();
+            selector.Failed(endpoint);
+        }
+    }
+
+    private static bool HasTooManyWatchers(ReplicationError? error) =>
+        error is { StoreError: StoreErrorCode.TooManyWatchers };
+
+    // A store's refusal says more than a later attempt that only ran out of time or reached no node.
+    private static RemoteResult<TResponse> Record<TResponse>(
+        in RemoteResult<TResponse> before, CallException failure, ReplicationError? error, FailureVerdict verdict)
+        where TResponse : class
+    {
+        bool mayHaveEntered = before.MayHaveEntered || verdict.MayHaveEntered;
+        return before.Error is { Reason: RejectReason.StoreError } && error is null && verdict.MayRetry
+            ? before with { MayHaveEntered = mayHaveEntered }
+            : new() { Failure = failure, Error = error, MayHaveEntered = mayHaveEntered };
     }
 
     private TimeSpan TimeLeft(long start) => callTimeout - time.GetElapsedTime(start);
@@ -103,14 +130,14 @@ internal sealed class RemoteCaller(
             return new(route.Leader);
         }
 
-        if (route.WithoutGroup.Length == 0 && selector.TryChoose(isLocal) is { } usual)
+        if (route.Excluded.Length == 0 && selector.TryChoose(isLocal) is { } usual)
         {
             return new(usual);
         }
 
         // The other half of the time is left for the call itself.
         TimeSpan limit = TimeSpan.FromTicks(Math.Max(TimeLeft(route.Start).Ticks / 2, 0));
-        return new(selector.ChooseAsync(isLocal, route.WithoutGroup, limit, cancellationToken));
+        return new(selector.ChooseAsync(isLocal, route.Excluded, limit, cancellationToken));
     }
 
     private void Succeeded(Endpoint endpoint, CallKind kind, NodeHint? leader)
@@ -130,16 +157,17 @@ internal sealed class RemoteCaller(
     /// <summary>Learns from a failure where later attempts should go.</summary>
     private Route Redirect(Route route, Endpoint endpoint, ReplicationError? error, FailureVerdict verdict)
     {
-        if (error is { Reason: RejectReason.UnknownGroup })
+        if (error is { Reason: RejectReason.UnknownGroup } || HasTooManyWatchers(error))
         {
-            return route with { Leader = null, WithoutGroup = [.. route.WithoutGroup, endpoint] };
+            return route with { Leader = null, Excluded = [.. route.Excluded, endpoint] };
         }
 
         if (verdict.IsUnreachable)
         {
             endpoint.Avoid();
         }
-        else if (error?.Reason is RejectReason.Overloaded or RejectReason.InvalidArgument or RejectReason.LogTrimmed)
+        else if (error?.Reason is RejectReason.Overloaded or RejectReason.InvalidArgument or RejectReason.LogTrimmed
+            || (error?.Reason == RejectReason.StoreError && !verdict.MayRetry))
         {
             return route with { Leader = null };
         }
@@ -189,6 +217,6 @@ internal sealed class RemoteCaller(
     /// <summary>What one call has learned about where to go.</summary>
     /// <param name="Start">When the call began.</param>
     /// <param name="Leader">Another node that the last failure named as the leader.</param>
-    /// <param name="WithoutGroup">The nodes that do not host the call's group.</param>
-    private readonly record struct Route(long Start, Endpoint? Leader, Endpoint[] WithoutGroup);
+    /// <param name="Excluded">The nodes that do not host the call's group, or have no room for its watch.</param>
+    private readonly record struct Route(long Start, Endpoint? Leader, Endpoint[] Excluded);
 }

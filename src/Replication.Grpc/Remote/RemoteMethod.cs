@@ -14,25 +14,17 @@ internal sealed class RemoteMethod<TRequest, TResponse>(
     UnaryMethod<TRequest, TResponse> method,
     Func<TResponse, NodeHint?> leaderOf,
     Func<TRequest, PipelinedCall>? wrap = null,
-    Func<PipelinedAnswer, TResponse>? unwrap = null)
+    Func<PipelinedAnswer, TResponse>? unwrap = null) : IRemoteMethod<TRequest, TResponse>
     where TResponse : class
 {
     // Others on the stream would wait behind a larger one.
     private const int PipelinedBytesMax = 64 << 10;
 
-    /// <summary>Finds the leader to be tried next; null for the node that answered, or none.</summary>
     public NodeHint? LeaderOf(TResponse response) => leaderOf(response);
 
-    /// <summary>Gets whether a request goes on the shared stream.</summary>
     public bool IsPipelined(TRequest request) =>
         wrap is not null && request is IMessage message && message.CalculateSize() <= PipelinedBytesMax;
 
-    /// <summary>Makes one attempt.</summary>
-    /// <param name="node">Where.</param>
-    /// <param name="request">The request.</param>
-    /// <param name="isPipelined">The result of <see cref="IsPipelined"/>.</param>
-    /// <param name="options">Time and token.</param>
-    /// <exception cref="CallException">The attempt failed.</exception>
     public async ValueTask<TResponse> CallAsync(
         NodeConnection node, TRequest request, bool isPipelined, CallLimits options) => !isPipelined
         ? await node.Channel.UnaryAsync(method, request, options).ConfigureAwait(false)
@@ -63,6 +55,58 @@ internal static class StoreMethods
 
     public static readonly RemoteMethod<ScanRequest, ScanResponse> Scan =
         new(KeyValueMethods.Scan, static r => r.Header?.Leader);
+
+    public static readonly RemoteMethod<CommitBatchRequest, WriteResponse> CommitBatch = new(
+        static (channel, request, options) => channel.KeyValue.CommitBatchAsync(request, options),
+        static r => r.Header?.Leader, static r => new PipelinedCall { CommitBatch = r }, static a => a.Write);
+
+    public static readonly RemoteMethod<TxnRequest, TxnResponse> Txn = new(
+        static (channel, request, options) => channel.KeyValue.TxnAsync(request, options),
+        static r => r.Header?.Leader, static r => new PipelinedCall { Txn = r }, static a => a.Txn);
+
+    public static readonly RemoteMethod<TxnRequest, TxnResponse> LargeTxn = new(
+        static (channel, request, options) => channel.KeyValue.TxnAsync(request, options),
+        static r => r.Header?.Leader);
+
+    public static readonly RemoteMethod<RangeRequest, ScanResponse> Range = new(
+        static (channel, request, options) => channel.KeyValue.RangeAsync(request, options),
+        static r => r.Header?.Leader, static r => new PipelinedCall { Range = r }, static a => a.Range);
+
+    public static readonly RemoteMethod<RangeRequest, ScanResponse> LargeRange = new(
+        static (channel, request, options) => channel.KeyValue.RangeAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<TxnRequest, TentativeTxnResponse> TentativeTxn = new(
+        static (channel, request, options) => channel.KeyValue.TentativeTxnAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<GetOutcomeRequest, GetOutcomeResponse> GetOutcome = new(
+        static (channel, request, options) => channel.KeyValue.GetOutcomeAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<CompactRequest, CompactResponse> Compact = new(
+        static (channel, request, options) => channel.History.CompactAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<HoldRequest, HoldResponse> Hold = new(
+        static (channel, request, options) => channel.History.HoldAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<GrantLeaseRequest, LeaseResponse> GrantLease = new(
+        static (channel, request, options) => channel.Leases.GrantAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<LeaseRequest, LeaseResponse> KeepAlive = new(
+        static (channel, request, options) => channel.Leases.KeepAliveAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<LeaseRequest, LeaseResponse> RevokeLease = new(
+        static (channel, request, options) => channel.Leases.RevokeAsync(request, options),
+        static _ => null);
+
+    public static readonly RemoteMethod<LeaseRequest, LeaseResponse> GetLease = new(
+        static (channel, request, options) => channel.Leases.GetAsync(request, options),
+        static _ => null);
 
     public static readonly RemoteMethod<OpenSessionRequest, OpenSessionResponse> OpenSession =
         new(KeyValueMethods.OpenSession, static r => r.Header?.Leader);

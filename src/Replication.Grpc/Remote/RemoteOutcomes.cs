@@ -40,6 +40,8 @@ internal static class RemoteOutcomes
             Operations = operations,
             FailedAt = outcome == WriteOutcome.ConditionFailed ? response.FailedAt : -1,
             Failure = (KeyValueFailure)response.Failure,
+            Position = response.Header.Position,
+            Node = new NodeId(response.Header.NodeId),
         };
     }
 
@@ -99,6 +101,13 @@ internal static class RemoteOutcomes
     {
         switch (error?.Reason)
         {
+            case WireReason.StoreError:
+                StoreError code = (StoreError)error.StoreError;
+                throw new KeyValueStoreException(Enum.IsDefined(code) ? code : StoreError.None, detail ?? "")
+                {
+                    AvailableRevision = error.AvailableRevision,
+                    Staleness = error.StalenessKnown ? Durations.FromMs(error.StalenessMs) : null,
+                };
             case WireReason.InvalidArgument:
                 throw new ArgumentException(detail);
             case WireReason.UnknownGroup:
@@ -120,6 +129,7 @@ internal static class RemoteOutcomes
         Reason = reason,
         Leader = new NodeId(error?.Leader?.NodeId ?? 0),
         Id = error?.Position.ToLogId() ?? default,
+        Node = new NodeId(error?.NodeId ?? 0),
         Operations = [],
         FailedAt = -1,
     };

@@ -31,6 +31,10 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
 
     public KeyValueLimits Limits { get; } = new();
 
+    public ReadConsistency DefaultConsistency => ReadConsistency.Linearizable;
+
+    public IKeyValueStore Inner => throw new NotSupportedException("Test revisions on a real host.");
+
     public Exception? Fault { get; set; }
 
     public TimeSpan Uptime => TimeSpan.FromSeconds(90);
@@ -162,7 +166,7 @@ internal sealed class MemoryHost(int node, int leader) : IServedHost, IServedSto
                     Key = Convert.FromHexString(i.Key),
                     Value = i.Value.Value,
                     Version = new LogIndex(i.Value.Version),
-                }), limit));
+                }), limit) with { Level = consistency.Level });
         }
     }
 

@@ -1,0 +1,217 @@
+using System.Runtime.CompilerServices;
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Kv;
+using Replication.Raft.Primitives;
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serves gets, scans and range reads.</summary>
+internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudget budget)
+{
+    // A read that gets share ends with the value that reaches this size.
+    private const int SharedReadMaxBytes = 1 << 20;
+
+    /// <summary>Tells whether one read can serve two gets. Session gets may differ in their tokens.</summary>
+    public static bool CanShare(GetRequest one, GetRequest other) =>
+        one.Group == other.Group && one.Level == other.Level && one.UseDefaultLevel == other.UseDefaultLevel
+        && ((IsPlainSession(one) && IsPlainSession(other)) || Equals(one.Options, other.Options));
+
+    /// <summary>Tells whether the store may run a get on its caller's thread.</summary>
+    public bool IsLocal(GetRequest get) => get.UseDefaultLevel
+        ? calls.StoreOf(get.Group).DefaultConsistency.Level != Kv.ReadLevel.Linearizable
+        : get.Level != ReadLevel.Linearizable;
+
+    /// <summary>Answers gets of one group and level by one read.</summary>
+    /// <param name="gets">The gets.</param>
+    /// <param name="confirmed">The header of an earlier read for these gets, or null. That read has met their level,
+    /// and every later state of this node meets it too, so the leader is not asked again. A snapshot read stays at
+    /// its revision.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The answers to the first gets, in order: at least one, and about 1 MiB at most. Null if the read of
+    /// several keys failed for what may be the fault of one, or does not cover every session token.</returns>
+    /// <exception cref="RpcException">The status with which each call alone would have ended.</exception>
+    public async ValueTask<PipelinedAnswer[]?> AnswerGetsAsync(
+        PipelinedCall[] gets, ResponseHeader? confirmed, CancellationToken cancellationToken)
+    {
+        GetRequest first = gets[0].Get;
+        IServedStore store = calls.StoreOf(first.Group);
+        bool checksTokens = confirmed is null && IsPlainSession(first);
+        ReadConsistency consistency = confirmed switch
+        {
+            { Level: ReadLevel.Snapshot } => ReadConsistency.Snapshot(confirmed.Revision, confirmed.HistoryId),
+            not null => ReadConsistency.ConsistentPrefix,
+            _ when checksTokens => ReadConsistency.Session(),
+            _ => ConsistencyOf(store, first.Group, first.Level, first.Options, first.UseDefaultLevel),
+        };
+        IReadOnlyList<KeyValueReadResult> results;
+        try
+        {
+            results = await budget.RunAsync(
+                store, gets.Map(get => get.Get.Key.Memory), consistency, new(gets[0].Timeout, cancellationToken),
+                static (store, keys, level, token) => store.MultiGetPageAsync(keys, SharedReadMaxBytes, level, token))
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (gets.Length > 1
+            && e is ArgumentException or Errors.StorageCorruptedException or { InnerException: ArgumentException })
+        {
+            return null;
+        }
+        catch (Exception e) when (errors.Explain(e, first.Group, WriteOutcome.Unspecified) is { } explained)
+        {
+            throw explained;
+        }
+
+        if (checksTokens && !CoversTokens(results[0].Position, gets))
+        {
+            return null;
+        }
+
+        ResponseHeader header =
+            confirmed is { Level: ReadLevel.Snapshot } ? confirmed.Clone() : HeaderOf(first.Group, results[0]);
+        if (confirmed is not null)
+        {
+            (header.StalenessKnown, header.StalenessMs) = (confirmed.StalenessKnown, confirmed.StalenessMs);
+            header.Level = confirmed.Level;
+            header.Applied = confirmed.Applied?.Index > results[0].AppliedId.Index.Value
+                ? confirmed.Applied : header.Applied;
+        }
+
+        PipelinedAnswer[] answers = new PipelinedAnswer[results.Count];
+        for (int i = 0; i < answers.Length; i++)
+        {
+            answers[i] = new PipelinedAnswer { Id = gets[i].Id, Get = ResponseOf(results[i], header) };
+        }
+
+        return answers;
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<GetResponse> GetAsync(GetRequest request, CallLimits limits)
+    {
+        IServedStore store = calls.StoreOf(request.Group);
+        ReadConsistency consistency =
+            ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
+        try
+        {
+            KeyValueReadResult result = await budget.RunAsync(
+                store, request.Key.Memory, consistency, limits,
+                static (store, key, level, token) => store.GetAsync(key, level, token)).ConfigureAwait(false);
+            return ResponseOf(result, HeaderOf(request.Group, result));
+        }
+        catch (ArgumentException)
+        {
+            ThrowIfInvalid(request, store.Limits);
+            throw;
+        }
+        catch (Exception e) when (errors.Explain(e, request.Group, WriteOutcome.Unspecified) is { } explained)
+        {
+            throw explained;
+        }
+    }
+
+    public Task<ScanResponse> ScanAsync(ScanRequest request, CallLimits limits) =>
+        calls.RunAsync(request.Group, WriteOutcome.Unspecified, async () =>
+        {
+            IServedStore store = calls.StoreOf(request.Group);
+            ReadConsistency consistency =
+                ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
+            int limit = request.Limit > 0 ? request.Limit : ReadConversions.DefaultLimit;
+            LogId applied = calls.Host!.StatusOf(request.Group).AppliedId;
+            KeyValuePage page = await budget.RunAsync(
+                store, request, consistency, limits, (store, scan, level, token) =>
+                    store.ScanPageAsync(scan.From.Memory, scan.To.Memory, limit, level, token)).ConfigureAwait(false);
+            return ResponseOf(request.Group, page, applied);
+        });
+
+    public Task<ScanResponse> RangeAsync(RangeRequest request, CallLimits limits) =>
+        calls.ReadStoreAsync(request.Group, async _ =>
+        {
+            IServedStore store = calls.StoreOf(request.Group);
+            ReadConsistency consistency =
+                ConsistencyOf(store, request.Group, request.Level, request.Options, request.UseDefaultLevel);
+            KeyValuePage page = await budget.RunAsync(
+                store, (request.Query ?? new()).ToStore(), consistency, limits,
+                static (store, query, level, token) => store.Inner.ReadRangeAsync(query, level, token))
+                .ConfigureAwait(false);
+            return ResponseOf(request.Group, page, applied: default);
+        });
+
+    private static bool IsPlainSession(GetRequest get) =>
+        get is { Level: ReadLevel.Session, UseDefaultLevel: false, Options.SessionTokens.Count: 1 }
+        && get.Options is { Fallbacks.Count: 0, MaxStalenessMs: 0, Revision: 0, HistoryId: 0, Timestamp: 0 };
+
+    // Accepts only the evident case. Otherwise each get goes to the store alone, which waits or explains the failure.
+    private static bool CoversTokens(in StorePosition state, PipelinedCall[] gets)
+    {
+        string? last = null;
+        foreach (PipelinedCall get in gets)
+        {
+            string text = get.Get.Options.SessionTokens[0];
+            if (text == last)
+            {
+                continue;
+            }
+
+            if (state.HistoryId == 0 || !SessionToken.TryParse(last = text, out SessionToken? token))
+            {
+                return false;
+            }
+
+            foreach (StorePosition seen in token.Positions)
+            {
+                if (seen.StoreId == state.StoreId
+                    && (seen.HistoryId != state.HistoryId || seen.Revision > state.Revision))
+                {
+                    return false;
+                }
+            }
+        }
+
+        return true;
+    }
+
+    private static GetResponse ResponseOf(in KeyValueReadResult result, ResponseHeader header) => new()
+    {
+        Header = header,
+        Found = result.Found,
+        Value = ApiConversions.Wrap(result.Value),
+        Version = result.Version.Value,
+        CreateRevision = result.CreateRevision,
+        ModRevision = result.ModRevision,
+        ChangeCount = result.ChangeCount,
+        LeaseId = result.LeaseId,
+    };
+
+    private ScanResponse ResponseOf(string group, KeyValuePage page, LogId applied) => new()
+    {
+        Header = calls.HeaderOf(group, applied, (ReadLevel)page.Level, default).At(page.Position, page.Staleness),
+        Items = { page.Items.Map(ReadConversions.ToApi) },
+        HasMore = page.HasMore,
+        Count = page.Count,
+    };
+
+    private ResponseHeader HeaderOf(string group, in KeyValueReadResult result) =>
+        calls.HeaderOf(group, result.AppliedId, (ReadLevel)result.Level, default).At(result.Position, result.Staleness);
+
+    private ReadConsistency ConsistencyOf(
+        IServedStore store, string group, ReadLevel level, ReadOptions? options, bool useDefault)
+    {
+        try
+        {
+            return !useDefault ? ReadConversions.ConsistencyOf(level, options)
+                : level == default && options is null ? store.DefaultConsistency
+                : throw new ArgumentException("The read sets use_default_level and a level or options. Set only one.");
+        }
+        catch (ArgumentException e)
+        {
+            throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Unspecified, e.Message);
+        }
+    }
+
+    // Repeating the store's check after a failure tells a bad request from an internal error.
+    private void ThrowIfInvalid(GetRequest request, KeyValueLimits limits) => calls.Validate(
+        request.Group, WriteOutcome.Unspecified, () => KeyValueChecks.CheckKey(request.Key.Memory, limits, -1));
+}

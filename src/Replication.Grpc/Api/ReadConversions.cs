@@ -1,0 +1,170 @@
+using Google.Protobuf.Collections;
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Converts read levels, ranges and items. Invalid input causes an <see cref="ArgumentException"/>.</summary>
+internal static class ReadConversions
+{
+    public const int DefaultLimit = 1000;
+    private static readonly ReadOptions NoOptions = new();
+
+    /// <summary>Gets the arguments and fallbacks of a level; null if it has none.</summary>
+    public static ReadOptions? OptionsOf(ReadConsistency consistency)
+    {
+        ReadOptions? options = ArgumentsOf(consistency);
+        for (ReadConsistency? next = consistency.Fallback; next is { } level; next = level.Fallback)
+        {
+            options ??= new();
+            options.Fallbacks.Add(new FallbackLevel { Level = (ReadLevel)level.Level, Options = ArgumentsOf(level) });
+        }
+
+        return options;
+    }
+
+    public static ReadConsistency ConsistencyOf(ReadLevel level, ReadOptions? options)
+    {
+        options ??= NoOptions;
+        ReadConsistency consistency = LevelOf(level, options);
+        for (int i = 0; i < options.Fallbacks.Count; i++)
+        {
+            FallbackLevel next = options.Fallbacks[i];
+            consistency = next.Options?.Fallbacks.Count > 0
+                ? throw new ArgumentException($"Fallback {i} has fallbacks of its own. Put all levels in one list.")
+                : consistency.WithFallback(LevelOf(next.Level, next.Options ?? NoOptions));
+        }
+
+        return consistency;
+    }
+
+    public static SessionToken TokenOf(RepeatedField<string> texts)
+    {
+        if (texts.Count > SessionToken.MaxStores)
+        {
+            throw new ArgumentException(
+                $"The request has {texts.Count} session tokens; the limit is {SessionToken.MaxStores}.");
+        }
+
+        try
+        {
+            SessionToken token = SessionToken.Empty;
+            for (int i = 0; i < texts.Count; i++)
+            {
+                token = token.Merge(SessionToken.Parse(texts[i]));
+            }
+
+            return token;
+        }
+        catch (Exception e) when (e is FormatException or InvalidOperationException)
+        {
+            throw new ArgumentException(e.Message, e);
+        }
+    }
+
+    public static void Add(this RepeatedField<string> texts, SessionToken? token)
+    {
+        if (token is { IsEmpty: false })
+        {
+            texts.Add(token.ToString());
+        }
+    }
+
+    public static KeySelector ToApi(this KeyRange range) =>
+        new() { Start = ApiConversions.Copy(range.From), End = ApiConversions.Copy(range.To) };
+
+    public static KeyRange ToStore(this KeySelector? keys) => keys switch
+    {
+        null => KeyRange.All,
+        { HasKey: false, HasPrefix: false } => new KeyRange(keys.Start.Memory, keys.End.Memory),
+        { Start.IsEmpty: true, End.IsEmpty: true } =>
+            keys.HasKey ? KeyRange.Key(keys.Key.Memory) : KeyRange.Prefix(keys.Prefix.Memory),
+        _ => throw new ArgumentException("The selector has a key or prefix as well as bounds. Give only one of them."),
+    };
+
+    public static RangeRead ToApi(this RangeQuery query)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
+        return new RangeRead
+        {
+            Keys = query.Range.ToApi(),
+            Limit = query.Limit,
+            Reverse = query.Reverse,
+            KeysOnly = query.KeysOnly,
+            CountOnly = query.CountOnly,
+        };
+    }
+
+    public static RangeQuery ToStore(this RangeRead query) => new(query.Keys.ToStore())
+    {
+        Limit = query.Limit == 0 ? DefaultLimit : query.Limit,
+        Reverse = query.Reverse,
+        KeysOnly = query.KeysOnly,
+        CountOnly = query.CountOnly,
+    };
+
+    public static ScanItem ToApi(this KeyValueItem item) => new()
+    {
+        Key = ApiConversions.Wrap(item.Key),
+        Value = ApiConversions.Wrap(item.Value),
+        Version = item.Version.Value,
+        CreateRevision = item.CreateRevision,
+        ModRevision = item.ModRevision,
+        ChangeCount = item.ChangeCount,
+        LeaseId = item.LeaseId,
+    };
+
+    public static KeyValueItem ToStore(this ScanItem item) => new()
+    {
+        Key = item.Key.Memory,
+        Value = item.Value.Memory,
+        Version = new(item.Version),
+        CreateRevision = item.CreateRevision,
+        ModRevision = item.ModRevision,
+        ChangeCount = item.ChangeCount,
+        LeaseId = item.LeaseId,
+    };
+
+    public static KeyValuePage ToStore(this ScanResponse response) => new()
+    {
+        Items = response.Items.Map(ToStore),
+        HasMore = response.HasMore,
+        Count = response.Count,
+        Level = (Kv.ReadLevel)response.Header.Level,
+        Node = new(response.Header.NodeId),
+        Position = response.Header.Position,
+        Staleness = response.Header.Staleness,
+    };
+
+    private static ReadOptions? ArgumentsOf(ReadConsistency level) =>
+        level.Level is not (Kv.ReadLevel.Session or Kv.ReadLevel.BoundedStaleness or Kv.ReadLevel.Snapshot)
+            ? null
+            : new()
+            {
+                SessionTokens = { level.Token },
+                MaxStalenessMs = level.MaxStaleness.TotalMilliseconds,
+                Revision = level.Revision,
+                HistoryId = level.HistoryId,
+                Timestamp = level.Timestamp.Value,
+            };
+
+    private static ReadConsistency LevelOf(ReadLevel level, ReadOptions options) =>
+        (level, options.SessionTokens.Count, options.MaxStalenessMs, options.Revision | options.HistoryId,
+            options.Timestamp) switch
+        {
+            (_, 0, 0, 0, 0) when level.ToStore() is { } plain => plain,
+            (ReadLevel.Eventual, 0, 0, 0, 0) => ReadConsistency.Eventual,
+            (ReadLevel.Session, _, 0, 0, 0) => ReadConsistency.Session(TokenOf(options.SessionTokens)),
+            (ReadLevel.BoundedStaleness, 0, > 0 and var bound, 0, 0) =>
+                ReadConsistency.BoundedStaleness(Durations.FromMs(bound)),
+            (ReadLevel.Snapshot, 0, > 0 and var bound, 0, 0) => ReadConsistency.SnapshotNewest(Durations.FromMs(bound)),
+            (ReadLevel.Snapshot, 0, 0, > 0, 0) => ReadConsistency.Snapshot(options.Revision, options.HistoryId),
+            (ReadLevel.Snapshot, 0, 0, 0, > 0) => ReadConsistency.Snapshot(timestamp: new(options.Timestamp)),
+            _ => throw new ArgumentException(Enum.IsDefined(level)
+                ? $"The read options do not fit level {level}. Session takes session_tokens, BoundedStaleness needs a "
+                    + "positive max_staleness_ms, and Snapshot needs one positive revision, timestamp or "
+                    + "max_staleness_ms. Other levels take none of these."
+                : $"Read level {(int)level} is not supported by this node."),
+        };
+}

@@ -1,0 +1,135 @@
+using System.Collections.Concurrent;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Wire;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>The watches of one <c>WatchMany</c> stream. Each has at most one unconfirmed response.</summary>
+/// <param name="run">Runs a watch until it fails or is canceled, and awaits each send.</param>
+/// <param name="responses">The response stream.</param>
+/// <param name="logger">Receives internal errors.</param>
+/// <param name="ending">Fires when the client has gone or the node stops.</param>
+internal sealed class ServedWatches(
+    Func<ChangesRequest, Func<ChangesResponse, Task>, CancellationToken, Task> run,
+    IServerStreamWriter<WatchEvents> responses, ILogger logger, CancellationToken ending)
+{
+    private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentDictionary<ulong, Watch> _watches = new();
+    private readonly BatchWriter<WatchEvent> _events =
+        new(events => responses.WriteAsync(new() { Events = { events } }, ending), static () => { });
+
+    public async Task ServeAsync(IAsyncStreamReader<WatchCommands> requests, TimeProvider time)
+    {
+        _events.Open();
+        using ITimer heartbeat = time.CreateTimer(_ => SendHeartbeat(), null, HeartbeatInterval, HeartbeatInterval);
+        try
+        {
+            while (await ReadAsync(requests).ConfigureAwait(false))
+            {
+                foreach (WatchCommand command in requests.Current.Commands)
+                {
+                    // Bounds the queue even if a client confirms responses without reading them.
+                    await _events.WaitForRoomAsync().ConfigureAwait(false);
+                    Execute(command);
+                }
+            }
+        }
+        finally
+        {
+            _events.Close();
+            Watch[] open = [.. _watches.Values];
+            Array.ForEach(open, watch => watch.Cancellation.Cancel());
+            await Task.WhenAll(open.Select(watch => watch.Running)).ConfigureAwait(false);
+            await _events.DrainAsync().ConfigureAwait(false);
+        }
+    }
+
+    // A client that hangs up breaks the read before the call's token fires.
+    private async Task<bool> ReadAsync(IAsyncStreamReader<WatchCommands> requests)
+    {
+        try
+        {
+            return await requests.MoveNext(ending).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is not RpcException)
+        {
+            ending.ThrowIfCancellationRequested();
+            throw new RpcException(new Status(StatusCode.Internal, $"The request could not be read: {e.Message}", e));
+        }
+    }
+
+    private void SendHeartbeat()
+    {
+        if (_events.WaitingBytes == 0)
+        {
+            _events.Add([new WatchEvent()]);
+        }
+    }
+
+    private void Execute(WatchCommand command)
+    {
+        _watches.TryGetValue(command.Id, out Watch? watch);
+        switch (command)
+        {
+            case { Next: true }:
+                watch?.Confirmation?.TrySetResult();
+                break;
+            case { Cancel: true }:
+                watch?.Cancellation.Cancel();
+                break;
+            case { Start: { } request, Id: > 0 } when watch is null:
+                _watches[command.Id] = watch = new Watch();
+                watch.Running = RunAsync(command.Id, watch, request);
+                break;
+            default:
+                throw new RpcException(new Status(
+                    StatusCode.InvalidArgument,
+                    $"The command for watch {command.Id} must be next, cancel, or start with a new id above 0."));
+        }
+    }
+
+    private async Task RunAsync(ulong id, Watch watch, ChangesRequest request)
+    {
+        CancellationToken token = watch.Cancellation.Token;
+        try
+        {
+            await run(request, SendAsync, token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (token.IsCancellationRequested)
+        {
+            // The client no longer expects events for it.
+        }
+        catch (RpcException e)
+        {
+            _events.Add([new WatchEvent { Id = id, Failure = ErrorDetails.ToFailure(e) }]);
+        }
+        catch (Exception e)
+        {
+            logger.HandlerFailed("/replication.v1.History/WatchMany", e);
+            const string Message = "The handler failed. See the node's log.";
+            _events.Add([new() { Id = id, Failure = new() { Code = (int)StatusCode.Unknown, Message = Message } }]);
+        }
+
+        _watches.TryRemove(id, out _);
+
+        Task SendAsync(ChangesResponse response)
+        {
+            watch.Confirmation = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _events.Add([new WatchEvent { Id = id, Response = response }]);
+            return watch.Confirmation.Task.WaitAsync(token);
+        }
+    }
+
+    private sealed class Watch
+    {
+        // Has no timer or link, so it needs no disposal.
+        public CancellationTokenSource Cancellation { get; } = new();
+
+        public TaskCompletionSource? Confirmation { get; set; }
+
+        public Task Running { get; set; } = Task.CompletedTask;
+    }
+}

@@ -1,0 +1,115 @@
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+using Operand = Replication.Grpc.Api.V1.TxnCompare.OperandOneofCase;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Converts transactions. Invalid input causes an <see cref="ArgumentException"/>.</summary>
+internal static class TxnConversions
+{
+    /// <summary>Copies a transaction, with its keys and values.</summary>
+    public static TxnRequest ToApi(this KeyValueTransaction transaction, string group, in CommitOptions options) =>
+        new()
+        {
+            Group = group,
+            Conditions = { transaction.Conditions.Map(ToApi) },
+            Then = { transaction.ThenOperations.Map(ToApi) },
+            Otherwise = { transaction.ElseOperations.Map(ToApi) },
+            Request = options.Request.ToApi(),
+            Durability = options.Durability.ToApi(),
+            SessionTokens = { options.Session },
+        };
+
+    public static KeyValueTransaction ToStore(this TxnRequest request) => new KeyValueTransaction()
+        .If(request.Conditions.Map(ToStore)).Then(request.Then.Map(ToStore)).Else(request.Otherwise.Map(ToStore));
+
+    public static DurabilityLevel? ToApi(this WriteDurability durability) => durability.Rule is null ? null
+        : durability == WriteDurability.All ? new() { All = true }
+        : new() { Copies = durability.Rule.ToApi() };
+
+    public static WriteDurability ToStore(this DurabilityLevel? level) =>
+        level is { All: true } ? WriteDurability.All : new(level?.Copies.ToStore());
+
+    public static TxnOpResult ToApi(TxnOperationResult result) => new()
+    {
+        Items = { result.Items.Map(ReadConversions.ToApi) },
+        Count = result.Count,
+        HasMore = result.HasMore,
+        Number = result.Number,
+        LeaseId = result.LeaseId,
+    };
+
+    public static TxnOperationResult ToStore(TxnOpResult result) => new()
+    {
+        Items = result.Items.Map(ReadConversions.ToStore),
+        Count = result.Count,
+        HasMore = result.HasMore,
+        Number = result.Number,
+        LeaseId = result.LeaseId,
+    };
+
+    private static TxnCompare ToApi(TxnCondition condition)
+    {
+        TxnCompare compare = condition.Target switch
+        {
+            TxnTarget.ModRevision => new() { ModRevision = condition.Number },
+            TxnTarget.CreateRevision => new() { CreateRevision = condition.Number },
+            TxnTarget.ChangeCount => new() { ChangeCount = condition.Number },
+            TxnTarget.Lease => new() { LeaseId = condition.Number },
+            _ => new() { Value = ApiConversions.Copy(condition.Bytes) },
+        };
+        compare.Key = ApiConversions.Copy(condition.Key);
+        compare.Operator = (TxnCompare.Types.Operator)condition.Comparison;
+        return compare;
+    }
+
+    private static TxnCondition ToStore(TxnCompare compare)
+    {
+        StoreBytes key = compare.Key.Memory;
+        TxnComparison comparison = (TxnComparison)compare.Operator;
+        return compare.OperandCase switch
+        {
+            Operand.Value => TxnCondition.Value(key, comparison, compare.Value.Memory),
+            Operand.ModRevision => TxnCondition.ModRevision(key, comparison, compare.ModRevision),
+            Operand.CreateRevision => TxnCondition.CreateRevision(key, comparison, compare.CreateRevision),
+            Operand.ChangeCount => TxnCondition.ChangeCount(key, comparison, compare.ChangeCount),
+            Operand.LeaseId => TxnCondition.Lease(key, comparison, compare.LeaseId),
+            _ => throw new ArgumentException(
+                "A condition has no operand. Set value, mod_revision, create_revision, change_count or lease_id."),
+        };
+    }
+
+    private static TxnOp ToApi(TxnOperation operation)
+    {
+        Google.Protobuf.ByteString key = ApiConversions.Copy(operation.Key);
+        Google.Protobuf.ByteString value = ApiConversions.Copy(operation.Value);
+        long ttl = Durations.ToOptionalMs(operation.Ttl, nameof(ttl));
+        RangeRead? query = operation.Query?.ToApi();
+        return operation.Kind switch
+        {
+            TxnOperationKind.Put =>
+                new() { Put = new() { Key = key, Value = value, TtlMs = ttl, LeaseId = operation.LeaseId } },
+            TxnOperationKind.Delete => new() { Delete = key },
+            TxnOperationKind.Increment =>
+                new() { Increment = new() { Key = key, Delta = operation.Delta, TtlMs = ttl } },
+            TxnOperationKind.GetRange => new() { GetRange = query },
+            TxnOperationKind.DeleteRange => new() { DeleteRange = new() { Keys = query!.Keys, Limit = query.Limit } },
+            _ => new() { Get = key },
+        };
+    }
+
+    private static TxnOperation ToStore(TxnOp operation) => operation switch
+    {
+        { Put: { } put } =>
+            TxnOperation.Put(put.Key.Memory, put.Value.Memory, Durations.FromOptionalMs(put.TtlMs), put.LeaseId),
+        { HasGet: true } => TxnOperation.Get(operation.Get.Memory),
+        { HasDelete: true } => TxnOperation.Delete(operation.Delete.Memory),
+        { Increment: { } add } =>
+            TxnOperation.Increment(add.Key.Memory, add.Delta, Durations.FromOptionalMs(add.TtlMs)),
+        { GetRange: { } query } => TxnOperation.GetRange(query.ToStore()),
+        { DeleteRange: { Keys: { } keys, Limit: var limit } } =>
+            TxnOperation.DeleteRange(keys.ToStore(), limit == 0 ? int.MaxValue : limit),
+        _ => throw new ArgumentException(
+            "An operation is empty or unknown. Set get, put, delete, increment, get_range, or delete_range with keys."),
+    };
+}

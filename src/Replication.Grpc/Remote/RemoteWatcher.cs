@@ -1,0 +1,162 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using Google.Protobuf;
+using Grpc.Core;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Kv;
+using Subscription = Replication.Grpc.Remote.WatchStream.Subscription;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>Runs the watches of a store, and resumes each after its last whole batch when its node fails.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
+internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls calls)
+    : IRemoteMethod<ChangesRequest, Subscription>
+{
+    // Progress keeps the resume position of a quiet range within the retained history.
+    private const long MaxProgressMs = 2000;
+
+    // Two bounds of the largest key size fit. A request above the message limit would break the shared stream.
+    private const int MaxRequestBytes = 256 << 10;
+    private static readonly TimeSpan ResumePause = TimeSpan.FromMilliseconds(50);
+
+    // During an outage only this many watches look for a node.
+    private readonly SemaphoreSlim _resuming = new(128);
+
+    public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken token)
+    {
+        ChangesRequest request = query.ToApi(name);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(
+            query.ProgressInterval ?? default, TimeSpan.FromDays(1), nameof(query.ProgressInterval));
+        if (request.CalculateSize() > MaxRequestBytes)
+        {
+            throw new ArgumentException(
+                $"The watch request has {request.CalculateSize()} bytes; the limit is {MaxRequestBytes}. Use shorter "
+                + "range bounds.", nameof(query));
+        }
+
+        // The caller sees every n-th progress notification, or none.
+        long wanted = request.ProgressIntervalMs;
+        long every = wanted == 0 ? long.MaxValue : Math.Max((wanted + MaxProgressMs - 1) / MaxProgressMs, 1);
+        request.ProgressIntervalMs = wanted == 0 ? MaxProgressMs : wanted / every;
+
+        // Otherwise a partitioned node would look like an idle store.
+        request.RequireLeader = true;
+        return RunAsync(request, every, query.RequireLeader, token);
+    }
+
+    /// <summary>Starts a watch on one node and waits for its first response.</summary>
+    public async ValueTask<Subscription> CallAsync(
+        NodeConnection node, ChangesRequest request, bool isPipelined, CallLimits options)
+    {
+        using CancellationTokenSource end = new(options.Timeout ?? Timeout.InfiniteTimeSpan, caller.Time);
+        using CancellationTokenRegistration link = options.CancellationToken.Register(end.Cancel);
+        Subscription watch = node.StartWatch(request);
+        try
+        {
+            return await watch.WaitAsync(end.Token).ConfigureAwait(false) ? watch : throw watch.Failure!;
+        }
+        catch (Exception e)
+        {
+            watch.Dispose();
+            options.CancellationToken.ThrowIfCancellationRequested();
+            throw e as CallException ?? new(StatusCode.DeadlineExceeded, "The deadline of the call has passed.");
+        }
+    }
+
+    private async IAsyncEnumerable<ChangeBatch> RunAsync(
+        ChangesRequest request, long progressEvery, bool requireLeader,
+        [EnumeratorCancellation] CancellationToken token)
+    {
+        // The start fails like any read, so that a wrong address does not look like an idle store.
+        RemoteResult<Subscription> started =
+            await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
+        (StorePosition? position, long quiet) = (null, 0);
+        while (true)
+        {
+            using Subscription watch = started.Response ?? throw calls.ReadFailure(started, token);
+            List<KeyValueChange> changes = [];
+            while (await watch.WaitAsync(token).ConfigureAwait(false))
+            {
+                if (ChangeConversions.Join(changes, watch.Take()) is not { } batch)
+                {
+                    continue;
+                }
+
+                bool isWanted = position is null || changes.Count > 0 || ++quiet >= progressEvery;
+                (position, changes) = (batch.Position, []);
+                if (isWanted)
+                {
+                    quiet = 0;
+                    yield return batch;
+                }
+            }
+
+            if (position is { } last)
+            {
+                request = new(request) { FromRevision = last.Revision + 1, HistoryId = last.HistoryId };
+            }
+
+            await LeaveAsync(started.Endpoint!, watch.Failure!, requireLeader, token).ConfigureAwait(false);
+            started = await ResumeAsync(request, requireLeader, token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Throws if a failure ends the watch. Otherwise prepares to resume it elsewhere.</summary>
+    private async Task LeaveAsync(Endpoint node, CallException failure, bool requireLeader, CancellationToken token)
+    {
+        RemoteResult<Subscription> ended = new() { Failure = failure, Error = ErrorDetails.Find(failure) };
+        bool needsLeader = requireLeader && ended.Error?.Reason is RejectReason.NoQuorum or RejectReason.NotLeader;
+        if (!MayRetry(ended) || (needsLeader && caller.HasOneEndpoint))
+        {
+            throw calls.ReadFailure(ended, token);
+        }
+
+        caller.StreamFailed(node);
+        await Task.Delay(ResumePause, caller.Time, token).ConfigureAwait(false);
+        if (needsLeader)
+        {
+            // A linearizable read fails unless some node has a leader.
+            GetRequest probe = new() { Group = name, Key = ByteString.CopyFrom(0) };
+            await calls.ReadAsync(StoreMethods.Get, probe, CallKind.Read, r => r, token).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<RemoteResult<Subscription>> ResumeAsync(
+        ChangesRequest request, bool requireLeader, CancellationToken token)
+    {
+        if (requireLeader)
+        {
+            return await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
+        }
+
+        await _resuming.WaitAsync(token).ConfigureAwait(false);
+        try
+        {
+            while (true)
+            {
+                RemoteResult<Subscription> result =
+                    await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
+                if (!MayRetry(result) || result.Error?.Reason == RejectReason.UnknownGroup)
+                {
+                    return result;
+                }
+
+                // Includes TooManyWatchers: a node may still count this watch on a broken connection.
+                await Task.Delay(ResumePause * 10, caller.Time, token).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            _resuming.Release();
+        }
+    }
+
+    // An internal error of the node would probably recur at the same revision, so the caller must see it.
+    private bool MayRetry(in RemoteResult<Subscription> result) =>
+        result is { IsCancelled: false, Failure: { } failure } && !caller.IsDisposed
+        && failure is not { IsFromServer: true, StatusCode: StatusCode.Unknown }
+        && FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
+}

@@ -1,0 +1,131 @@
+using Grpc.Core;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>Makes the calls of one store that older nodes may not support, and turns failures into the outcomes and
+/// exceptions of the embedded store.</summary>
+internal sealed class StoreCalls(string name, RemoteCaller caller)
+{
+    // Other calls on the shared stream would wait behind a larger response.
+    private const int MaxPipelinedKeys = 256;
+
+    public async ValueTask<TResult> ReadAsync<TRequest, TResponse, TResult>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
+        CancellationToken token)
+        where TResponse : class
+    {
+        RemoteResult<TResponse> result = await caller.CallAsync(method, request, kind, token).ConfigureAwait(false);
+        return convert(result.Response ?? throw ReadFailure(result, token));
+    }
+
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public async ValueTask<TResult> WriteAsync<TRequest, TResponse, TResult>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
+        CancellationToken token)
+        where TResponse : class
+    {
+        RemoteResult<TResponse> result = await caller.CallAsync(method, request, kind, token).ConfigureAwait(false);
+        if (result.Response is { } response)
+        {
+            return convert(response);
+        }
+
+        KeyValueWriteResult failed = WriteFailure(result, token);
+        throw new WriteFailedException(failed.Outcome, failed.Reason);
+    }
+
+    public ValueTask<KeyValuePage> ReadRangeAsync(RangeQuery query, ReadConsistency level, CancellationToken token)
+    {
+        RangeRequest request = new()
+        {
+            Group = name,
+            Query = query.ToApi(),
+            Level = (Api.V1.ReadLevel)level.Level,
+            Options = ReadConversions.OptionsOf(level),
+            UseDefaultLevel = !level.IsSpecified,
+        };
+        return ReadAsync(
+            IsLarge(request.Query) ? StoreMethods.LargeRange : StoreMethods.Range, request, CallKinds.Of(level),
+            ReadConversions.ToStore, token);
+    }
+
+    public async ValueTask<TransactionResult> CommitAsync(
+        KeyValueTransaction transaction, CommitOptions options, CancellationToken token)
+    {
+        TxnRequest request = transaction.ToApi(name, options);
+        bool isLarge = request.Then.Concat(request.Otherwise).Any(operation => IsLarge(operation.GetRange));
+        RemoteResult<TxnResponse> result = await caller.CallAsync(
+            isLarge ? StoreMethods.LargeTxn : StoreMethods.Txn, request, CallKinds.Of(options.Request), token)
+            .ConfigureAwait(false);
+        if (result.Response is not { } response)
+        {
+            KeyValueWriteResult failed = WriteFailure(result, token);
+            return new TransactionResult
+            {
+                Outcome = failed.Outcome,
+                Reason = failed.Reason,
+                Durability = options.Durability,
+                Node = failed.Node,
+                Leader = failed.Leader,
+            };
+        }
+
+        return new TransactionResult
+        {
+            Outcome = Primitives.WriteOutcome.Committed,
+            Succeeded = response.Succeeded,
+            Results = response.Results.Map(TxnConversions.ToStore),
+            Position = response.Header.Position,
+            Durability = options.Durability,
+            DataCopies = response.DataCopies,
+            Node = new(response.Header.NodeId),
+            Leader = RemoteOutcomes.LeaderOf(response.Header),
+        };
+    }
+
+    public async ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        KeyValueBatch batch, CommitOptions options, CancellationToken token)
+    {
+        CommitBatchRequest request = new()
+        {
+            Batch = new()
+            {
+                Group = name,
+                Request = options.Request.ToApi(),
+                Operations = { batch },
+                TrimResults = true,
+            },
+            Durability = options.Durability.ToApi(),
+            SessionTokens = { options.Session },
+        };
+        RemoteResult<WriteResponse> result = await caller
+            .CallAsync(StoreMethods.CommitBatch, request, CallKinds.Of(options.Request), token).ConfigureAwait(false);
+        KeyValueWriteResult written = result.Response is { } response
+            ? RemoteOutcomes.ToStore(response, request.Batch.Operations.Count)
+            : WriteFailure(result, token);
+        return written with { Durability = options.Durability };
+    }
+
+    public Exception ReadFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
+        where TResponse : class => Unsupported(result) ?? RemoteOutcomes.OfFailedRead(result, name, token);
+
+    private static bool IsLarge(RangeRead? query) => query is { Limit: > MaxPipelinedKeys, CountOnly: false };
+
+    private KeyValueWriteResult WriteFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
+        where TResponse : class =>
+        Unsupported(result) is { } error ? throw error : RemoteOutcomes.OfFailedWrite(result, name, token);
+
+    // Release 0.1 marks an unknown read level only by the text of its error.
+    private KeyValueStoreException? Unsupported<TResponse>(in RemoteResult<TResponse> result)
+        where TResponse : class =>
+        result is { MayHaveEntered: false, Failure: { IsFromServer: true, Status: var status } }
+        && (status.StatusCode == StatusCode.Unimplemented
+            || status.Detail.StartsWith("Read level ", StringComparison.Ordinal))
+            ? new(StoreError.RevisionsUnavailable,
+                $"The node at {result.Endpoint?.Address.Authority} does not support this request to store '{name}' "
+                + $"({status.Detail.TrimEnd('.')}). Upgrade all nodes.")
+            : null;
+}

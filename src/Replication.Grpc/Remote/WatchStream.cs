@@ -1,0 +1,171 @@
+using System.Threading.Channels;
+using Grpc.Core;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Grpc.Wire;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>The client's end of a <c>WatchMany</c> stream. It opens with its first watch, and ends when it has none,
+/// the node falls silent or the channel is disposed. Thread-safe.</summary>
+internal sealed class WatchStream
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<ulong, Subscription> _watches = [];
+    private readonly NodeChannel _channel;
+    private readonly TimeSpan _silenceTimeout;
+    private readonly TimeProvider _time;
+    private readonly BatchWriter<WatchCommand> _commands;
+    private AsyncDuplexStreamingCall<WatchCommands, WatchEvents>? _call;
+    private ulong _lastId;
+    private bool _isOver;
+
+    public WatchStream(NodeChannel channel, TimeSpan silenceTimeout, TimeProvider time)
+    {
+        (_channel, _silenceTimeout, _time) = (channel, silenceTimeout, time);
+
+        // A failed write ends the call, and the reader learns why.
+        _commands = new(all => _call!.RequestStream.WriteAsync(new() { Commands = { all } }), static () => { });
+    }
+
+    /// <summary>Starts a watch; null if this stream has ended. The request must not change afterwards.</summary>
+    public Subscription? TryStart(ChangesRequest request)
+    {
+        lock (_lock)
+        {
+            if (_isOver)
+            {
+                return null;
+            }
+
+            if (++_lastId == 1)
+            {
+                _ = Task.Run(RunAsync);
+            }
+
+            _commands.Add([new WatchCommand { Id = _lastId, Start = request }]);
+            return _watches[_lastId] = new Subscription(this, _lastId);
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        using CancellationTokenSource silence = new(_silenceTimeout, _time);
+        CallAttempt attempt = CallAttempt.Begin(isUnary: false);
+        CallException end = new(StatusCode.Unavailable, "The node ended the stream.");
+        try
+        {
+            _call = _channel.History.WatchMany(cancellationToken: silence.Token);
+            await _call.ResponseHeadersAsync.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+
+            // After a resend, the gRPC client would still write to the connection that refused the request.
+            if (attempt.IsRefused || attempt.WasResent)
+            {
+                await _call.RequestStream.CompleteAsync().ConfigureAwait(false);
+            }
+            else
+            {
+                _commands.Open();
+            }
+
+            while (await _call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
+            {
+                silence.CancelAfter(_silenceTimeout);
+                if (!Dispatch(_call.ResponseStream.Current))
+                {
+                    await _commands.DrainAsync().ConfigureAwait(false);
+                    await _call.RequestStream.CompleteAsync().ConfigureAwait(false);
+                }
+            }
+        }
+        catch (Exception e)
+        {
+            end = attempt.Fail(e, silence.IsCancellationRequested);
+        }
+
+        FailAll(end);
+        _call?.Dispose();
+    }
+
+    /// <returns>False if the stream is idle and should close.</returns>
+    private bool Dispatch(WatchEvents message)
+    {
+        lock (_lock)
+        {
+            foreach (WatchEvent each in message.Events)
+            {
+                _watches.GetValueOrDefault(each.Id)?.Deliver(each);
+                _isOver |= each.Id == 0 && _watches.Count == 0;
+            }
+
+            return !_isOver;
+        }
+    }
+
+    private void FailAll(CallException end)
+    {
+        _commands.Close();
+        lock (_lock)
+        {
+            _isOver = true;
+            foreach (Subscription watch in _watches.Values)
+            {
+                watch.Fail(new CallException(end.Status, end.Trailers) { IsFromServer = end.IsFromServer });
+            }
+
+            _watches.Clear();
+        }
+    }
+
+    /// <summary>One watch on the stream. It buffers one response: the node sends the next when that is read.</summary>
+    internal sealed class Subscription(WatchStream stream, ulong id) : IDisposable
+    {
+        private readonly Channel<ChangesResponse> _responses = Channel.CreateBounded<ChangesResponse>(1);
+
+        private readonly WatchCommand _next = new() { Id = id, Next = true };
+
+        /// <summary>Gets why the watch ended, once <see cref="WaitAsync"/> has returned false.</summary>
+        public CallException? Failure { get; private set; }
+
+        /// <summary>Waits for a response. Returns false if the watch has ended.</summary>
+        public ValueTask<bool> WaitAsync(CancellationToken token) => _responses.Reader.WaitToReadAsync(token);
+
+        /// <summary>Takes the response that <see cref="WaitAsync"/> has found, and asks for the next.</summary>
+        public ChangesResponse Take()
+        {
+            _responses.Reader.TryRead(out ChangesResponse? response);
+            stream._commands.Add([_next]);
+            return response!;
+        }
+
+        public void Deliver(WatchEvent received)
+        {
+            if (received.Failure is { } failure)
+            {
+                Fail(ErrorDetails.ToException(failure));
+            }
+            else if (received.Response is not { } response || !_responses.Writer.TryWrite(response))
+            {
+                Fail(new CallException(StatusCode.Internal, "The node sent an unexpected watch event."));
+            }
+        }
+
+        public void Fail(CallException failure)
+        {
+            Failure ??= failure;
+            _responses.Writer.TryComplete();
+        }
+
+        public void Dispose()
+        {
+            lock (stream._lock)
+            {
+                if (stream._watches.Remove(id))
+                {
+                    stream._commands.Add([new WatchCommand { Id = id, Cancel = true }]);
+                }
+            }
+        }
+    }
+}
