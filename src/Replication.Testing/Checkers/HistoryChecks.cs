@@ -4,6 +4,7 @@ using Replication.Testing.Checkers.Linearizability.Models;
 using Replication.Testing.Checkers.Logs;
 using Replication.Testing.Checkers.Replicas;
 using Replication.Testing.Checkers.Sessions;
+using Replication.Testing.Checkers.Stores;
 using Replication.Testing.Checkers.Transactions;
 using Replication.Testing.Histories;
 
@@ -17,8 +18,8 @@ public sealed class HistoryChecks
         new(StringComparer.Ordinal);
 
     /// <summary>Initializes a new instance of the <see cref="HistoryChecks"/> class, with a check of linearizability
-    /// for each of <see cref="LinearizabilityModels"/>, and "list-append", "rw-register", "session" and
-    /// "replicas".</summary>
+    /// for each of <see cref="LinearizabilityModels"/>, and "list-append", "rw-register", "session", "replicas" and
+    /// the checks of <see cref="StoreCheck"/>.</summary>
     /// <remarks>
     /// The consistency of "list-append" and "rw-register" is one of <see cref="TransactionCheck.Models"/>. That of
     /// "session", and besides linearizable that of "register" and "cas-register", is causal, consistent-prefix,
@@ -35,6 +36,7 @@ public sealed class HistoryChecks
 
         TransactionCheck.AddTo(this);
         SessionCheck.AddTo(this);
+        StoreCheck.AddTo(this);
         Add("replicas", (history, options) => options.Consistency is null or "convergence"
             ? ReplicaCheck.Convergence(history)
             : throw Unknown("replicas", "convergence", options));
