@@ -1,9 +1,7 @@
-using System.Numerics;
 using Replication.Faster;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Lifetime;
-using Replication.Sessions;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
@@ -12,18 +10,15 @@ using Replication.Transport.InMemory;
 namespace Replication;
 
 /// <summary>A store on its own single node, for console programs and tests. It opens no port. Thread-safe.</summary>
-public sealed class LocalStore : IKeyValueStore, IAsyncDisposable
+public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
 {
     private const string DefaultName = "kv";
-    private readonly KeyValueStore _store;
 
-    private LocalStore(ReplicaHost host, string name) => (Host, _store) = (host, host.KeyValueStore(name));
+    private LocalStore(ReplicaHost host, string name)
+        : base(host.KeyValueStore(name)) => Host = host;
 
     /// <summary>Gets the node, which can create further stores and logs.</summary>
     public ReplicaHost Host { get; }
-
-    /// <inheritdoc/>
-    public string Name => _store.Name;
 
     /// <summary>Opens a durable store, and creates it if the directory is empty or missing.</summary>
     /// <param name="directory">The data directory.</param>
@@ -33,80 +28,48 @@ public sealed class LocalStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="Errors.DataDirectoryException">The directory is in use, holds other files or belongs to a
     /// cluster.</exception>
     public static Task<LocalStore> OpenAsync(
-        string directory, string name = DefaultName, CancellationToken cancellationToken = default)
+        string directory, string name = DefaultName, CancellationToken cancellationToken = default) =>
+        OpenAsync(directory, new KeyValueStoreOptions(), name, cancellationToken);
+
+    /// <summary>Opens or creates a durable store, with the given settings.</summary>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
+    /// <exception cref="Errors.DataDirectoryException">The directory cannot be used.</exception>
+    public static Task<LocalStore> OpenAsync(
+        string directory, KeyValueStoreOptions options, string name = DefaultName,
+        CancellationToken cancellationToken = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(directory);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        return StartAsync(new PhysicalFileSystem(directory), new FasterRecordLogFactory(), name, cancellationToken);
+        return StartAsync(
+            new PhysicalFileSystem(directory), new FasterRecordLogFactory(), name, Checked(options), cancellationToken);
     }
 
     /// <summary>Creates an empty store in memory. Above the disk it runs the same code as any other store.</summary>
     /// <param name="cancellationToken">Stops the start.</param>
     /// <returns>The store. Dispose it to stop its threads.</returns>
     public static Task<LocalStore> CreateInMemoryAsync(CancellationToken cancellationToken = default) =>
-        StartAsync(new InMemoryFileSystem(), new SegmentRecordLogFactory(), DefaultName, cancellationToken);
+        CreateInMemoryAsync(new KeyValueStoreOptions(), cancellationToken);
 
-    /// <inheritdoc/>
-    public ValueTask<KeyValueReadResult> GetAsync(
-        ReadOnlyMemory<byte> key, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default) =>
-        _store.GetAsync(key, consistency, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValuePage> ScanPageAsync(
-        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default) =>
-        _store.ScanPageAsync(from, to, limit, consistency, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> PutAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        _store.PutAsync(key, value, request, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> DeleteAsync(
-        ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
-        _store.DeleteAsync(key, request, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value,
-        RequestId request = default, CancellationToken cancellationToken = default) =>
-        _store.CompareAndSetAsync(key, expected, value, request, cancellationToken);
-
-    /// <inheritdoc cref="IKeyValueStore.CompareAndSetAsync{TByte}"/>
-    public ValueTask<KeyValueWriteResult> CompareAndSetAsync<TByte>(
-        ReadOnlyMemory<byte> key, TByte[]? expected, ReadOnlyMemory<byte> value, RequestId request = default,
-        CancellationToken cancellationToken = default)
-        where TByte : struct, IBinaryInteger<byte> =>
-        _store.CompareAndSetAsync(key, expected, value, request, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> AppendAsync(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
-        CancellationToken cancellationToken = default) =>
-        _store.AppendAsync(key, suffix, request, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<KeyValueWriteResult> WriteAsync(
-        KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
-        _store.WriteAsync(batch, request, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<ClientSession> OpenSessionAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _store.OpenSessionAsync(timeout, cancellationToken);
-
-    /// <inheritdoc/>
-    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
-        _store.CloseSessionAsync(session, cancellationToken);
+    /// <summary>Creates an empty store in memory, with the given settings.</summary>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
+    public static Task<LocalStore> CreateInMemoryAsync(
+        KeyValueStoreOptions options, CancellationToken cancellationToken = default) =>
+        StartAsync(
+            new InMemoryFileSystem(), new SegmentRecordLogFactory(), DefaultName, Checked(options), cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => Host.DisposeAsync();
 
+    private static KeyValueStoreOptions Checked(KeyValueStoreOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        string problems = string.Join(' ', options.Problems(nameof(options)));
+        return problems.Length == 0 ? options : throw new ArgumentException(problems, nameof(options));
+    }
+
     private static async Task<LocalStore> StartAsync(
-        IFileSystem files, IRecordLogFactory records, string name, CancellationToken cancellationToken)
+        IFileSystem files, IRecordLogFactory records, string name, KeyValueStoreOptions options,
+        CancellationToken cancellationToken)
     {
         StandaloneNode.EnsureInitialized(files);
         ReplicaHostDefinition definition = new()
@@ -117,6 +80,7 @@ public sealed class LocalStore : IKeyValueStore, IAsyncDisposable
             Transport = new InMemoryNetwork().CreateTransport(StandaloneNode.Id),
             KeyValueStores = { name },
         };
+        definition.Options.StoreOverrides[name] = options;
         ReplicaHost host = await ReplicaHost.StartAsync(definition, cancellationToken).ConfigureAwait(false);
         try
         {

@@ -1,13 +1,48 @@
-using System.Runtime.CompilerServices;
 using Replication.Kv;
 using static Replication.ValueFormats;
 
 namespace Replication;
 
-/// <summary>String keys, encoded as UTF-8, and enumeration. Writes throw unless they commit.</summary>
+/// <summary>String keys, encoded as UTF-8. Writes throw unless they commit.</summary>
 public static class KeyValueExtensions
 {
-    private const int PageSize = 1000;
+    /// <summary>Sets a key, and returns the revision and session token of the write.</summary>
+    /// <param name="store">The store.</param>
+    /// <param name="key">The key. It loses any earlier lease or time to live.</param>
+    /// <param name="value">A string or bytes.</param>
+    /// <param name="ttl">Deletes the key after this time, from 1 s to 365 days.</param>
+    /// <param name="leaseId">Attaches the key to an existing lease instead.</param>
+    /// <param name="durability">Where the write must be flushed before it is acknowledged.</param>
+    /// <param name="cancellationToken">Ends the wait, but does not undo the write.</param>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static async Task<TransactionResult> PutAsync(
+        this IKeyValueStore store, string key, StoreBytes value, TimeSpan? ttl = null, long leaseId = 0,
+        WriteDurability durability = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        CommitOptions options = new() { Durability = durability };
+        if (ttl is not null || leaseId != 0)
+        {
+            return await store.RunAsync(TxnOperation.Put(Encode(key), value, ttl, leaseId), options, cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        // Unlike a transaction, a batch also works on a store without revisions.
+        KeyValueWriteResult result = await store
+            .CommitBatchAsync(new KeyValueBatch(1).Put(Encode(key), value.Memory), options, cancellationToken)
+            .ConfigureAwait(false);
+        return new TransactionResult
+        {
+            Outcome = result.EnsureCommitted().Outcome,
+            Succeeded = true,
+            Results = [new()],
+            Position = result.Position,
+            Durability = result.Durability,
+            DataCopies = result.DataCopies,
+            Node = result.Node,
+            Leader = result.Leader,
+        };
+    }
 
     /// <summary>Sets a key to a binary value.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
@@ -25,6 +60,20 @@ public static class KeyValueExtensions
         this IKeyValueStore store, string key, string value, CancellationToken cancellationToken = default) =>
         store.PutBytesAsync(key, Encode(value), cancellationToken);
 
+    /// <summary>Sets a key to a binary value with a time to live, from 1 s to 365 days.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static Task PutBytesAsync(
+        this IKeyValueStore store, string key, ReadOnlyMemory<byte> value, TimeSpan ttl,
+        CancellationToken cancellationToken = default) =>
+        store.PutAsync(key, value, ttl, cancellationToken: cancellationToken);
+
+    /// <summary>Sets a key to a UTF-8 string with a time to live, from 1 s to 365 days.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static Task PutStringAsync(
+        this IKeyValueStore store, string key, string value, TimeSpan ttl,
+        CancellationToken cancellationToken = default) =>
+        store.PutAsync(key, Encode(value), ttl, cancellationToken: cancellationToken);
+
     /// <summary>Removes a key, and returns whether it existed.</summary>
     /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
     public static async Task<bool> DeleteAsync(
@@ -36,10 +85,19 @@ public static class KeyValueExtensions
         return result.EnsureCommitted().Operations[0].Found;
     }
 
-    /// <summary>Reads a binary value linearizably. Returns null if the key is absent.</summary>
+    /// <summary>Reads a key with its revisions, the level served and a session token.</summary>
+    public static ValueTask<KeyValueReadResult> GetAsync(
+        this IKeyValueReader reader, string key, ReadConsistency consistency = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(reader);
+        return reader.GetAsync(Encode(key), consistency, cancellationToken);
+    }
+
+    /// <summary>Reads a binary value at the default level. Returns null if the key is absent.</summary>
     public static Task<byte[]?> GetBytesAsync(
         this IKeyValueReader reader, string key, CancellationToken cancellationToken = default) =>
-        reader.GetBytesAsync(key, ReadConsistency.Linearizable, cancellationToken);
+        reader.GetBytesAsync(key, consistency: default, cancellationToken);
 
     /// <summary>Reads a binary value at a consistency level. Returns null if the key is absent.</summary>
     public static Task<byte[]?> GetBytesAsync(
@@ -47,11 +105,11 @@ public static class KeyValueExtensions
         CancellationToken cancellationToken = default) =>
         reader.GetDecodedAsync(key, static value => value.ToArray(), consistency, cancellationToken);
 
-    /// <summary>Reads a UTF-8 string linearizably. Returns null if the key is absent.</summary>
+    /// <summary>Reads a UTF-8 string at the default level. Returns null if the key is absent.</summary>
     /// <exception cref="System.Text.DecoderFallbackException">The value is not valid UTF-8.</exception>
     public static Task<string?> GetStringAsync(
         this IKeyValueReader reader, string key, CancellationToken cancellationToken = default) =>
-        reader.GetStringAsync(key, ReadConsistency.Linearizable, cancellationToken);
+        reader.GetStringAsync(key, consistency: default, cancellationToken);
 
     /// <summary>Reads a UTF-8 string at a consistency level. Returns null if the key is absent.</summary>
     /// <exception cref="System.Text.DecoderFallbackException">The value is not valid UTF-8.</exception>
@@ -60,46 +118,14 @@ public static class KeyValueExtensions
         CancellationToken cancellationToken = default) =>
         reader.GetDecodedAsync(key, Decode, consistency, cancellationToken);
 
-    /// <summary>Enumerates the keys that start with a prefix, in order of their bytes.</summary>
-    /// <remarks>Each page is read from its own state, so concurrent writes may be seen in part.</remarks>
-    public static IAsyncEnumerable<KeyValueItem> EnumerateAsync(
-        this IKeyValueReader reader, string prefix = "", ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
-    {
-        // UTF-8 never contains 0xFF, so the last byte cannot overflow.
-        byte[] from = Encode(prefix);
-        byte[] to = from is [.. var head, var last] ? [.. head, (byte)(last + 1)] : [];
-        return reader.EnumerateAsync(from, to, consistency, cancellationToken);
-    }
+    /// <summary>Decodes the key as UTF-8.</summary>
+    public static string KeyAsString(this KeyValueItem item) => Decode(item.Key);
 
-    /// <summary>Enumerates the keys from <paramref name="from"/> (included) to <paramref name="to"/> (excluded; empty
-    /// for no end), in order of their bytes.</summary>
-    /// <remarks>Each page is read from its own state, so concurrent writes may be seen in part.</remarks>
-    public static async IAsyncEnumerable<KeyValueItem> EnumerateAsync(
-        this IKeyValueReader reader, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to,
-        ReadConsistency consistency = default, [EnumeratorCancellation] CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(reader);
-        KeyValuePage page;
-        do
-        {
-            page = await reader.ScanPageAsync(from, to, PageSize, consistency, cancellationToken).ConfigureAwait(false);
-            if (page is { HasMore: true, Items.Count: 0 })
-            {
-                throw new InvalidOperationException(
-                    $"{reader.GetType()} returned an empty page with HasMore set, so the scan cannot continue.");
-            }
+    /// <summary>Decodes the value as UTF-8.</summary>
+    public static string ValueAsString(this KeyValueItem item) => Decode(item.Value);
 
-            foreach (KeyValueItem item in page.Items)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                yield return item;
-            }
-
-            from = page.NextFrom;
-        }
-        while (page.HasMore);
-    }
+    /// <summary>Decodes the value as UTF-8. Returns null if the key is absent.</summary>
+    public static string? ValueAsString(this KeyValueReadResult result) => result.Found ? Decode(result.Value) : null;
 
     internal static async Task<T?> GetDecodedAsync<T>(
         this IKeyValueReader reader, string key, Func<ReadOnlyMemory<byte>, T> decode, ReadConsistency consistency,

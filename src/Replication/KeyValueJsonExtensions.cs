@@ -25,11 +25,39 @@ public static class KeyValueJsonExtensions
         CancellationToken cancellationToken = default) =>
         store.PutBytesAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
 
-    /// <summary>Reads a JSON value linearizably. Returns the default if the key is absent.</summary>
+    /// <summary>Sets a key to a JSON value with a time to live, from 1 s to 365 days.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static Task PutJsonAsync<T>(
+        this IKeyValueStore store, string key, T value, TimeSpan ttl, CancellationToken cancellationToken = default) =>
+        store.PutJsonAsync(key, value, Json<T>(), ttl, cancellationToken);
+
+    /// <summary>Sets a key to a JSON value with the given metadata and a time to live.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static Task PutJsonAsync<T>(
+        this IKeyValueStore store, string key, T value, JsonTypeInfo<T> typeInfo, TimeSpan ttl,
+        CancellationToken cancellationToken = default) =>
+        store.PutBytesAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), ttl, cancellationToken);
+
+    /// <inheritdoc cref="KeyValueTransactionExtensions.UpdateAsync"/>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static Task<T?> UpdateJsonAsync<T>(
+        this IKeyValueStore store, string key, Func<T?, T?> update, CancellationToken cancellationToken = default) =>
+        store.UpdateJsonAsync(key, update, Json<T>(), cancellationToken);
+
+    /// <inheritdoc cref="KeyValueTransactionExtensions.UpdateAsync"/>
+    public static Task<T?> UpdateJsonAsync<T>(
+        this IKeyValueStore store, string key, Func<T?, T?> update, JsonTypeInfo<T> typeInfo,
+        CancellationToken cancellationToken = default) =>
+        store.UpdateDecodedAsync(
+            key, update, bytes => JsonSerializer.Deserialize(bytes.Span, typeInfo),
+            value => JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
+
+    /// <summary>Reads a JSON value at the default level. Returns the default if the key is absent.</summary>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
     public static Task<T?> GetJsonAsync<T>(
         this IKeyValueReader reader, string key, CancellationToken cancellationToken = default) =>
-        reader.GetJsonAsync<T>(key, ReadConsistency.Linearizable, cancellationToken);
+        reader.GetJsonAsync<T>(key, consistency: default, cancellationToken);
 
     /// <summary>Reads a JSON value at a consistency level. Returns the default if the key is absent.</summary>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
@@ -46,7 +74,7 @@ public static class KeyValueJsonExtensions
             key, value => JsonSerializer.Deserialize(value.Span, typeInfo), consistency, cancellationToken);
 
     /// <summary>Enumerates the keys that start with a prefix, with their JSON values.</summary>
-    /// <remarks>Each page is read from its own state, so concurrent writes may be seen in part.</remarks>
+    /// <remarks>All keys come from one revision, if the store has revisions.</remarks>
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
     public static IAsyncEnumerable<KeyValuePair<string, T?>> EnumerateJsonAsync<T>(
         this IKeyValueReader reader, string prefix = "", ReadConsistency consistency = default,

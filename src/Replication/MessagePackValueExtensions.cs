@@ -22,10 +22,16 @@ public static class MessagePackValueExtensions
         this IKeyValueStore store, string key, T value, CancellationToken cancellationToken = default) =>
         store.PutBytesAsync(key, Serialize(value), cancellationToken);
 
-    /// <summary>Reads a MessagePack value linearizably. Returns the default if the key is absent.</summary>
+    /// <summary>Sets a key to a MessagePack value with a time to live, from 1 s to 365 days.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    public static Task PutMessagePackAsync<T>(
+        this IKeyValueStore store, string key, T value, TimeSpan ttl, CancellationToken cancellationToken = default) =>
+        store.PutBytesAsync(key, Serialize(value), ttl, cancellationToken);
+
+    /// <summary>Reads a MessagePack value at the default level. Returns the default if the key is absent.</summary>
     public static Task<T?> GetMessagePackAsync<T>(
         this IKeyValueReader reader, string key, CancellationToken cancellationToken = default) =>
-        reader.GetMessagePackAsync<T>(key, ReadConsistency.Linearizable, cancellationToken);
+        reader.GetMessagePackAsync<T>(key, consistency: default, cancellationToken);
 
     /// <summary>Reads a MessagePack value at a consistency level. Returns the default if the key is absent.</summary>
     public static Task<T?> GetMessagePackAsync<T>(

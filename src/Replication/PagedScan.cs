@@ -1,0 +1,101 @@
+using System.Runtime.CompilerServices;
+using Replication.Kv;
+
+namespace Replication;
+
+/// <summary>Reads all pages of a range, at the revision of the first page if the store has revisions.</summary>
+internal sealed class PagedScan(IKeyValueReader reader, TimeProvider time)
+{
+    /// <summary>Returns null if the reader does not support range queries.</summary>
+    public static async ValueTask<KeyValuePage?> TryReadRangeAsync(
+        IKeyValueReader reader, RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return reader is IKeyValueHistory history
+                ? await history.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false)
+                : null;
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.RevisionsUnavailable)
+        {
+            return null;
+        }
+    }
+
+    public async IAsyncEnumerable<KeyValuePage> ReadAsync(
+        RangeQuery query, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        HistoryHold? hold = null;
+        try
+        {
+            while (await ReadPageAsync(query, consistency, cancellationToken).ConfigureAwait(false) is { } page)
+            {
+                if (hold is null && page is { HasMore: true, Revision: > 0 } && reader is IKeyValueHistory history)
+                {
+                    consistency = ReadConsistency.Snapshot(page.Revision, page.Position.HistoryId);
+                    hold = new HistoryHold(history, page.Revision, time);
+                }
+
+                hold?.RenewIfDue();
+                yield return page;
+                if (!page.HasMore)
+                {
+                    yield break;
+                }
+
+                query = page.Items is [.., var last]
+                    ? query.ContinueAfter(last.Key)
+                    : throw new InvalidOperationException(
+                        $"{reader.GetType()} returned an empty page with HasMore set, so the scan cannot continue.");
+            }
+
+            await foreach (KeyValuePage page in
+                EmulateReverseAsync(query, consistency, cancellationToken).ConfigureAwait(false))
+            {
+                yield return page;
+            }
+        }
+        finally
+        {
+            await (hold?.ReleaseAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Returns null if the query is a reverse scan and the reader has none.</summary>
+    private async ValueTask<KeyValuePage?> ReadPageAsync(
+        RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        KeyValuePage? page = query.Reverse || query.KeysOnly
+            ? await TryReadRangeAsync(reader, query, consistency, cancellationToken).ConfigureAwait(false)
+            : null;
+        if (page is not null || query.Reverse)
+        {
+            return page;
+        }
+
+        page = await reader.ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)
+            .ConfigureAwait(false);
+        return query.KeysOnly
+            ? page with { Items = [.. page.Items.Select(item => item with { Value = default })] }
+            : page;
+    }
+
+    /// <summary>Finds the page boundaries in a forward pass, then reads the pages again from the last.</summary>
+    private async IAsyncEnumerable<KeyValuePage> EmulateReverseAsync(
+        RangeQuery query, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        query = query with { Reverse = false };
+        List<ReadOnlyMemory<byte>> inner = await ReadAsync(query, consistency, cancellationToken)
+            .Where(page => page.HasMore).Select(page => page.NextFrom)
+            .ToListAsync(cancellationToken).ConfigureAwait(false);
+        ReadOnlyMemory<byte>[] bounds = [query.Range.From, .. inner, query.Range.To];
+        for (int i = inner.Count; i >= 0; i--)
+        {
+            RangeQuery part = query with { Range = new(bounds[i], bounds[i + 1]) };
+            List<KeyValuePage> pages = await ReadAsync(part, consistency, cancellationToken)
+                .ToListAsync(cancellationToken).ConfigureAwait(false);
+            KeyValueItem[] items = [.. pages.SelectMany(page => page.Items).Reverse()];
+            yield return pages[0] with { Items = items, HasMore = i > 0 };
+        }
+    }
+}

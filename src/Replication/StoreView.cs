@@ -1,0 +1,143 @@
+using Replication.Kv;
+using Replication.Sessions;
+
+namespace Replication;
+
+/// <summary>Applies a default read level, a durability level or a session to the calls on a store.</summary>
+internal sealed class StoreView(IKeyValueStore store) : DelegatingKeyValueStore(store)
+{
+    public ReadConsistency Consistency { get; init; }
+
+    public WriteDurability Durability { get; init; }
+
+    /// <summary>Gets the function that finds the session of a call, if it has one.</summary>
+    public Func<StoreSession?> Session { get; init; } = () => null;
+
+    public override ValueTask<KeyValueReadResult> GetAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(
+            consistency, level => base.GetAsync(key, level, cancellationToken), read => (read.Level, read.Position));
+
+    public override ValueTask<KeyValuePage> ScanPageAsync(
+        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
+        CancellationToken cancellationToken) =>
+        ReadAsync(consistency, level => base.ScanPageAsync(from, to, limit, level, cancellationToken), Describe);
+
+    public override ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(consistency, level => base.ReadRangeAsync(query, level, cancellationToken), Describe);
+
+    public override async ValueTask<ChangeBatch> ReadChangesAsync(
+        ChangeQuery query, CancellationToken cancellationToken) =>
+        Observe(await base.ReadChangesAsync(query, cancellationToken).ConfigureAwait(false));
+
+    public override IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken) =>
+        base.WatchAsync(query, cancellationToken).Select(Observe);
+
+    public override ValueTask<KeyValueWriteResult> PutAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request, CancellationToken cancellationToken) =>
+        WriteAsync(new KeyValueBatch(1).Put(key, value), request, cancellationToken);
+
+    public override ValueTask<KeyValueWriteResult> DeleteAsync(
+        ReadOnlyMemory<byte> key, RequestId request, CancellationToken cancellationToken) =>
+        WriteAsync(new KeyValueBatch(1).Delete(key), request, cancellationToken);
+
+    public override ValueTask<KeyValueWriteResult> CompareAndSetAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value, RequestId request,
+        CancellationToken cancellationToken) =>
+        WriteAsync(new KeyValueBatch(2).RequireValue(key, expected).Put(key, value), request, cancellationToken);
+
+    public override ValueTask<KeyValueWriteResult> AppendAsync(
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request,
+        CancellationToken cancellationToken) =>
+        WriteAsync(new KeyValueBatch(1).Append(key, suffix), request, cancellationToken);
+
+    public override ValueTask<KeyValueWriteResult> WriteAsync(
+        KeyValueBatch batch, RequestId request, CancellationToken cancellationToken) =>
+        CommitBatchAsync(batch, new CommitOptions { Request = request }, cancellationToken);
+
+    public override ValueTask<KeyValueWriteResult> CommitBatchAsync(
+        KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken) =>
+        SendAsync(options, all => base.CommitBatchAsync(batch, all, cancellationToken), result => result.Position);
+
+    public override ValueTask<TransactionResult> CommitAsync(
+        KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken) =>
+        SendAsync(options, all => base.CommitAsync(transaction, all, cancellationToken), result => result.Position);
+
+    public override async ValueTask<TentativeOutcome> GetOutcomeAsync(
+        TentativeWrite write, CancellationToken cancellationToken)
+    {
+        TentativeOutcome outcome = await base.GetOutcomeAsync(write, cancellationToken).ConfigureAwait(false);
+        Session()?.Observe(outcome.Position, isWrite: true);
+        return outcome;
+    }
+
+    private static (ReadLevel, StorePosition) Describe(KeyValuePage page) => (page.Level, page.Position);
+
+    private static bool RefusesToken(KeyValueStoreException error) => error.Error
+        is StoreError.SessionLost or StoreError.TokenForeign or StoreError.FutureRevision or StoreError.FutureTimestamp;
+
+    private ChangeBatch Observe(ChangeBatch batch)
+    {
+        Session()?.Observe(batch.Position);
+        return batch;
+    }
+
+    private async ValueTask<T> ReadAsync<T>(
+        ReadConsistency level, Func<ReadConsistency, ValueTask<T>> read,
+        Func<T, (ReadLevel Level, StorePosition Position)> describe)
+    {
+        level = level.IsSpecified ? level : Consistency;
+        if (Session() is not { } session)
+        {
+            return await read(level).ConfigureAwait(false);
+        }
+
+        level = level.IsSpecified ? level.WithToken(session.Token) : ReadConsistency.Session(session.Token);
+        try
+        {
+            T result = await read(level).ConfigureAwait(false);
+            (ReadLevel served, StorePosition position) = describe(result);
+            if (served != ReadLevel.Session || (position.HistoryId != 0 && !session.IsFull))
+            {
+                session.Observe(position);
+                return result;
+            }
+        }
+        catch (KeyValueStoreException error) when (level.Level != ReadLevel.Snapshot && RefusesToken(error))
+        {
+            session.Refusal = error;
+            throw;
+        }
+        catch (KeyValueStoreException error)
+            when (level.Level == ReadLevel.Session && error.Error == StoreError.RevisionsUnavailable)
+        {
+            // Handled below.
+        }
+
+        // The token cannot record writes to this store, so only a linearizable read is sure to see them.
+        return await ReadAsync(ReadConsistency.Linearizable, read, describe).ConfigureAwait(false);
+    }
+
+    private async ValueTask<T> SendAsync<T>(
+        CommitOptions options, Func<CommitOptions, ValueTask<T>> write, Func<T, StorePosition> positionOf)
+    {
+        StoreSession? session = Session();
+        options = options.Durability == default ? options with { Durability = Durability } : options;
+
+        // A retry with a request id must repeat the same command, but the token may have advanced by then.
+        SessionToken token = session is not null && options.Request.IsNone ? session.Token : SessionToken.Empty;
+        options = token.IsEmpty ? options : options with { Session = options.Session?.Merge(token) ?? token };
+        try
+        {
+            T result = await write(options).ConfigureAwait(false);
+            session?.Observe(positionOf(result), isWrite: true);
+            return result;
+        }
+        catch (KeyValueStoreException error) when (!token.IsEmpty && RefusesToken(error))
+        {
+            session!.Refusal = error;
+            throw;
+        }
+    }
+}
