@@ -9,10 +9,15 @@ builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replicatio
 // end
 builder.Services.AddHostedService<LeaderWorker>();
 
+// snippet: sessions
+builder.Services.AddReplicationSessions(builder.Configuration.GetSection("Sessions"));
+
 var app = builder.Build();
+app.UseReplicationSessions();
 app.MapPut("/orders/{id}", (string id, Order order, IKeyValueStore store) => store.PutJsonAsync(id, order));
 app.MapGet("/orders/{id}", async (string id, IKeyValueStore store) =>
     await store.GetJsonAsync<Order>(id) is { } order ? Results.Ok(order) : Results.NotFound());
+// end
 app.MapGet("/orders", (IKeyValueReader store) => store.EnumerateJsonAsync<Order>(""));
 app.MapGet("/events", ([FromKeyedServices("events")] IReplicatedLog log) =>
     log.ReadAsync(1).Select(record => record.ReadJson<string>()));

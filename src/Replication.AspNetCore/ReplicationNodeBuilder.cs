@@ -1,5 +1,7 @@
+using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Hosting;
+using Replication.Kv;
 using Replication.StateMachines;
 using Replication.Stores;
 
@@ -22,6 +24,27 @@ public sealed class ReplicationNodeBuilder
     {
         Services.AddStore(name, provider => new NodeStore(provider.GetRequiredService<ReplicationNode>(), name));
         _groups.AddKeyValueStore(name);
+        return this;
+    }
+
+    /// <summary>Adds a store with settings of its own.</summary>
+    /// <param name="name">1 to 128 characters, equal on all nodes.</param>
+    /// <param name="configure">Changes the store's entry in StoreOverrides, or else a copy of StoreDefaults.</param>
+    /// <returns>This builder.</returns>
+    public ReplicationNodeBuilder AddKeyValueStore(string name, Action<KeyValueStoreOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        AddKeyValueStore(name).Services.Configure<ReplicationNodeOptions>(options =>
+        {
+            KeyValueStoreOptions copy = new();
+            foreach (PropertyInfo property in typeof(KeyValueStoreOptions).GetProperties())
+            {
+                property.SetValue(copy, property.GetValue(options.Host.StoreDefaults));
+            }
+
+            options.Host.StoreOverrides.TryAdd(name, copy);
+            configure(options.Host.StoreOverrides[name]);
+        });
         return this;
     }
 

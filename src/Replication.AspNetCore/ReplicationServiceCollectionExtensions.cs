@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -79,6 +80,15 @@ public static class ReplicationServiceCollectionExtensions
             provider.GetService<ILoggerFactory>(), provider.GetService<TimeProvider>()));
         return new ReplicationClientBuilder(services);
     }
+
+    /// <summary>Adds a <see cref="KeyValueCache"/> as the application's <see cref="IDistributedCache"/>.</summary>
+    /// <param name="services">The services.</param>
+    /// <param name="storeName">An injectable store, embedded or remote; null if there is only one.</param>
+    /// <param name="prefix">The start of the cache's keys in the store.</param>
+    public static IServiceCollection AddKeyValueCache(
+        this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix) =>
+        services.AddSingleton<IDistributedCache>(provider => new KeyValueCache(
+            provider.GetRequiredKeyedService<IKeyValueStore>(storeName), prefix, provider.GetService<TimeProvider>()));
 
     private static ReplicationNodeOptions OptionsOf(IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using Replication.Kv;
@@ -31,6 +32,7 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
             .GetAsync(key, consistency, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
+    [SuppressMessage("Naming", "CA1716", Justification = "The parameter names match the interface.")]
     public virtual async ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>

@@ -1,13 +1,15 @@
+using System.Diagnostics;
+
 namespace Replication;
 
 /// <summary>Keeps a revision readable for a scan, as a best effort. Not thread-safe.</summary>
 /// <remarks>A hold is a write, but a scan must also work without a quorum or the permission to write. So the scan
 /// neither waits for the hold nor sees its errors. Only progress renews it, so that of an abandoned scan expires.
 /// </remarks>
-internal sealed class HistoryHold(IKeyValueHistory store, long revision, TimeProvider time)
+internal sealed class HistoryHold(IKeyValueHistory store, long revision)
 {
     private static readonly TimeSpan Duration = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan ReleaseWait = TimeSpan.FromMilliseconds(100);
 
     private readonly long _id = Random.Shared.NextInt64(1, long.MaxValue);
@@ -16,9 +18,9 @@ internal sealed class HistoryHold(IKeyValueHistory store, long revision, TimePro
 
     public void RenewIfDue()
     {
-        if (_sentAt is not { } sentAt || (_lastCall.IsCompleted && time.GetElapsedTime(sentAt) >= RenewInterval))
+        if (_sentAt is not { } sentAt || (_lastCall.IsCompleted && Stopwatch.GetElapsedTime(sentAt) >= RenewInterval))
         {
-            _sentAt = time.GetTimestamp();
+            _sentAt = Stopwatch.GetTimestamp();
             _lastCall = SendAsync(Duration);
         }
     }

@@ -54,7 +54,7 @@ public static class KeyValueRangeExtensions
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
         return query.CountOnly
             ? throw new ArgumentException("A count-only query has no keys to enumerate. Use CountAsync.", nameof(query))
-            : new PagedScan(reader, TimeProvider.System).ReadAsync(query, consistency, cancellationToken);
+            : new PagedScan(reader).ReadAsync(query, consistency, cancellationToken);
     }
 
     /// <summary>Counts the keys that start with a prefix.</summary>

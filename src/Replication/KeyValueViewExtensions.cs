@@ -7,12 +7,12 @@ public static class KeyValueViewExtensions
 {
     /// <summary>Gets a view whose reads use a level unless they name their own.</summary>
     public static IKeyValueStore WithConsistency(this IKeyValueStore store, ReadConsistency consistency) =>
-        new StoreView(store) { Consistency = consistency };
+        new ConfiguredStore(store) { Consistency = consistency };
 
     /// <summary>Gets a view whose writes and transactions use a durability level in place of Quorum. Lease operations,
     /// compaction and tentative writes are not affected.</summary>
     public static IKeyValueStore WithDurability(this IKeyValueStore store, WriteDurability durability) =>
-        new StoreView(store) { Durability = durability };
+        new ConfiguredStore(store) { Durability = durability };
 
     /// <summary>Gets a view that reads its own writes on any replica. It merges the token of every result into a
     /// session, and its reads default to the Session level.</summary>
@@ -21,6 +21,6 @@ public static class KeyValueViewExtensions
     public static IKeyValueStore WithSession(this IKeyValueStore store, StoreSession? session = null)
     {
         session ??= new StoreSession();
-        return new StoreView(store) { Session = () => session };
+        return new ConfiguredStore(store) { Session = () => session };
     }
 }

@@ -4,7 +4,7 @@ using Replication.Kv;
 namespace Replication;
 
 /// <summary>Reads all pages of a range, at the revision of the first page if the store has revisions.</summary>
-internal sealed class PagedScan(IKeyValueReader reader, TimeProvider time)
+internal sealed class PagedScan(IKeyValueReader reader)
 {
     /// <summary>Returns null if the reader does not support range queries.</summary>
     public static async ValueTask<KeyValuePage?> TryReadRangeAsync(
@@ -33,7 +33,7 @@ internal sealed class PagedScan(IKeyValueReader reader, TimeProvider time)
                 if (hold is null && page is { HasMore: true, Revision: > 0 } && reader is IKeyValueHistory history)
                 {
                     consistency = ReadConsistency.Snapshot(page.Revision, page.Position.HistoryId);
-                    hold = new HistoryHold(history, page.Revision, time);
+                    hold = new HistoryHold(history, page.Revision);
                 }
 
                 hold?.RenewIfDue();

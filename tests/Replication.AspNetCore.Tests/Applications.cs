@@ -73,12 +73,14 @@ public abstract class Applications : IAsyncLifetime
         return _applications[^1];
     }
 
+    protected string SettingsOf(int node) =>
+        $"ClusterName=shop NodeId={node} DataDirectory=data{node} Transport:StopGrace=00:00:00.1 "
+        + "Host:ElectionTimeoutMin=00:00:01 Host:ElectionTimeoutMax=00:00:02 "
+        + $"Members:1={Address(1)} Members:2={Address(2)} Members:3={Address(3)}";
+
     protected async Task<IHost> StartAsync(int node, string settings = "")
     {
-        IHost application = Build(
-            $"ClusterName=shop NodeId={node} DataDirectory=data{node} Transport:StopGrace=00:00:00.1 "
-            + "Host:ElectionTimeoutMin=00:00:01 Host:ElectionTimeoutMax=00:00:02 "
-            + $"Members:1={Address(1)} Members:2={Address(2)} Members:3={Address(3)} {settings}");
+        IHost application = Build($"{SettingsOf(node)} {settings}");
         await application.StartAsync();
         return application;
     }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Kv;
 
@@ -41,6 +42,32 @@ public sealed class ClusterTests : Applications
         Assert.False(second.IsCancellationRequested);
         await apps[1].StopAsync();
         Assert.True(second.IsCancellationRequested);
+    }
+
+    [Fact]
+    public async Task A_lock_survives_a_failover_and_a_paged_scan_needs_no_quorum()
+    {
+        IHost[] apps = await FoundAsync();
+        using ReplicationClient client = Client(1);
+        await client.TransferLeadershipAsync("orders", new(1));
+        IKeyValueStore store = Store(apps[1]);
+        LockHandle held = await store.AcquireLockAsync("a", Waiting.Hour);
+        InterceptedStore remote = new(client.KeyValueStore("orders"));
+        Task<LockHandle> turn = remote.AcquireLockAsync("a", Waiting.Hour);
+        await Waiting.UntilAsync(() => !remote.Watches.IsEmpty);
+
+        await StopAsync(apps[0]);
+        await (await store.AcquireLockAsync("b").WaitAsync(Patience)).DisposeAsync();
+
+        Assert.False(held.Lost.IsCancellationRequested || turn.IsCompleted);
+        await held.DisposeAsync();
+        await (await turn.WaitAsync(Patience)).DisposeAsync();
+
+        await Task.WhenAll(store.PutAsync("k1", "v"), store.PutAsync("k2", "v"));
+        Assert.Equal(2, await store.CountAsync());
+        await StopAsync(apps[2]);
+        RangeQuery query = new(KeyRange.All) { Limit = 1 };
+        Assert.Equal(2, await store.EnumerateAsync(query, ReadConsistency.ConsistentPrefix).CountAsync());
     }
 
     [Fact]

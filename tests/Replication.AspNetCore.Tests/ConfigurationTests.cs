@@ -1,5 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
+using Replication.Kv;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -26,6 +28,9 @@ public sealed class ConfigurationTests : Applications
     [InlineData(Valid + "Members:2=localhost:7001", "repeats an id or an address")]
     [InlineData(Valid + "Members:2:Adress=localhost:7002", "'Replication:Members:2:Adress' is unknown")]
     [InlineData(Valid + "Members:2=node2.invalid:7001", "Transport:AllowPlaintextBeyondLoopback")]
+    [InlineData(Valid + "Host:StoreDefaults:DefaultConsistency=strong", "'strong' is not a consistency level")]
+    [InlineData(Valid + "Host:StoreOverrides:orders:MaxLeses=1", "MaxLeses")]
+    [InlineData(Valid + "Host:StoreOverrides:orders:MaxLeases=many", "StoreOverrides:orders:MaxLeases")]
     public void An_error_names_its_cause(string settings, string message) =>
         Assert.Contains(message, Assert.Throws<InvalidOperationException>(() => Read(settings)).Message);
 
@@ -39,6 +44,26 @@ public sealed class ConfigurationTests : Applications
     [InlineData(Named + "Members:1=127.0.0.2:7001 Transport:CertificateFiles:CertificatePath=a", "127.0.0.2:7001")]
     public void A_node_listens_on_its_member_address_by_default(string settings, string listen) =>
         Assert.Equal(listen, Read(settings).Transport.Listen.ToString());
+
+    [Fact]
+    public async Task Store_settings_come_from_defaults_overrides_and_code()
+    {
+        IHost app = Build(
+            "Host:StoreDefaults:DefaultConsistency=prefix Host:StoreOverrides:b:DefaultConsistency=eventual",
+            (services, section) => services.AddReplicationNode(section)
+                .AddKeyValueStore("a").AddKeyValueStore("b").AddKeyValueStore("c", store => store.MaxLeases = 0),
+            "Development");
+        await app.StartAsync();
+
+        Assert.Equal(ReadLevel.ConsistentPrefix, (await Keyed("a").GetAsync("k")).Level);
+        Assert.Equal(ReadLevel.Eventual, (await Keyed("b").GetAsync("k")).Level);
+        Assert.Equal(ReadLevel.ConsistentPrefix, (await Keyed("c").GetAsync("k")).Level);
+        await Keyed("a").PutAsync("k", "v", Patience);
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => Keyed("c").PutAsync("k", "v", Patience));
+        Assert.Equal(StoreError.TooManyLeases, error.Error);
+
+        IKeyValueStore Keyed(string name) => app.Services.GetRequiredKeyedService<IKeyValueStore>(name);
+    }
 
     [Fact]
     public void The_id_of_a_cluster_name_never_changes() =>

@@ -63,7 +63,7 @@ internal static class ConfigurationReader
         }
     }
 
-    private static void Bind(IConfiguration section, object options)
+    public static void Bind(IConfiguration section, object options)
     {
         RequireObject(section);
         try
@@ -72,7 +72,15 @@ internal static class ConfigurationReader
         }
         catch (Exception e) when (e is InvalidOperationException or System.Reflection.TargetInvocationException)
         {
+            // For an entry of a dictionary, only an inner exception names the key.
+            Exception cause = e;
+            while (cause.InnerException is InvalidOperationException inner)
+            {
+                cause = inner;
+            }
+
             string reason = (e as InvalidOperationException ?? e.InnerException ?? e).Message;
+            reason += cause.Message == reason || cause == e ? "" : $" {cause.Message}";
             throw new InvalidOperationException(
                 $"Configuration section '{(section as IConfigurationSection)?.Path}' is invalid. {reason}", e);
         }

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Replication.Lifetime;
 
-/// <summary>The log messages of a node's lifetime.</summary>
+/// <summary>The log messages of a node's lifetime and of the configuration provider.</summary>
 internal static partial class NodeEvents
 {
     [LoggerMessage(4001, LogLevel.Warning,
@@ -26,4 +26,15 @@ internal static partial class NodeEvents
         "Node {Node} is initialized but still has Join set. Remove the setting, so that the node cannot return under "
         + "the same id after losing its disk.")]
     public static partial void JoinStillSet(this ILogger logger, int node);
+
+    [LoggerMessage(4006, LogLevel.Warning,
+        "Cannot follow the settings under '{Prefix}'. The last values stay in use until a retry succeeds.")]
+    public static partial void SettingsUnavailable(this ILogger logger, string prefix, Exception error);
+
+    [LoggerMessage(4007, LogLevel.Warning,
+        "A setting under '{Prefix}', written at revision {Revision}, is ignored because its value is not UTF-8.")]
+    public static partial void SettingNotText(this ILogger logger, string prefix, long revision);
+
+    [LoggerMessage(4008, LogLevel.Error, "A reload callback failed after the settings under '{Prefix}' changed.")]
+    public static partial void SettingsRejected(this ILogger logger, string prefix, Exception error);
 }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Replication.Middleware;
 
 namespace Replication.Stores;
 
@@ -9,7 +10,8 @@ internal static class NamedServices
     public static void AddStore(
         this IServiceCollection services, string name, Func<IServiceProvider, IKeyValueStore> create)
     {
-        services.AddNamed(name, create);
+        services.AddNamed(
+            name, provider => provider.GetService<AmbientSession>()?.Attach(create(provider)) ?? create(provider));
         services.AddNamed<IKeyValueReader>(name, provider => provider.GetRequiredKeyedService<IKeyValueStore>(name));
     }
 

@@ -65,9 +65,11 @@ public sealed class LeaseHandle : IAsyncDisposable
     /// <inheritdoc cref="RevokeAsync" path="/summary"/>
     public ValueTask DisposeAsync() => new(RevokeAsync());
 
-    internal static async Task<LeaseHandle> OpenAsync(
-        IKeyValueStore store, TimeSpan ttl, TimeProvider time, CancellationToken cancellationToken)
+    /// <summary>Does the same as <see cref="CoordinationExtensions.OpenLeaseAsync"/>, with another clock.</summary>
+    public static async Task<LeaseHandle> OpenAsync(
+        IKeyValueStore store, TimeSpan ttl, TimeProvider time, CancellationToken cancellationToken = default)
     {
+        ArgumentNullException.ThrowIfNull(time);
         ArgumentNullException.ThrowIfNull(store);
         for (int attempt = 1; ; attempt++)
         {

@@ -4,7 +4,7 @@ using Replication.Sessions;
 namespace Replication;
 
 /// <summary>Applies a default read level, a durability level or a session to the calls on a store.</summary>
-internal sealed class StoreView(IKeyValueStore store) : DelegatingKeyValueStore(store)
+internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValueStore(store)
 {
     public ReadConsistency Consistency { get; init; }
 

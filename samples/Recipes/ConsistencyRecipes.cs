@@ -1,0 +1,90 @@
+using Replication;
+using Replication.Kv;
+
+namespace Recipes;
+
+public static class ConsistencyRecipes
+{
+    public static async Task<string?> ReadAtLevelsAsync(IKeyValueStore store, TextWriter output)
+    {
+        // snippet: levels
+        TransactionResult write = await store.PutAsync("price", "10");
+        string? own = await store.GetStringAsync("price", ReadConsistency.Session(write.SessionToken));
+
+        ReadConsistency recent = ReadConsistency.BoundedStaleness(TimeSpan.FromSeconds(2))
+            .WithFallback(ReadConsistency.ConsistentPrefix);
+        KeyValueReadResult read = await store.GetAsync("price", recent);
+        output.WriteLine($"{read.Level} at revision {read.Revision} on node {read.Node}, bound {read.Staleness}");
+        // end
+        return own;
+    }
+
+    public static async Task<string?> ReadHistoryAsync(IKeyValueStore store)
+    {
+        // snippet: history
+        TransactionResult first = await store.PutAsync("price", "10");
+        TransactionResult second = await store.PutAsync("price", "12");
+
+        string? before = await store.GetStringAsync("price", ReadConsistency.Snapshot(first.Revision)); // "10"
+        await store.CompactAsync(second.Revision); // the same read now fails with Compacted
+        // end
+        return before;
+    }
+
+    public static async Task<StorePosition> ReadFeedAsync(
+        IKeyValueStore store, StorePosition position, TextWriter output)
+    {
+        // snippet: feed
+        ChangeQuery orders = new(KeyRange.Prefix("orders/"));
+        ChangeBatch batch;
+        do
+        {
+            batch = await store.ReadChangesAsync(orders.ContinueAfter(position));
+            foreach (KeyValueChange change in batch.Changes)
+            {
+                output.WriteLine($"{(change.IsDelete ? "delete" : "put")} {change.Item.KeyAsString()}");
+            }
+
+            position = batch.Position; // save it to continue later
+        }
+        while (batch.HasMore);
+        // end
+        return position;
+    }
+
+    public static async Task WriteDurablyAsync(IKeyValueStore store)
+    {
+        // snippet: durability
+        await store.PutAsync("invoices/1", "paid", durability: WriteDurability.All);
+
+        IKeyValueStore everywhere = store.WithDurability(WriteDurability.All);
+        await everywhere.PutJsonAsync("orders/1", new Order("tea", 2));
+        // end
+    }
+
+    public static async Task<bool> WriteTentativelyAsync(IKeyValueStore store, CancellationToken cancellationToken)
+    {
+        // snippet: tentative
+        TentativeWrite write = await store.WriteTentativeAsync(
+            new KeyValueTransaction().Then(TxnOperation.Increment("clicks")), cancellationToken);
+
+        TentativeOutcome outcome = await store.WaitForOutcomeAsync(write, cancellationToken);
+        bool counted = outcome.State == TentativeState.Committed;
+        // end
+        return counted;
+    }
+
+    public static async Task<string?> UseSessionAsync(IKeyValueStore store, IKeyValueStore otherReplica)
+    {
+        // snippet: session
+        StoreSession session = new();
+        await store.WithSession(session).PutStringAsync("cart/7", "tea");
+        string text = session.Token.ToString();
+
+        // In another process:
+        IKeyValueStore view = otherReplica.WithSession(new StoreSession(SessionToken.Parse(text)));
+        string? cart = await view.GetStringAsync("cart/7"); // "tea", or a later value
+        // end
+        return cart;
+    }
+}

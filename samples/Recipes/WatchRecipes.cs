@@ -1,0 +1,37 @@
+using Replication;
+using Replication.Kv;
+
+namespace Recipes;
+
+public static class WatchRecipes
+{
+    public static async Task PrintAsync(IKeyValueStore store, TextWriter output, CancellationToken stop)
+    {
+        // snippet: watch
+        await foreach (KeyValueChange change in store.WatchPrefixAsync("orders/", cancellationToken: stop))
+        {
+            output.WriteLine($"{change.Item.KeyAsString()} {(change.IsDelete ? "deleted" : "written")}");
+        }
+        // end
+    }
+
+    public static async Task MirrorAsync(
+        IKeyValueStore store, Action<IReadOnlyList<KeyValueItem>> load, Action<IReadOnlyList<KeyValueChange>> apply,
+        CancellationToken stop)
+    {
+        // snippet: mirror
+        KeyRange orders = KeyRange.Prefix("orders/");
+        StorePosition position = default;
+        await foreach (KeyValuePage page in store.EnumeratePagesAsync(new RangeQuery(orders), cancellationToken: stop))
+        {
+            load(page.Items);
+            position = page.Position;
+        }
+
+        await foreach (ChangeBatch batch in store.WatchAsync(new ChangeQuery(orders).ContinueAfter(position), stop))
+        {
+            apply(batch.Changes); // whole transactions
+        }
+        // end
+    }
+}

@@ -1,0 +1,150 @@
+using System.Text.Unicode;
+using Microsoft.Extensions.Configuration;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Lifetime;
+
+namespace Replication.Configuration;
+
+/// <summary>Lists the settings at one revision and watches from there. After any error it lists them again, and keeps
+/// the last settings meanwhile.</summary>
+internal sealed class StoreConfigurationProvider(StoreConfigurationSource source) : ConfigurationProvider, IDisposable
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(10);
+
+    private readonly KeyRange _range = KeyRange.Prefix(source.Prefix);
+    private readonly CancellationTokenSource _stop = new();
+    private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // By store key, because keys that differ in case or separator are one setting. Only the loop uses it.
+    private readonly SortedDictionary<string, string> _entries = new(StringComparer.Ordinal);
+    private volatile Exception? _error;
+    private Task? _loop;
+
+    public override void Load()
+    {
+        if (source.Store is not null && _loop is null)
+        {
+            StartAsync(wait: true, default).GetAwaiter().GetResult();
+        }
+    }
+
+    public async Task StartAsync(bool wait, CancellationToken cancellationToken)
+    {
+        _loop = Task.Run(() => RunAsync(source.Store!, _stop.Token), CancellationToken.None);
+        await _loaded.Task.WaitAsync(wait ? Timeout : TimeSpan.Zero, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+        if (!_loaded.Task.IsCompletedSuccessfully && !source.IsOptional)
+        {
+            await StopAsync().ConfigureAwait(false);
+            Exception cause = _error ?? new TimeoutException($"No response within {Timeout.TotalSeconds} s.");
+            throw new ReplicationException(
+                $"The settings under '{source.Prefix}' could not be loaded. Check the store, or make the source "
+                + $"optional. {cause.Message}",
+                cause);
+        }
+    }
+
+    public async Task StopAsync()
+    {
+        await _stop.CancelAsync().ConfigureAwait(false);
+
+        // The wait is bounded because a reload callback, which runs on the loop, may be the caller.
+        await (_loop ?? Task.CompletedTask).WaitAsync(Timeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    public void Dispose() => StopAsync().GetAwaiter().GetResult();
+
+    private async Task RunAsync(IKeyValueHistory store, CancellationToken stop)
+    {
+        for (Backoff backoff = NewBackoff(); ; await backoff.DelayAsync(stop).ConfigureAwait(false))
+        {
+            try
+            {
+                StorePosition position = await ListAsync(store, stop).ConfigureAwait(false);
+                _loaded.TrySetResult();
+                if (position.Revision == 0)
+                {
+                    // A store without revisions cannot be watched, so it is polled.
+                    continue;
+                }
+
+                await foreach (ChangeBatch batch in
+                    store.WatchAsync(new ChangeQuery(_range).ContinueAfter(position), stop).ConfigureAwait(false))
+                {
+                    (_error, backoff) = (null, NewBackoff());
+                    Apply(batch.Changes.Select(change => (change.Item, change.IsDelete)));
+                }
+            }
+            catch (Exception error) when (!stop.IsCancellationRequested)
+            {
+                if (_error is null)
+                {
+                    source.Logger.SettingsUnavailable(source.Prefix, error);
+                }
+
+                _error = error;
+                if (!backoff.ShouldRetry(error))
+                {
+                    _loaded.TrySetCanceled(CancellationToken.None);
+                }
+            }
+        }
+
+        static Backoff NewBackoff() => new(100, 2000);
+    }
+
+    private async Task<StorePosition> ListAsync(IKeyValueHistory store, CancellationToken stop)
+    {
+        List<KeyValuePage> pages = await store
+            .EnumeratePagesAsync(new RangeQuery(_range), ReadConsistency.Linearizable, stop)
+            .ToListAsync(stop).ConfigureAwait(false);
+        _entries.Clear();
+        Apply(pages.SelectMany(page => page.Items).Select(item => (item, false)));
+        return pages[0].Position;
+    }
+
+    private void Apply(IEnumerable<(KeyValueItem Item, bool IsDelete)> changes)
+    {
+        foreach ((KeyValueItem item, bool isDelete) in changes.Where(change => Utf8.IsValid(change.Item.Key.Span)))
+        {
+            string key = item.KeyAsString();
+            _entries.Remove(key);
+            if (!Utf8.IsValid(item.Value.Span))
+            {
+                source.Logger.SettingNotText(source.Prefix, item.ModRevision);
+            }
+            else if (!isDelete && key.Length > source.Prefix.Length)
+            {
+                _entries[key] = item.ValueAsString();
+            }
+        }
+
+        Publish();
+    }
+
+    private void Publish()
+    {
+        Dictionary<string, string?> data = new(StringComparer.OrdinalIgnoreCase);
+        foreach ((string key, string value) in _entries)
+        {
+            data[key[source.Prefix.Length..].Replace('/', ':')] = value;
+        }
+
+        if (data.Count == Data.Count && data.All(Data.Contains))
+        {
+            return;
+        }
+
+        Data = data;
+        try
+        {
+            OnReload();
+        }
+        catch (AggregateException error)
+        {
+            source.Logger.SettingsRejected(source.Prefix, error);
+        }
+    }
+}

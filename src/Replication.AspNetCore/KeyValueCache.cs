@@ -1,0 +1,97 @@
+using System.Buffers.Binary;
+using Microsoft.Extensions.Caching.Distributed;
+using Replication.Kv;
+
+namespace Replication;
+
+/// <summary>An <see cref="IDistributedCache"/> in a key-value store, with linearizable reads. Thread-safe.</summary>
+/// <remarks>Reading an entry with a sliding expiration also costs a write. The synchronous methods block a thread.
+/// </remarks>
+/// <param name="store">The store. The cache does not own it.</param>
+/// <param name="prefix">The start of the cache's keys in the store.</param>
+/// <param name="timeProvider">The clock for absolute expiration; null for the system clock.</param>
+public sealed class KeyValueCache(
+    IKeyValueStore store, string prefix = KeyValueCache.DefaultPrefix, TimeProvider? timeProvider = null)
+    : IDistributedCache
+{
+    internal const string DefaultPrefix = "_cache/";
+
+    // An entry is: version, 1 if sliding, the absolute expiration in UTC ticks (little-endian), the value.
+    private const byte Version = 1;
+    private const int DeadlineOffset = 2;
+    private const int HeaderBytes = DeadlineOffset + sizeof(long);
+    private const long Never = long.MaxValue;
+
+    private readonly IKeyValueStore _store = store ?? throw new ArgumentNullException(nameof(store));
+    private readonly string _prefix = prefix ?? throw new ArgumentNullException(nameof(prefix));
+
+    private long Now => (timeProvider ?? TimeProvider.System).GetUtcNow().UtcTicks;
+
+    /// <inheritdoc/>
+    public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
+
+    /// <inheritdoc/>
+    public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
+    {
+        KeyValueReadResult entry =
+            await _store.GetAsync(KeyOf(key), ReadConsistency.Linearizable, token).ConfigureAwait(false);
+        if (entry.Value.Span is not ([Version, var isSliding, ..] and { Length: >= HeaderBytes })
+            || BinaryPrimitives.ReadInt64LittleEndian(entry.Value.Span[DeadlineOffset..]) <= Now)
+        {
+            return null;
+        }
+
+        // The lease ends with this value, so renewing it cannot extend or restore a replaced entry.
+        if (isSliding == 1 && entry.LeaseId != 0)
+        {
+            await _store.KeepAliveAsync(entry.LeaseId, token).ConfigureAwait(false);
+        }
+
+        return entry.Value[HeaderBytes..].ToArray();
+    }
+
+    /// <inheritdoc/>
+    public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
+        SetAsync(key, value, options).GetAwaiter().GetResult();
+
+    /// <inheritdoc/>
+    /// <exception cref="ArgumentOutOfRangeException">The absolute expiration is not in the future.</exception>
+    public Task SetAsync(
+        string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        ArgumentNullException.ThrowIfNull(options);
+        long now = Now;
+        long lifetime =
+            options.AbsoluteExpirationRelativeToNow?.Ticks ?? options.AbsoluteExpiration?.UtcTicks - now ?? Never;
+        if (lifetime <= 0)
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(options), options.AbsoluteExpiration, "AbsoluteExpiration has passed. Use a future time.");
+        }
+
+        long idle = Math.Min(lifetime, options.SlidingExpiration?.Ticks ?? Never);
+        byte[] entry = new byte[HeaderBytes + value.Length];
+        (entry[0], entry[1]) = (Version, (byte)(idle < lifetime ? 1 : 0));
+        BinaryPrimitives.WriteInt64LittleEndian(entry.AsSpan(DeadlineOffset), now + Math.Min(lifetime, Never - now));
+        value.CopyTo(entry, HeaderBytes);
+        TimeSpan? ttl = idle == Never
+            ? null
+            : TimeSpan.FromSeconds(Math.Min(Math.Ceiling(new TimeSpan(idle).TotalSeconds), 365 * 86_400));
+        return _store.PutAsync(KeyOf(key), entry, ttl, cancellationToken: token);
+    }
+
+    /// <inheritdoc/>
+    public void Refresh(string key) => Get(key);
+
+    /// <inheritdoc/>
+    public Task RefreshAsync(string key, CancellationToken token = default) => GetAsync(key, token);
+
+    /// <inheritdoc/>
+    public void Remove(string key) => RemoveAsync(key).GetAwaiter().GetResult();
+
+    /// <inheritdoc/>
+    public Task RemoveAsync(string key, CancellationToken token = default) => _store.DeleteAsync(KeyOf(key), token);
+
+    private string KeyOf(string key) => _prefix + (key ?? throw new ArgumentNullException(nameof(key)));
+}

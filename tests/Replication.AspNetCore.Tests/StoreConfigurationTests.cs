@@ -1,0 +1,95 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Primitives;
+using Replication.Errors;
+using Replication.Kv;
+using static Replication.AspNetCore.Tests.Waiting;
+
+namespace Replication.AspNetCore.Tests;
+
+[Collection(nameof(SharedCluster))]
+public sealed class StoreConfigurationTests(SharedCluster.Nodes cluster) : Applications
+{
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Transactions_reload_whole_even_if_a_callback_throws(bool remote)
+    {
+        IKeyValueStore store = await cluster.ResetAsync(remote);
+        await store.PutAsync("config/Shop/Name", "tea");
+        await store.PutAsync("config/Binary", new byte[] { 0xFF });
+        await store.PutAsync("configured", "not a setting");
+        using ConfigurationManager configuration = new();
+        configuration.AddKeyValueStore(store, "config");
+        Assert.Equal(("Shop", "tea"), (Assert.Single(configuration.GetChildren()).Key, configuration["shop:name"]));
+        ConcurrentQueue<(string? A, string? B)> seen = [];
+        using IDisposable callback = ChangeToken.OnChange(((IConfiguration)configuration).GetReloadToken, () =>
+        {
+            seen.Enqueue((configuration["A"], configuration["B"]));
+            throw new InvalidOperationException("The options are invalid.");
+        });
+
+        for (int i = 0; i < 10; i++)
+        {
+            await store.CommitAsync(
+                new KeyValueTransaction().Then(TxnOperation.Increment("config/A"), TxnOperation.Increment("config/B")));
+        }
+
+        await UntilAsync(() => seen.Contains(("10", "10")));
+        await store.DeletePrefixAsync("config/");
+        await UntilAsync(() => seen.Contains((null, null)));
+        Assert.All(seen, pair => Assert.Equal(pair.A, pair.B));
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Compaction_makes_the_provider_list_again(bool remote)
+    {
+        IKeyValueStore store = await cluster.ResetAsync(remote);
+        await store.PutAsync("config/Old", "1");
+        TaskCompletionSource gate = new();
+        using ConfigurationManager configuration = new();
+        configuration.AddKeyValueStore(new InterceptedStore(store) { WatchGate = gate.Task }, "config/");
+
+        await store.DeleteAsync("config/Old");
+        await store.CompactAsync((await store.PutAsync("config/New", "2")).Revision);
+        gate.SetResult();
+
+        await UntilAsync(() => configuration["New"] == "2");
+        Assert.Null(configuration["Old"]);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task An_embedded_store_is_loaded_at_start_and_followed(bool revisions)
+    {
+        foreach ((string? before, string after) in new[] { (null, "1"), ("1", "2") })
+        {
+            HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(
+                new() { EnvironmentName = "Development", ContentRootPath = Root.Path });
+            // snippet: settings
+            builder.AddKeyValueConfiguration("config/");
+            // end
+            builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
+                .AddKeyValueStore("settings", store => store.EnableRevisions = revisions);
+            using IHost app = builder.Build();
+            await app.StartAsync();
+
+            Assert.Equal(before, builder.Configuration["A"]);
+            await Store(app).PutAsync("config/A", after);
+            await UntilAsync(() => builder.Configuration["A"] == after);
+            await app.StopAsync();
+        }
+    }
+
+    [Fact]
+    public async Task An_unreadable_store_fails_the_load_unless_it_is_optional()
+    {
+        await cluster.ResetAsync(true);
+        using Grpc.ReplicationClient client = new(new() { Endpoints = { cluster.Endpoint } });
+        IKeyValueStore store = client.KeyValueStore("misspelled");
+        using ConfigurationManager configuration = new();
+
+        configuration.AddKeyValueStore(store, "config/", optional: true);
+
+        var error = Assert.Throws<ReplicationException>(() => configuration.AddKeyValueStore(store, "config/"));
+        Assert.Contains("misspelled", error.Message);
+    }
+}
