@@ -69,7 +69,7 @@ public interface IKeyValueStore : IKeyValueHistory
 
     /// <summary>Discards the history before a revision, even if it is held. Reads at that revision and watches from
     /// it still work.</summary>
-    /// <exception cref="KeyValueStoreException">The revision is already compacted, or in the future.</exception>
+    /// <exception cref="KeyValueStoreException">The revision is no longer retained, or is in the future.</exception>
     /// <exception cref="WriteFailedException">The compaction may not be committed.</exception>
     ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default);
 

@@ -84,7 +84,7 @@ public sealed class ReplicatedStateMachine<TMachine>
         ArgumentNullException.ThrowIfNull(query);
         cancellationToken.ThrowIfCancellationRequested();
         _group.ThrowIfUnreadable();
-        if (consistency.Level != ReadLevel.ConsistentPrefix)
+        if (consistency.NeedsQuorumOutsideStore())
         {
             await _group.ReadIndexAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
                 .ConfigureAwait(false);

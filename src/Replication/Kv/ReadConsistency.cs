@@ -115,6 +115,12 @@ public readonly record struct ReadConsistency
     /// <inheritdoc/>
     public override int GetHashCode() => (int)Level;
 
+    /// <summary>Tells whether a log or a custom state machine serves this level by a linearizable read.</summary>
+    /// <exception cref="ArgumentException">Only a store can serve it.</exception>
+    internal bool NeedsQuorumOutsideStore() => Level == ReadLevel.Snapshot || Fallback is not null
+        ? throw new ArgumentException("Only key-value stores support snapshot reads and fallback levels.")
+        : Level is not (ReadLevel.ConsistentPrefix or ReadLevel.Eventual);
+
     /// <summary>Enumerates this level and its fallbacks.</summary>
     internal IEnumerable<ReadConsistency> Chain()
     {

@@ -162,12 +162,7 @@ public sealed class ReplicatedLog : IReplicatedLog
     {
         cancellationToken.ThrowIfCancellationRequested();
         _group.ThrowIfUnreadable();
-        if (consistency.Level == ReadLevel.Snapshot || consistency.Fallback is not null)
-        {
-            throw new ArgumentException("A log supports neither snapshot reads nor fallbacks.", nameof(consistency));
-        }
-
-        if (consistency.Level is not (ReadLevel.ConsistentPrefix or ReadLevel.Eventual))
+        if (consistency.NeedsQuorumOutsideStore())
         {
             await _group.ReadIndexForManyAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
                 .ConfigureAwait(false);

@@ -19,7 +19,7 @@ public sealed class CheckpointShareTests
     public async Task Each_group_gets_an_equal_share_and_at_least_a_quarter(int added, int shares)
     {
         await using HostCluster cluster = await HostCluster.StartAsync(
-            options => options.CheckpointLogBytes = Puts * ValueBytes,
+            options => (options.CheckpointLogBytes, options.StoreDefaults.EnableRevisions) = (Puts * ValueBytes, false),
             definition => Enumerable.Range(0, added).ToList().ForEach(i => definition.KeyValueStores.Add($"more{i}")));
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(HostCluster.Store);

@@ -54,6 +54,7 @@ public sealed class GroupKindTests : IDisposable
     [MemberData(nameof(Kinds))]
     public async Task Opening_an_older_empty_group_as_the_wrong_kind_does_not_lock_out_the_right_one(GroupKind kind)
     {
+        _node.EnableRevisions = false;
         await _node.RunAsync(kind);
         _node.Files.Delete(GroupKindsFile.Name);
         foreach (GroupKind wrong in Others(kind))
@@ -82,6 +83,7 @@ public sealed class GroupKindTests : IDisposable
     [Fact]
     public async Task An_older_group_that_two_kinds_wrote_to_opens_as_either()
     {
+        _node.EnableRevisions = false;
         await _node.RunAsync(GroupKind.KeyValueStore, [5]);
         GroupKindsFile.Write(_node.Files, new Dictionary<GroupId, RecordedKind>
         {

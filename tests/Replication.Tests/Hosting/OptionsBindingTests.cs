@@ -15,7 +15,7 @@ public sealed class OptionsBindingTests
     [InlineData(true)]
     public void Every_option_binds(bool errorOnUnknown)
     {
-        Dictionary<string, object> wanted = Flatten(new ReplicaHostOptions(), "")
+        Dictionary<string, object> wanted = Flatten(new ReplicaHostOptions { StoreOverrides = { ["a"] = new() } }, "")
             .ToDictionary(option => option.Key, option => Different(option.Type, option.Value));
         wanted["GroupCommitRules:orders"] = new CopyRule(3);
         ReplicaHostOptions options = new();
@@ -99,6 +99,8 @@ public sealed class OptionsBindingTests
     private static IEnumerable<(string Key, Type Type, object? Value)> Flatten(object options, string prefix) =>
         options is IDictionary<string, CopyRule> rules
             ? rules.Select(rule => (prefix + rule.Key, typeof(CopyRule), (object?)rule.Value))
+            : options is IDictionary<string, Replication.Kv.KeyValueStoreOptions> stores
+            ? stores.SelectMany(store => Flatten(store.Value, $"{prefix}{store.Key}:"))
             : options.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance)
                 .Where(property => property.PropertyType != typeof(IConfigurationSection))
                 .SelectMany(property => property.CanWrite
@@ -108,6 +110,7 @@ public sealed class OptionsBindingTests
     private static object Different(Type type, object? value) => value switch
     {
         bool flag => !flag,
+        string => "prefix",
         TimeSpan time => time + TimeSpan.FromMilliseconds(7),
         Guid => HostCluster.ClusterId,
         NodeId => new NodeId(7),

@@ -21,6 +21,8 @@ internal sealed class SingleNode : IDisposable
 
     public IKeyValueEngineFactory Engines { get; set; } = ReplicaHostDefinition.DefaultEngines;
 
+    public bool EnableRevisions { get; set; } = true;
+
     public static void Configure(ReplicaHostOptions options) =>
         (options.ClusterId, options.NodeId, options.CheckpointLogBytes) = (HostCluster.ClusterId, Id, 64 << 10);
 
@@ -45,6 +47,7 @@ internal sealed class SingleNode : IDisposable
             Transport = new InMemoryNetwork().CreateTransport(Id),
         };
         Configure(definition.Options);
+        definition.Options.StoreDefaults.EnableRevisions = EnableRevisions;
         define(definition);
         return ReplicaHost.StartAsync(definition);
     }

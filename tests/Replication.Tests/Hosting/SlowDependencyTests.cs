@@ -99,7 +99,7 @@ public sealed class SlowDependencyTests
     }
 
     [Fact]
-    public async Task A_condition_that_waits_for_the_disk_does_not_stall_consensus_and_a_delete_reads_nothing()
+    public async Task A_condition_or_delete_that_waits_for_the_disk_does_not_stall_consensus()
     {
         await using HostCluster cluster = await StartAsync(Patience, nodes: 1);
         ReplicaHost host = await cluster.LeaderAsync();
@@ -116,10 +116,12 @@ public sealed class SlowDependencyTests
         Task<KeyValueWriteResult> swap;
         try
         {
-            LogIndex deleted = (await store.DeleteAsync(Bytes("b")).AsTask().WaitAsync(Patience)).Id.Index;
+            LogIndex deleted = host.Status(Store).Raft.CommitIndex.Next();
+            Task<KeyValueWriteResult> delete = store.DeleteAsync(Bytes("b")).AsTask();
+            await UntilAsync(() => host.Status(Store).Raft.CommitIndex >= deleted);
             swap = store.CompareAndSetAsync(Bytes("a"), Large, Bytes("new")).AsTask();
             await UntilAsync(() => host.Status(Store).Raft.CommitIndex > deleted);
-            Assert.False(swap.IsCompleted);
+            Assert.False(swap.IsCompleted || delete.IsCompleted);
         }
         finally
         {

@@ -14,7 +14,16 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
 
     public override string Name => "orders";
 
-    public override GroupStatus Status => throw new NotSupportedException();
+    public override GroupStatus Status => new()
+    {
+        Name = Name,
+        Raft = default,
+        Peers = [],
+        AppliedId = default,
+        AppliedTimestamp = default,
+        CheckpointId = default,
+        LogBytes = 0,
+    };
 
     public override bool IsWitness => false;
 

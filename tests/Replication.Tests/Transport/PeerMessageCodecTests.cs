@@ -173,7 +173,7 @@ public sealed class PeerMessageCodecTests
         {
             Assert.Equal((offer.File, offer.Term), (((SnapshotOffer)actual).File, ((SnapshotOffer)actual).Term));
         }
-        else if (expected is ResourceReport)
+        else if (expected is ResourceReport or FormatReport)
         {
             Assert.Equivalent(expected, actual);
         }

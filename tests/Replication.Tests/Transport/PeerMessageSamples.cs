@@ -109,6 +109,7 @@ internal static class PeerMessageSamples
         yield return ("snapshot-chunk", new SnapshotChunk(Group, file, 997, new byte[] { 7, 8, 9 }, uint.MaxValue));
         yield return ("snapshot-refusal", new SnapshotRefusal(Group, file));
         yield return ("resource-report", new ResourceReport(Group, 64 << 20, isDiskFull: true, wantsReply: false));
+        yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
     }
 
     private static AppendEntries AppendOf(LogId previous, long last, LogEntry[] entries) => new()

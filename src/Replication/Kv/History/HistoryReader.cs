@@ -1,6 +1,7 @@
 using Replication.Codecs;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.History;
 
@@ -113,7 +114,7 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         mark = ReadHeader(offset, out index);
         offset += ChangeRecord.RevisionHeaderBytes;
         int length = (int)(mark.Offset - offset);
-        return length <= head.ChunkBytes
+        return length <= VersionPool.ChunkBytes
             ? Read(offset, length)
             : cache.FindLarge(offset) ?? cache.AddLarge(offset, Read(offset, length));
     }

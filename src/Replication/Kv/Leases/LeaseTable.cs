@@ -21,7 +21,6 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
     public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index)
     {
-        head.LastLeaseId = Math.Max(head.LastLeaseId, id);
         head.Leases++;
         head.LeaseBytes += RowBytes + TimerBytes;
         Renew(new LeaseRow(id, ttl, 0, 0, isKeyTtl), index);

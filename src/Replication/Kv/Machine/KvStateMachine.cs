@@ -82,7 +82,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool HasReclaimableSpace => _engine.HasReclaimableSpace;
 
     /// <inheritdoc/>
-    public ICommandMerger Merger => PublishedHead is null ? PutMerger.Instance : PutMerger.WithRevisions;
+    public ICommandMerger Merger => PublishedHead is null ? PutMerger.Instance : field ??= new PutMerger(RevisionEngine);
 
     // What is malformed is answered as such, by every release alike.
     /// <inheritdoc/>

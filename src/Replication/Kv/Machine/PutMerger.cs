@@ -2,6 +2,8 @@ using System.IO.Hashing;
 using MessagePack;
 using Replication.Codecs;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.Machine;
 
@@ -10,7 +12,8 @@ namespace Replication.Kv.Machine;
 /// A put has no condition, so that none can make the batch fail. No key stands in it twice: a version is the index of
 /// an entry, and whoever demands one must be sure of the value.
 /// </remarks>
-internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
+/// <param name="revisions">The engine of a store with revisions, where each put stays a request of its own.</param>
+internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
 {
     /// <summary>The most puts of one entry.</summary>
     public const int PutsMax = 128;
@@ -19,6 +22,9 @@ internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
     private const int CountAt = 3;
     private const int OperationAt = 4;
 
+    // History keeps replaced values, and one entry may add only a few MiB to it.
+    private const int MaxReplacedBytes = 32 << 10;
+
     /// <summary>The result of one put, without the trailer of a store with revisions.</summary>
     public static readonly byte[] OneDone =
     [
@@ -26,11 +32,11 @@ internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
         MessagePackCode.MinFixArray + 1, MessagePackCode.Nil,
     ];
 
-    public static PutMerger Instance { get; } = new([.. Head[..CountAt]]);
+    private readonly byte[] _mergedHead = revisions is null
+        ? [.. Head[..CountAt]]
+        : new StoreCommand(StoreCommandKind.MergedPuts, new[] { KeyValueFormat.Version }).ToPayload();
 
-    /// <summary>Gets the merger of a store with revisions, whose entries keep each put a request of its own.</summary>
-    public static PutMerger WithRevisions { get; } =
-        new(new StoreCommand(StoreCommandKind.MergedPuts, new[] { KeyValueFormat.Version }).ToPayload());
+    public static PutMerger Instance { get; } = new(revisions: null);
 
     private static ReadOnlySpan<byte> Head =>
     [
@@ -45,7 +51,8 @@ internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
         Span<uint> keys = stackalloc uint[Math.Min(payloads.Length, PutsMax)];
         int count = 0;
         while (count < keys.Length && payloads[count].Length <= bytesMax
-            && TryHashKey(payloads[count], out uint key) && !keys[..count].Contains(key))
+            && TryHashKey(payloads[count], out uint key) && !keys[..count].Contains(key)
+            && !(revisions?.LargestValueBytes > MaxReplacedBytes && ReplacesLargeValue(revisions, payloads[count])))
         {
             bytesMax -= payloads[count].Length;
             keys[count++] = key;
@@ -57,7 +64,7 @@ internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
     /// <inheritdoc/>
     public byte[] Merge(ReadOnlySpan<ReadOnlyMemory<byte>> payloads)
     {
-        int bytes = mergedHead.Length + MessagePackSize.OfArrayHeader(payloads.Length);
+        int bytes = _mergedHead.Length + MessagePackSize.OfArrayHeader(payloads.Length);
         foreach (ReadOnlyMemory<byte> payload in payloads)
         {
             bytes += payload.Length - OperationAt;
@@ -66,7 +73,7 @@ internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
         ExactBufferWriter buffer = new();
         buffer.Begin(bytes);
         MessagePackWriter writer = new(buffer);
-        writer.WriteRaw(mergedHead);
+        writer.WriteRaw(_mergedHead);
         writer.WriteArrayHeader(payloads.Length);
         foreach (ReadOnlyMemory<byte> payload in payloads)
         {
@@ -82,7 +89,14 @@ internal sealed class PutMerger(byte[] mergedHead) : ICommandMerger
     {
         int length = OneDone.Length + StoreResult.TrailerBytes;
         return result.Span is not [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? result
-            : this == WithRevisions ? result.Slice(part * length, length) : OneDone;
+            : revisions is not null ? result.Slice(part * length, length) : OneDone;
+    }
+
+    private static bool ReplacesLargeValue(IRevisionEngine engine, ReadOnlyMemory<byte> payload)
+    {
+        using var state = (EngineSnapshot)engine.CaptureSnapshot();
+        ReadOnlyMemory<byte> key = new StrictReader(payload[Head.Length..]).ReadBytesMemory();
+        return state.Find(KeySpace.User, key.Span)?.ValueBytes > MaxReplacedBytes;
     }
 
     // Another node may have sent it: what is malformed fails alone.

@@ -133,7 +133,7 @@ internal sealed class RevisionMachine
                     return (StoreError.TooManyLeases, Head.Limits.Leases);
                 }
 
-                _leases.Grant(Head.LastLeaseId + 1, ttl, isKeyTtl: false, context.Id.Index);
+                _leases.Grant(++Head.LastLeaseId, ttl, isKeyTtl: false, context.Id.Index);
                 return (StoreError.None, Head.LastLeaseId);
             case (StoreCommandKind.KeepAlive, [long id]) when _leases.Find(id) is { } lease:
                 _leases.Renew(lease, context.Id.Index);

@@ -15,6 +15,8 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     private static readonly TimeSpan GateDelay = TimeSpan.FromMilliseconds(50);
 
+    private volatile bool _hasWaited;
+
     public GroupClient Group => group;
 
     public string Name => group.Name;
@@ -73,11 +75,13 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
         if (Head is null && duties is not null)
         {
             await CatchUpAsync(cancellationToken).ConfigureAwait(false);
-            for (int i = 0; i < GateWaits && Head is null && duties.Gate.IsWilling; i++)
+            for (int i = 0; i < GateWaits && Head is null && duties.Gate.IsWilling && !_hasWaited; i++)
             {
                 await group.DelayAsync(GateDelay, cancellationToken).ConfigureAwait(false);
             }
 
+            // An upgrade can take days, so later calls fail at once.
+            _hasWaited = true;
             if (Head is null)
             {
                 await CatchUpAsync(cancellationToken).ConfigureAwait(false);

@@ -49,6 +49,7 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         if (_failure == default)
         {
             TransactionCodec.WriteResult(result, holds, _results);
+            head.LastLeaseId += _newLeases;
             writer.Commit(context, _state.Changes);
         }
         else

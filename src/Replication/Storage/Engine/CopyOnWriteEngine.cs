@@ -147,6 +147,8 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     public ReadOnlyMemory<byte> CheckpointMetadata => _checkpoint.Metadata;
 
+    public int LargestValueBytes => _writes.LargestValueBytes;
+
     public int MaxRecordBytes => _logOptions.RecordBytesMax;
 
     /// <summary>Gets how many keys there are, applied or published.</summary>
@@ -406,7 +408,10 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         {
             SystemTree = _systemTree,
         };
-        _writes = new(_tree, _ledger, _window, restored.LiveKeys - restored.SystemRows, restored.LiveKeyBytes);
+        _writes = new(_tree, _ledger, _window, restored.LiveKeys - restored.SystemRows, restored.LiveKeyBytes)
+        {
+            LargestValueBytes = restored.LargestValueBytes,
+        };
         _systemWrites = new(_systemTree, _ledger, _window, restored.SystemRows, 0) { Space = KeySpace.System };
         _timeline = new EntryTimelineWriter();
         _timeline.Append(_id, _timestamp);

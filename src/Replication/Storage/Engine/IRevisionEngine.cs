@@ -25,6 +25,9 @@ internal interface IRevisionEngine : IKeyValueEngine
 
     int MaxRecordBytes { get; }
 
+    /// <summary>Gets an upper bound of the sizes of all values. Readable from any thread.</summary>
+    int LargestValueBytes { get; }
+
     /// <summary>Finds a live key in the applied state. The result is valid until the next publication.</summary>
     KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key);
 

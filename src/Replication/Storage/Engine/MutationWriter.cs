@@ -28,6 +28,8 @@ internal sealed class MutationWriter(
 
     public KeySpace Space { get; init; }
 
+    public int LargestValueBytes { get; set; }
+
     /// <summary>Gets how many keys there are, as of the last <see cref="Finish"/>.</summary>
     public long LiveKeys { get; private set; } = liveKeys;
 
@@ -123,6 +125,7 @@ internal sealed class MutationWriter(
         int added = (version.IsTombstone ? 0 : 1) - (head is null or { IsTombstone: true } ? 0 : 1);
         LiveKeys += added;
         LiveKeyBytes += added * key.Length;
+        LargestValueBytes = Math.Max(LargestValueBytes, version.ValueBytes);
         ledger.Add(version);
         if (head is not null)
         {

@@ -148,7 +148,7 @@ public sealed class CopyOnWriteEngineTests
         long waiting = pool.Bytes;
         PutAll("third");
 
-        Assert.Equal(isSeen ? 0 : 300 * (32 + 128), waiting);
+        Assert.Equal(isSeen ? 0 : 300 * (32 + 160), waiting);
         Assert.Equal(waiting, pool.Bytes);
         if (snapshot is not null)
         {

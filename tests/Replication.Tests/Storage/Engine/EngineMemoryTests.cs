@@ -32,7 +32,7 @@ public sealed class EngineMemoryTests
         foreach (Action step in steps)
         {
             step();
-            Assert.Equal(rig.Now.Keys.Keys.Sum(key => key.Length + 240), rig.Engine.IndexBytes);
+            Assert.Equal(rig.Now.Keys.Keys.Sum(key => key.Length + 272), rig.Engine.IndexBytes);
         }
     }
 
@@ -63,7 +63,7 @@ public sealed class EngineMemoryTests
 
         rig.Apply(EngineRig.Put(key, "v"), EngineRig.Delete(key));
 
-        Assert.Equal(1120, rig.Engine.UnwrittenBytes);
+        Assert.Equal(1152, rig.Engine.UnwrittenBytes);
     }
 
     [Fact]

@@ -113,7 +113,7 @@ public sealed class EngineReuseTests : IDisposable
         rig.Engine.Publish();
 
         Assert.Equal("first"u8, record.Value.Span);
-        Assert.Equal((0, 32 + 128), (waitingMeanwhile, pool.Bytes));
+        Assert.Equal((0, 32 + 160), (waitingMeanwhile, pool.Bytes));
     }
 
     [Fact]

@@ -158,7 +158,7 @@ public sealed class ValueLedgerTests
         KeyVersion version = Create(pool, 1);
         pool.Evict(version);
         Assert.True(pool.TryTake(version));
-        Assert.Equal((128, 4128), (pool.Bytes, pool.EvictedBytes));
+        Assert.Equal((160, 4128), (pool.Bytes, pool.EvictedBytes));
 
         Assert.Same(version, Create(pool, 2));
 

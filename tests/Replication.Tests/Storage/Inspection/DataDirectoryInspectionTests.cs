@@ -56,8 +56,8 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
         Assert.Equal(1, found.Incarnation);
         GroupInspection group = Assert.Single(found.Groups);
         Assert.Equal(Store, group.Name);
-        Assert.Equal(Puts + 1, group.Last.Index.Value);
-        Assert.InRange(group.Committed.Index.Value, 6, Puts + 1);
+        Assert.Equal(Puts + 2, group.Last.Index.Value);
+        Assert.InRange(group.Committed.Index.Value, 6, Puts + 2);
         Assert.True(group.Committed.Index >= group.Base.Index);
         Assert.Equal(group.Last.Term, group.HardState.CurrentTerm);
         Assert.Equal([new NodeId(1)], group.Membership.Members.Select(member => member.Id));

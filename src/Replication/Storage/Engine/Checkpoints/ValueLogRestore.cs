@@ -29,6 +29,8 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
     /// <summary>Gets how many of <see cref="LiveKeys"/> are system rows.</summary>
     public long SystemRows { get; private set; }
 
+    public int LargestValueBytes { get; private set; }
+
     /// <summary>Gets how many keys there are.</summary>
     public long LiveKeys { get; private set; }
 
@@ -181,6 +183,7 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
             Landed.Unlist(slot);
         }
 
+        LargestValueBytes = Math.Max(LargestValueBytes, record.ValueBytes);
         slot = new KeyVersion(stored, record.ValueBytes, record.Head.Index, record.Head.Timestamp)
         {
             Address = record.Address,
