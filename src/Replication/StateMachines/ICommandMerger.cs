@@ -2,7 +2,7 @@ namespace Replication.StateMachines;
 
 /// <summary>Makes one entry of commands that wait together, where it does just what they would do one after the
 /// other.</summary>
-/// <remarks> Payloads and results are whole, with their <see cref="CommandEnvelope"/> and their
+/// <remarks>Payloads and results are whole, with their <see cref="CommandEnvelope"/> and their
 /// <see cref="CommandResultCode"/>.</remarks>
 internal interface ICommandMerger
 {

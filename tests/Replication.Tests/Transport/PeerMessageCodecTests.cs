@@ -32,7 +32,7 @@ public sealed class PeerMessageCodecTests
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
                 .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(16, sampled.Count);
+        Assert.Equal(17, sampled.Count);
     }
 
     [Fact]
