@@ -10,7 +10,7 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
     private static readonly byte[] Key = [1], Other = [2], Value = [7];
 
     /// <summary>Creates the suite.</summary>
-    /// <param name="create">Returns an empty store for each case. The caller keeps ownership.</param>
+    /// <param name="create">Returns a new store with revisions for each case. The caller keeps ownership.</param>
     public KeyValueStoreSuite(Func<Task<IKeyValueStore>> create)
     {
         ArgumentNullException.ThrowIfNull(create);
@@ -21,6 +21,11 @@ public sealed class KeyValueStoreSuite : ConformanceSuite
         Case("An enumeration continues across pages", EnumerateAsync);
         Case("A request id is executed once, until its session closes", SessionAsync);
         Case("Invalid and cancelled calls have no effect", InvalidAsync);
+        RevisionCases.AddTo(Case);
+        TransactionCases.AddTo(Case);
+        WatchCases.AddTo(Case);
+        LeaseCases.AddTo(Case);
+        ConsistencyCases.AddTo(Case);
 
         void Case(string name, Func<IKeyValueStore, Task> run) =>
             Add(name, async () => await run(await create()));
