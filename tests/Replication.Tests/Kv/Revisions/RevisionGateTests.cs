@@ -1,0 +1,111 @@
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Files;
+using Replication.Storage.Records;
+using Replication.Testing.Conformance.Stores;
+using Replication.Tests.Hosting;
+using static Replication.Kv.TxnOperation;
+using static Replication.Testing.Conformance.Stores.StoreSteps;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Kv.Revisions;
+
+public sealed class RevisionGateTests
+{
+    [Fact]
+    public async Task Revisions_start_when_the_last_member_agrees_and_keys_keep_their_versions()
+    {
+        int refusing = 3;
+        await using HostCluster cluster = await StoreClusters.StartAsync(
+            3, options => options.StoreDefaults.EnableRevisions = options.NodeId.Value != refusing);
+        foreach (ReplicaHost host in cluster.Hosts)
+        {
+            await AssertOnlyOldOperationsAsync(host.Kv());
+            await UntilAsync(async () => (await RefusedAsync(
+                StoreError.RevisionsUnavailable, () => host.Kv().RunAsync(Delete("a")))).Message.Contains("node 3"));
+        }
+
+        long version = (await (await cluster.KvAsync()).ReadAsync("a")).Version.Value;
+        refusing = 0;
+        await cluster.StopNodeAsync(cluster.Hosts.Single(host => host.NodeId.Value == 3));
+        KeyValueStore store = (await cluster.StartNodeAsync(3)).Kv();
+        await UntilAsync(async () => (await store.ReadAsync("a")).Revision > 0);
+
+        KeyValueReadResult read = await store.ReadAsync("a");
+        Assert.Equal((version, version, 1L), (read.CreateRevision, read.ModRevision, read.ChangeCount));
+        Assert.InRange(read.Revision, version + 1, read.AppliedId.Index.Value);
+        Assert.Equal(read.Revision, await store.OldestAsync());
+        Assert.Equal(read.Revision + 1, (await store.SetAsync("a", "2")).Revision);
+        Assert.Equal("a=1", await store.DumpAsync(ReadConsistency.Snapshot(read.Revision)));
+    }
+
+    [Fact]
+    public async Task A_custom_engine_keeps_the_old_operations()
+    {
+        using SingleNode node = new() { Engines = new CustomEngines() };
+        await using ReplicaHost host = await node.StartAsync(definition => definition.KeyValueStores.Add(Store));
+
+        await AssertOnlyOldOperationsAsync(host.Kv());
+    }
+
+    private static async Task AssertOnlyOldOperationsAsync(KeyValueStore store)
+    {
+        KeyValueWriteResult write = await store.CommitBatchAsync(
+            new KeyValueBatch().Put(Bytes("a"), Bytes("1")), new() { Durability = WriteDurability.All });
+        Assert.Equal((WriteOutcome.Committed, default(StorePosition)), (write.Outcome, write.Position));
+        Func<Task>[] calls =
+        [
+            () => store.RunAsync(Delete("a")), () => store.WriteTentativeAsync(Txn(Delete("a"))).AsTask(),
+            () => store.ReadAsync("a", ReadConsistency.Snapshot(1)), () => store.GrantLeaseAsync(Hour).AsTask(),
+            () => store.CompactAsync(1).AsTask(), () => store.HoldHistoryAsync(1, 1, Hour).AsTask(),
+            () => store.ReadChangesAsync(AllChanges).AsTask(), store.Watch(AllChanges).NextAsync,
+        ];
+        await Task.WhenAll(calls.Select(call => RefusedAsync(StoreError.RevisionsUnavailable, call)));
+        foreach (string level in "linearizable bounded:1h prefix eventual".Split(' '))
+        {
+            Assert.Equal("1", await store.GetStringAsync("a", ReadConsistency.Parse(level)));
+        }
+
+        Assert.Equal("a=1", Show(await store.EnumerateAsync().ToListAsync()));
+    }
+
+    private sealed class CustomEngines : IKeyValueEngineFactory
+    {
+        public IKeyValueEngine Open(
+            IFileSystem files, IRecordLogFactory records, string directory, KeyValueEngineOptions options) =>
+            new CustomEngine(ReplicaHostDefinition.DefaultEngines.Open(files, records, directory, options));
+    }
+
+    /// <summary>Implements only what the first release required.</summary>
+    private sealed class CustomEngine(IKeyValueEngine inner) : IKeyValueEngine
+    {
+        public LogId CheckpointId => inner.CheckpointId;
+
+        public ReadOnlyMemory<byte> CheckpointAttachment => inner.CheckpointAttachment;
+
+        public long UnwrittenBytes => inner.UnwrittenBytes;
+
+        public void Apply(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations) =>
+            inner.Apply(context, mutations);
+
+        public bool TryGetApplied(ReadOnlySpan<byte> key, out KeyValueRecord record) =>
+            inner.TryGetApplied(key, out record);
+
+        public void Publish() => inner.Publish();
+
+        public IKeyValueSnapshot CaptureSnapshot() => inner.CaptureSnapshot();
+
+        public IKeyValueSnapshot? CaptureSnapshotAt(HybridTimestamp timestamp) => inner.CaptureSnapshotAt(timestamp);
+
+        public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment) =>
+            inner.CaptureCheckpoint(id, attachment);
+
+        public IKeyValueInstallation CaptureInstall() => inner.CaptureInstall();
+
+        public void Dispose() => inner.Dispose();
+    }
+}
