@@ -6,6 +6,7 @@ using Replication.Storage.Engine;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation.Tests;
@@ -30,6 +31,7 @@ public sealed class DefaultMixTests
         [nameof(ReplicaHostOptions.MemoryLimitBytes)] = nameof(SimulationConfig.IndexBytesMax),
         [nameof(KeyValueEngineOptions.CompactionDeadRatio)] = nameof(SimulationConfig.CompactionDeadPercent),
         [nameof(KeyValueLimits.KeyBytesMax)] = nameof(SimulationConfig.KeyPaddingBytes),
+        [nameof(KeyValueStoreOptions.EnableRevisions)] = nameof(SimulationConfig.Revisions),
     };
 
     private static readonly string[] OptionsNotVaried =
@@ -38,6 +40,10 @@ public sealed class DefaultMixTests
         nameof(ReplicaHostOptions.ClusterId), nameof(ReplicaHostOptions.NodeId), nameof(ReplicaHostOptions.KeyValue),
         nameof(ReplicaHostOptions.Engine), nameof(ReplicaHostOptions.GroupCommitRules),
         nameof(ReplicaHostOptions.CommitRuleSection), nameof(ReplicaHostOptions.GroupCommitRulesSection),
+        nameof(ReplicaHostOptions.StoreDefaults), nameof(ReplicaHostOptions.StoreOverrides),
+
+        // Simulated clients name the level of every read, and watch by polling the change feed.
+        nameof(KeyValueStoreOptions.DefaultConsistency), nameof(KeyValueStoreOptions.MaxWatchers),
 
         // Threads and system calls, which the simulator replaces.
         nameof(ReplicaHostOptions.DirectLogWrites), nameof(ReplicaHostOptions.LogBusyPolling),
@@ -50,7 +56,11 @@ public sealed class DefaultMixTests
     [Fact]
     public void Every_product_option_has_a_setting_or_a_stated_reason()
     {
-        Type[] types = [typeof(ReplicaHostOptions), typeof(KeyValueLimits), typeof(KeyValueEngineOptions)];
+        Type[] types =
+        [
+            typeof(ReplicaHostOptions), typeof(KeyValueLimits), typeof(KeyValueEngineOptions),
+            typeof(KeyValueStoreOptions),
+        ];
         IEnumerable<string> options = types.SelectMany(type => type.GetProperties()).Select(option => option.Name);
 
         Assert.All(options.Except(OptionsNotVaried), option => Assert.True(
@@ -89,7 +99,8 @@ public sealed class DefaultMixTests
 
         Assert.InRange(profiles.Length, Profile.Mix.Count, int.MaxValue);
         Assert.All(profiles, profile => Assert.True(
-            Configs.Count(config => config.Equals(profile.Invoke(null, [config.Seed]))) >= Configs.Length / 100,
+            Configs.Count(config => profile.Invoke(null, [config.Seed]) is SimulationConfig drawn
+                && (config == drawn || config == RevisionProfiles.WithRevisions(drawn))) >= Configs.Length / 100,
             $"Add {profile.Name} to Profile.Mix, or raise its weight."));
     }
 
@@ -148,6 +159,7 @@ public sealed class DefaultMixTests
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
         Probe.TrimContinuedByLeader => config.Subject == SubjectKind.Log,
         Probe.FollowerAtDiskFloor => config.HasResourceDrill,
+        >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
         _ => true,
     };
 }

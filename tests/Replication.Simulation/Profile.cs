@@ -1,6 +1,8 @@
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
+using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation;
 
@@ -9,6 +11,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 {
     /// <summary>The command that every verb stands behind.</summary>
     public const string Tool = "dotnet run -c Release --project tests/Replication.Simulation --";
+
+    private const string RevisionsSuffix = "+revisions";
 
     public static Profile Swarm { get; } = new("swarm", SimulationProfiles.Swarm);
 
@@ -32,6 +36,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Restless { get; } = new("restless", SimulationProfiles.Restless);
 
+    public static Profile History { get; } = new("history", RevisionProfiles.History);
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
@@ -46,18 +52,22 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("machines", FeatureProfiles.Machines), 3),
         (new("limits", FeatureProfiles.Limits), 2),
         (new("elections", FeatureProfiles.Elections), 2),
+        (History, 5),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>
     public static Profile Default { get; } = new("default", seed => Pick(seed).Draw(seed));
 
     /// <summary>Gets the names of all profiles.</summary>
-    public static string Names => string.Join(", ", All.Select(profile => profile.Name));
+    public static string Names => string.Join(", ", All.Select(profile => profile.Name))
+        + $"; NAME{RevisionsSuffix} turns revisions on";
 
     private static IEnumerable<Profile> All => Mix.Select(part => part.Profile).Prepend(Default);
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm
+        : name.EndsWith(RevisionsSuffix, StringComparison.Ordinal)
+            ? Named(name[..^RevisionsSuffix.Length]).WithRevisions()
         : All.FirstOrDefault(profile => profile.Name == name)
             ?? throw new FormatException($"There is no profile '{name}'; there are {Names}.");
 
@@ -76,6 +86,11 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     private static Profile Pick(ulong seed)
     {
         Profile[] slots = [.. Mix.SelectMany(part => Enumerable.Repeat(part.Profile, part.Weight))];
-        return slots[new RandomStream(seed, RandomPurpose.Mix).Below(slots.Length)];
+        RandomStream random = new(seed, RandomPurpose.Mix);
+        Profile profile = slots[random.Below(slots.Length)];
+        return profile.Draw(seed) is { Subject: SubjectKind.Store, HasCustomEngine: false } && random.Chance(0.75)
+            ? profile.WithRevisions() : profile;
     }
+
+    private Profile WithRevisions() => new(Name + RevisionsSuffix, seed => RevisionProfiles.WithRevisions(Draw(seed)));
 }

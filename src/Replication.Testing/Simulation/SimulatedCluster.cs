@@ -9,6 +9,7 @@ using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
@@ -45,6 +46,7 @@ internal sealed class SimulatedCluster
         Nodes = [.. Enumerable.Range(1, config.Nodes).Select(id => new SimulatedNode(this, id))];
         Workload = subject.CreateWorkload(this, run.Calls);
         Injector = new FaultInjector(this, run.Plan);
+        Upgrade = new RollingUpgrade(this);
     }
 
     /// <summary>Gets a node as it belongs to the groups.</summary>
@@ -70,6 +72,8 @@ internal sealed class SimulatedCluster
     public ClientWorkload Workload { get; }
 
     public FaultInjector Injector { get; }
+
+    public RollingUpgrade Upgrade { get; }
 
     /// <summary>Gets the groups that all nodes host.</summary>
     public SimulatedGroup[] Groups { get; }

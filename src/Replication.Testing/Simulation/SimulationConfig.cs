@@ -1,6 +1,8 @@
 using Replication.Raft.Quorums;
+using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Networks;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation;
@@ -65,6 +67,20 @@ internal sealed record SimulationConfig
 
     /// <summary>Gets what the nodes replicate.</summary>
     public SubjectKind Subject { get; init; }
+
+    public RevisionMode Revisions { get; init; }
+
+    public int HistoryChunkBytes { get; init; } = 4 << 10;
+
+    public long MaxHistoryAgeMilliseconds { get; init; } = 3_600_000;
+
+    /// <summary>Gets how much history is kept. It may be less than a host accepts, so that short runs reach it.
+    /// </summary>
+    public long MaxHistoryBytes { get; init; } = 256L << 20;
+
+    public long MaxHeldHistoryBytes { get; init; } = 4L << 30;
+
+    public int MaxLeases { get; init; } = int.MaxValue;
 
     /// <summary>Gets how long a client waits for an operation before its outcome is unknown to it.</summary>
     public long ClientTimeoutMilliseconds { get; init; } = 5_000;
@@ -232,6 +248,9 @@ internal sealed record SimulationConfig
 
     /// <summary>Gets by how much a node's monotonic clock runs fast or slow at most when the run begins.</summary>
     public int ClockDriftPartsPerMillion { get; init; } = 50;
+
+    /// <summary>Gets the drift that the nodes are configured to allow for.</summary>
+    public double ClockDriftMax => Math.Max(NodeClock.DriftMax, ClockDriftPartsPerMillion / 1e6);
 
     /// <summary>Gets whether values are <see cref="Workloads.SizedValues"/>.</summary>
     public bool HasSizedValues => ValueBytesMax > 0;

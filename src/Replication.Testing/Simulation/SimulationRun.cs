@@ -72,6 +72,7 @@ internal static class SimulationRun
         NoteShape(cluster);
         cluster.Workload.Begin();
         cluster.Injector.Begin();
+        cluster.Upgrade.Begin();
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);
         cluster.Write("heal");
         cluster.Recording?.Healed(cluster.Now);
@@ -107,6 +108,7 @@ internal static class SimulationRun
             return;
         }
 
+        cluster.Upgrade.AwaitGate(cluster.Now + LivenessNanoseconds);
         if (!Converge(cluster))
         {
             cluster.Violate("convergence", "replicas did not converge: " + Rows(cluster));

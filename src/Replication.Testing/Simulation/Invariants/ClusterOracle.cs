@@ -50,6 +50,7 @@ internal sealed partial class ClusterOracle
         Proposals = new ProposalOracle(this);
         Reads = new ReadOracle(this, cluster.Config, cluster.ChangesMembers);
         Witnesses = new WitnessOracle(this, cluster);
+        AllVoters = new AllVotersOracle(this, cluster);
         _nodes = new NodeView[cluster.Config.Nodes + 1];
         for (int node = 1; node < _nodes.Length; node++)
         {
@@ -77,6 +78,8 @@ internal sealed partial class ClusterOracle
 
     /// <summary>Gets what watches over witnesses, and over where entries are.</summary>
     public WitnessOracle Witnesses { get; }
+
+    public AllVotersOracle AllVoters { get; }
 
     /// <summary>Gets what a node's log holds.</summary>
     public ShadowLog LogOf(int node) => _nodes[node].Log;
@@ -238,6 +241,7 @@ internal sealed partial class ClusterOracle
             _leader.TurnEnded(node, replica.Group);
             _stepDown.TurnEnded(node, replica.Group);
             Witnesses.TurnEnded(node.Number, replica.Group.Peers);
+            AllVoters.LeaderTurnEnded(status.Membership);
         }
 
         if (replica.Group.CheckpointId.Index.Value > view.Checkpoint)

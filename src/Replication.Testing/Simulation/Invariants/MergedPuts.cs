@@ -14,12 +14,17 @@ internal static class MergedPuts
     public static ulong[]? PartsOf(ReadOnlySpan<byte> payload)
     {
         if (!CommandEnvelope.TryRead(payload.ToArray(), out CommandEnvelope envelope, out ReadOnlyMemory<byte> command)
-            || envelope.Kind != CommandKind.Command || command.Span is not [KeyValueFormat.Version, ..])
+            || envelope.Kind != CommandKind.Command)
         {
             return null;
         }
 
-        KeyValueOperation[] operations = OperationsOf(command[1..]);
+        if (StoreCommand.TryRead(command, out StoreCommand outer) && outer.Kind == StoreCommandKind.MergedPuts)
+        {
+            command = outer.Body;
+        }
+
+        KeyValueOperation[] operations = command.Span is [KeyValueFormat.Version, ..] ? OperationsOf(command[1..]) : [];
         return operations.Length > 1 && operations.All(operation => operation.Kind == KeyValueOperationKind.Put)
             ? Array.ConvertAll(operations, put => StateHash.Of(
                 KeyValueCommandCodec.ToPayload(envelope, [put], KeyValueFormat.ValueBytesMax, new ExactBufferWriter())))

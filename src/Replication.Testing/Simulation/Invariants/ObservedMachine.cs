@@ -1,8 +1,10 @@
 using System.Buffers;
+using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Revisions;
 
 namespace Replication.Testing.Simulation.Invariants;
 
@@ -30,6 +32,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
     public bool HasReclaimableSpace => machine.HasReclaimableSpace;
 
     public PendingCleanup Cleanup => machine.Cleanup;
+
+    public bool ShouldPublish => machine.ShouldPublish;
 
     public bool AddsData(ReadOnlyMemory<byte> command) => machine.AddsData(command);
 
@@ -62,9 +66,11 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
             node.Cluster.Probes.Reached(Probe.TrimContinuedByLeader);
         }
 
+        NoteStoreCommand(command);
         _result.ResetWrittenCount();
         machine.Apply(context, command, _result);
         oracle.Applied(node.Number, context.Id, context.Timestamp, command.Span, _result.WrittenSpan);
+        (node.Cluster.Workload as StoreClients)?.Reference.Apply(context, command.Span, _result.WrittenSpan);
         result.Write(_result.WrittenSpan);
     }
 
@@ -81,4 +87,29 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         machine.CaptureInstall(path, check);
 
     public void Dispose() => machine.Dispose();
+
+    private void NoteStoreCommand(ReadOnlyMemory<byte> payload)
+    {
+        if (replica.Subject.Duties is null || !CommandEnvelope.TryRead(payload, out _, out ReadOnlyMemory<byte> body)
+            || !StoreCommand.TryRead(body, out StoreCommand command))
+        {
+            return;
+        }
+
+        // A leader proposes these itself.
+        if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Retain or StoreCommandKind.Expire
+            or StoreCommandKind.AdvanceLeaseClock)
+        {
+            replica.Of.Oracle.Proposals.Proposed(StateHash.Of(payload.Span));
+        }
+
+        if (command.Kind == StoreCommandKind.Begin)
+        {
+            replica.Process.Node.Cluster.Upgrade.GateApplied();
+        }
+        else if (command.Kind == StoreCommandKind.MergedPuts)
+        {
+            replica.Process.Node.Cluster.Probes.Reached(Probe.RevisionedPutsMerged);
+        }
+    }
 }

@@ -6,7 +6,6 @@ using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Subjects;
 
@@ -42,6 +41,7 @@ internal sealed class GroupReplica
         {
             Name = of.Name,
             Machine = machine,
+            Duties = Subject.Duties,
             MachineQueue = Worker,
             IsUserCode = IsUserCode,
             IsWitness = config.IsWitness(node.Number),
@@ -104,7 +104,7 @@ internal sealed class GroupReplica
         ElectionTimeoutMin = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),
         ElectionTimeoutMax = TimeSpan.FromMilliseconds(config.ElectionTimeoutMaxMilliseconds),
         LeaseDuration = TimeSpan.FromMilliseconds(config.LeaseMilliseconds),
-        ClockDriftMax = Math.Max(NodeClock.DriftMax, config.ClockDriftPartsPerMillion / 1e6),
+        ClockDriftMax = config.ClockDriftMax,
         CommitRule = config.CommitRule,
         AppendEntriesMax = config.AppendEntriesMax,
         AppendBytesMax = config.AppendBytesMax,

@@ -11,6 +11,7 @@ namespace Replication.Testing.Simulation.Nodes;
 internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
     : Proposal, IValueTaskSource<ProposalCompletion>
 {
+    private readonly long _began = replica.Process.Node.Cluster.Now;
     private ManualResetValueTaskSourceCore<ProposalCompletion> _source;
     private ProposalCompletion _completion;
     private Exception? _error;
@@ -35,7 +36,7 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
             replica.Of.Oracle.Proposals.Ended(payloadHash, _completion.Outcome);
             if (_completion.Outcome == WriteOutcome.Committed)
             {
-                replica.Of.Oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, Acknowledgement);
+                CheckCopies(replica.Of.Oracle);
             }
 
             _source.SetResult(_completion);
@@ -53,6 +54,16 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
     public void OnCompleted(
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
         _source.OnCompleted(continuation, state, token, flags);
+
+    private void CheckCopies(ClusterOracle oracle)
+    {
+        bool isAll = Acknowledgements.AllVoters.Equals(Acknowledgement);
+        oracle.Witnesses.Acknowledged(_completion.Id, _completion.DataCopies, isAll ? null : Acknowledgement);
+        if (isAll)
+        {
+            oracle.AllVoters.Acknowledged(_completion.Id, _began);
+        }
+    }
 
     private void End(in ProposalCompletion completion, Exception? error)
     {

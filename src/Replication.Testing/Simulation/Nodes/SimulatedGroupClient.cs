@@ -16,6 +16,13 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
 
     public override bool IsWitness => replica.Group.IsWitness;
 
+    public override Instant Now => replica.Process.Node.Clock.Now(replica.Process.Node.Cluster.Now);
+
+    public override long UtcUnixMilliseconds => replica.Process.Node.Clock.Utc(replica.Process.Node.Cluster.Now);
+
+    public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
+        SimulatedDelay.StartAsync(replica.Process, delay);
+
     public override void ThrowIfStopped()
     {
         if (replica.Process.Fault is { } fault)

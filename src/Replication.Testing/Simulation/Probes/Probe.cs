@@ -212,4 +212,43 @@ internal enum Probe
 
     /// <summary>Idle nodes freed the disk space of deleted values.</summary>
     SpaceReclaimed,
+
+    /// <summary>A store turned revisions on after a rolling upgrade.</summary>
+    RevisionsAfterUpgrade,
+
+    /// <summary>Puts with a revision each shared an entry.</summary>
+    RevisionedPutsMerged,
+
+    /// <summary>A write was acknowledged with durability All.</summary>
+    AcknowledgedByAll,
+
+    /// <summary>A condition of a transaction did not hold.</summary>
+    ElseBranchTaken,
+
+    /// <summary>A read was served at one of its fallback levels.</summary>
+    FallbackServed,
+
+    /// <summary>A node refused a session read because it was behind the token.</summary>
+    SessionNotReady,
+
+    /// <summary>A node refused a read because it could not meet the staleness bound.</summary>
+    TooStale,
+
+    /// <summary>A snapshot was read by its timestamp.</summary>
+    SnapshotByTimestamp,
+
+    /// <summary>A scan needed a further page at the same revision.</summary>
+    ScanPaged,
+
+    /// <summary>A watcher got its next changes from another node.</summary>
+    WatchResumedElsewhere,
+
+    /// <summary>A watcher fell behind the retained history.</summary>
+    WatchCompacted,
+
+    /// <summary>A tentative write was reported as applied.</summary>
+    TentativeApplied,
+
+    /// <summary>A tentative write was reported as lost.</summary>
+    TentativeLost,
 }

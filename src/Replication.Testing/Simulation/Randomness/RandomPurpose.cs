@@ -54,4 +54,7 @@ internal enum RandomPurpose
 
     /// <summary>How long the items of a worker take.</summary>
     Worker = 17,
+
+    /// <summary>The history id that a process would give a store.</summary>
+    HistoryId = 18,
 }

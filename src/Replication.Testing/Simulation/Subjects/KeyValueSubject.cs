@@ -1,14 +1,19 @@
 using System.Text;
 using Replication.Kv;
+using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation.Subjects;
@@ -23,12 +28,21 @@ internal sealed class KeyValueSubject : SimulationSubject
         BatchBytesMax = SimulationConfig.BatchBytesMax,
     };
 
-    public override ClientWorkload CreateWorkload(SimulatedCluster cluster, IReadOnlyList<PlannedCall>? calls) =>
-        new KeyValueWorkload(cluster, calls is null ? null : new CallScript(calls, cluster.Config.Clients));
+    public override ClientWorkload CreateWorkload(SimulatedCluster cluster, IReadOnlyList<PlannedCall>? calls)
+    {
+        CallScript? script = calls is null ? null : new CallScript(calls, cluster.Config.Clients);
+        return cluster.Config.Subject == SubjectKind.History
+            ? new StoreClients(cluster, script) : new KeyValueWorkload(cluster, script);
+    }
 
     public override SubjectReplica Open(
-        GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records) =>
-        new Replica(replica, OpenEngine(replica, config, files, records), files);
+        GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records)
+    {
+        IKeyValueEngine engine = OpenEngine(replica, config, files, records);
+        KvStateMachine machine = new(engine, files);
+        return new Replica(
+            replica, engine, machine, config.Revisions == RevisionMode.Off ? null : DutiesOf(replica, machine, config));
+    }
 
     /// <summary>Recovers the engine of a replica.</summary>
     public static IKeyValueEngine OpenEngine(
@@ -36,7 +50,7 @@ internal sealed class KeyValueSubject : SimulationSubject
         new CopyOnWriteEngineFactory(place => NodeProcess.Options(config, place))
             .Open(files, records, replica.Of.Directory, OptionsOf(config));
 
-    /// <summary>Computes a digest of all keys, values and versions.</summary>
+    /// <summary>Computes a digest of all keys, values and versions, and of history, leases and metadata.</summary>
     public static ulong DigestOf(IKeyValueEngine engine, SimulatedCluster cluster)
     {
         StateHash hash = default;
@@ -48,6 +62,13 @@ internal sealed class KeyValueSubject : SimulationSubject
             hash.Add(StateHash.Of(record.Value.Span));
             hash.Add(record.Version.Value);
             valueBytes += record.Value.Length;
+        }
+
+        if (snapshot is EngineSnapshot { Metadata: { } metadata } state)
+        {
+            hash.Add(StateHash.Of(metadata.Encode()));
+            hash.Add(DigestOf(state, KeySpace.User));
+            hash.Add(DigestOf(state, KeySpace.System));
         }
 
         if (valueBytes > 4 * cluster.Config.ValueCacheBytesMax)
@@ -68,6 +89,46 @@ internal sealed class KeyValueSubject : SimulationSubject
         return [.. snapshot.Scan(default, default).Select(record => record.Key.ToArray())];
     }
 
+    private static ulong DigestOf(EngineSnapshot state, KeySpace space)
+    {
+        StateHash hash = default;
+        Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];
+        foreach (KeyVersion row in state.Versions(space, default, default))
+        {
+            row.Revisions.Write(revisions);
+            hash.Add(StateHash.Of(revisions));
+            if (space == KeySpace.System)
+            {
+                hash.Add(StateHash.Of(row.Key));
+                hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
+                hash.Add(row.Timestamp.Value);
+            }
+        }
+
+        return hash.Value;
+    }
+
+    private static StoreDuties DutiesOf(GroupReplica replica, KvStateMachine machine, SimulationConfig config)
+    {
+        SimulatedNode node = replica.Process.Node;
+        KeyValueStoreOptions options = new()
+        {
+            EnableRevisions = node.Cluster.Upgrade.HasEnabled(node.Number),
+            ChunkBytes = config.HistoryChunkBytes,
+            MaxHistoryAge = TimeSpan.FromMilliseconds(config.MaxHistoryAgeMilliseconds),
+            MaxHistoryBytes = config.MaxHistoryBytes,
+            MaxHeldHistoryBytes = config.MaxHeldHistoryBytes,
+            MaxLeases = config.MaxLeases,
+        };
+        RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
+        StoreEnvironment environment = new(new NodeId(node.Number), entropy.Below(long.MaxValue))
+        {
+            ClockDrift = config.ClockDriftMax,
+            DiskReserveBytes = config.DiskReserveBytes,
+        };
+        return new StoreDuties(machine, options, environment);
+    }
+
     private static KeyValueEngineOptions OptionsOf(SimulationConfig config) => new()
     {
         ValueCacheBytesMax = config.ValueCacheBytesMax,
@@ -75,18 +136,21 @@ internal sealed class KeyValueSubject : SimulationSubject
         CompactionDeadRatio = config.CompactionDeadPercent / 100.0,
     };
 
-    private sealed class Replica(GroupReplica replica, IKeyValueEngine engine, IFileSystem files) : SubjectReplica
+    private sealed class Replica(
+        GroupReplica replica, IKeyValueEngine engine, KvStateMachine machine, StoreDuties? duties) : SubjectReplica
     {
         private static readonly byte[] ProgressKey = Encoding.UTF8.GetBytes("progress");
         private readonly KeyValueStore _store = new(
             new SimulatedGroupClient(replica), engine, LargestLimits, new NodeId(replica.Process.Node.Number),
-            TimeSpan.FromMilliseconds(replica.Process.Node.Cluster.Config.SessionTimeoutMilliseconds));
+            TimeSpan.FromMilliseconds(replica.Process.Node.Cluster.Config.SessionTimeoutMilliseconds), duties);
 
         public KeyValueStore Store => _store;
 
         public IKeyValueEngine Engine => engine;
 
-        public override ICheckpointedStateMachine Machine { get; } = new KvStateMachine(engine, files);
+        public override ICheckpointedStateMachine Machine => machine;
+
+        public override StoreDuties? Duties => duties;
 
         public override ulong StateDigest() => DigestOf(engine, replica.Process.Node.Cluster);
 
@@ -99,6 +163,8 @@ internal sealed class KeyValueSubject : SimulationSubject
                 : await _store.PutAsync(ProgressKey, KeyValueForms.OneByte).ConfigureAwait(false);
 
         public override ValueTask<ClientAnswer> ExecuteAsync(ClientCall call, int attempt) =>
-            StoreCalls.ExecuteAsync(replica, _store, call, attempt);
+            call.Record is StoreOperation
+                ? StoreClients.ExecuteAsync(replica.Process.Node, _store, call, attempt)
+                : StoreCalls.ExecuteAsync(replica, _store, call, attempt);
     }
 }

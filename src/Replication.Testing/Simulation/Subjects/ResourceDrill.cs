@@ -33,6 +33,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
         PageSizeBits = SegmentBits,
         SegmentSizeBits = SegmentBits,
         VersionWindowMilliseconds = 0,
+        MaxHistoryAgeMilliseconds = Math.Min(config.MaxHistoryAgeMilliseconds, 10_000),
         DamagedNodesMax = 0,
         HasSmallSnapshotRanges = false,
     };

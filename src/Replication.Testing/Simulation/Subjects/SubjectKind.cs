@@ -8,4 +8,7 @@ internal enum SubjectKind
 
     /// <summary>A <see cref="CounterMachine"/>, hosted as an application's own state machine is.</summary>
     Machine,
+
+    /// <summary>A store whose clients are <see cref="Revisions.StoreClients"/>.</summary>
+    History,
 }

@@ -1,3 +1,4 @@
+using Replication.Kv.Duties;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Workloads;
@@ -10,6 +11,9 @@ internal abstract class SubjectReplica
 {
     /// <summary>Gets the machine that the log is applied to.</summary>
     public abstract ICheckpointedStateMachine Machine { get; }
+
+    /// <summary>Gets the background work of a store that may get revisions.</summary>
+    public virtual StoreDuties? Duties => null;
 
     /// <summary>Computes a digest of the applied state.</summary>
     public abstract ulong StateDigest();

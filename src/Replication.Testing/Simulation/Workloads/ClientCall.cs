@@ -2,6 +2,7 @@ using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
 
 namespace Replication.Testing.Simulation.Workloads;
 
@@ -43,6 +44,9 @@ internal enum AnswerKind
     /// <summary>It was not executed and won't be.</summary>
     NotDone,
 
+    /// <summary>It changed nothing, and the client does not retry.</summary>
+    Refused,
+
     /// <summary>Its session is gone: not executed, by this attempt.</summary>
     SessionGone,
 
@@ -75,6 +79,9 @@ internal sealed record ClientAnswer
 
     /// <summary>Gets what a user's state machine answered.</summary>
     public HistoryValue Value { get; init; }
+
+    /// <summary>Gets the reply to a <see cref="StoreRequest"/>.</summary>
+    public StoreReply? Reply { get; init; }
 
     public int Node { get; init; }
 

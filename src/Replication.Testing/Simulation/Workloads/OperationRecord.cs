@@ -112,6 +112,9 @@ internal class OperationRecord
     public bool IsWrite => Kind is OperationKind.Write or OperationKind.CompareAndSet or OperationKind.Delete
         or OperationKind.Increment or OperationKind.Transaction or OperationKind.Command;
 
+    /// <summary>Gets whether a session can make its retries exactly-once.</summary>
+    public virtual bool TakesRequestId => IsWrite;
+
     /// <summary>Gets a value indicating whether it reads from some committed prefix.</summary>
     public bool IsPrefixRead => Kind is OperationKind.ReadPrefix or OperationKind.ScanPrefix;
 

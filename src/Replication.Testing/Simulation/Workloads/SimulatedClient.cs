@@ -142,7 +142,7 @@ internal sealed class SimulatedClient : SimulationActor
             Group = record.Plan.GroupOf(_cluster.Config.Groups),
         };
         _callDeadline = _cluster.Now + (_cluster.Config.ClientTimeoutMilliseconds * Millisecond);
-        if (WantsSession && _slot[_call.Group] is { } session && record.IsWrite
+        if (WantsSession && _slot[_call.Group] is { } session && record.TakesRequestId
             && !(_cluster.Config.IsMostlyPuts && record.Kind == OperationKind.Write))
         {
             _call.Request = session.Next();
@@ -246,6 +246,9 @@ internal sealed class SimulatedClient : SimulationActor
         {
             case AnswerKind.Done or AnswerKind.ConditionFailed:
                 End(call, HistoryEventType.Ok, answer);
+                break;
+            case AnswerKind.Refused:
+                End(call, call.IsUncertain ? HistoryEventType.Info : HistoryEventType.Fail, answer);
                 break;
             case AnswerKind.SessionGone:
                 _slot.Drop(call.Group, call.Request.SessionId);

@@ -1,0 +1,72 @@
+using Replication.Testing.Simulation.Events;
+using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Probes;
+
+namespace Replication.Testing.Simulation.Revisions;
+
+/// <summary>Restarts one node after the other with revisions enabled, in the second quarter of the faults, and
+/// checks when the stores turn them on.</summary>
+internal sealed class RollingUpgrade : SimulationActor
+{
+    private const string Rule = "revision-gate";
+    private const int RestartKind = 1;
+    private const long Millisecond = 1_000_000;
+    private readonly SimulatedCluster _cluster;
+    private readonly HashSet<int> _upgraded = [];
+
+    public RollingUpgrade(SimulatedCluster cluster) => (Number, _cluster) = (6000, cluster);
+
+    public bool HasEnabled(int node) => _cluster.Config.Revisions == RevisionMode.On || _upgraded.Contains(node);
+
+    public void Begin()
+    {
+        SimulationConfig config = _cluster.Config;
+        long quarter = config.SafetyMilliseconds * Millisecond / 4;
+        for (int i = 0; i < config.Nodes && config.Revisions == RevisionMode.Rolling; i++)
+        {
+            // Witnesses are the last nodes, and should not always be upgraded last.
+            long place = (long)((config.Seed + (ulong)i) % (ulong)config.Nodes);
+            _cluster.Schedule(this, quarter + (quarter * i / config.Nodes), RestartKind, place);
+        }
+    }
+
+    /// <summary>Checks an applied entry that turns revisions on.</summary>
+    public void GateApplied()
+    {
+        // A node that was removed for a while need not have agreed.
+        if (!_cluster.ChangesMembers && _cluster.Nodes.FirstOrDefault(node => !HasEnabled(node.Number)) is { } old)
+        {
+            _cluster.Violate(Rule, $"revisions are on, but node {old.Number} has not enabled them");
+        }
+
+        if (_upgraded.Count > 0)
+        {
+            _cluster.Probes.Reached(Probe.RevisionsAfterUpgrade);
+        }
+    }
+
+    /// <summary>After healing, waits until every store has revisions, if all its members can agree.</summary>
+    public void AwaitGate(long deadline)
+    {
+        if (_cluster.Nodes.All(node => HasEnabled(node.Number))
+            && !_cluster.RunUntil(deadline, () => _cluster.Nodes.Any(node => node.IsLost) || _cluster.Groups.All(IsOn)))
+        {
+            _cluster.Violate(Rule, "every node has enabled revisions, but they are still off");
+        }
+
+        static bool IsOn(SimulatedGroup group) =>
+            group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Machine.PublishedHead is not null;
+    }
+
+    public override void Handle(in SimulationEvent due)
+    {
+        SimulatedNode node = _cluster.Nodes[(int)due.Argument];
+        _upgraded.Add(node.Number);
+        _cluster.Write($"{node.Number} enables revisions");
+        if (node.IsAlive)
+        {
+            node.Kill();
+            node.StartAt(_cluster.Now + (200 * Millisecond));
+        }
+    }
+}

@@ -1,0 +1,141 @@
+using System.Globalization;
+using System.Text;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Sessions;
+using Replication.Testing.Checkers.Stores;
+using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Workloads;
+
+namespace Replication.Testing.Simulation.Revisions;
+
+/// <summary>Draws puts, transactions, compactions and holds.</summary>
+internal sealed class WriteRequests(
+    SimulatedCluster cluster, StoreKeys keys, ReferenceStore reference, LeaseRequests leases)
+{
+    private static readonly byte[] CounterKey = "counter"u8.ToArray();
+    private long _values;
+
+    public static StoreRequest Compact(long revision) =>
+        OnHistory("compact", revision, store => store.CompactAsync(revision));
+
+    public static StoreRequest Hold(StoreUser user, long revision, TimeSpan duration) =>
+        OnHistory("hold", revision, store => store.HoldHistoryAsync(user.Id + 1, revision, duration));
+
+    /// <summary>Draws a put of a value that no other write has.</summary>
+    public TxnOperation DrawPut(RandomStream random, TimeSpan? ttl = null, long lease = 0)
+    {
+        string value = (++_values).ToString(CultureInfo.InvariantCulture)
+            .PadRight(random.Below(cluster.Config.PaddingBytes + 1), '.');
+        byte[] key = ttl is null && lease == 0 ? keys.Draw(random) : keys.DrawForLease(random);
+        return TxnOperation.Put(key, Encoding.UTF8.GetBytes(value), ttl, lease);
+    }
+
+    /// <summary>Draws a put without a request id, which the leader may merge with others.</summary>
+    public StoreRequest Put(StoreUser user, RandomStream random)
+    {
+        TxnOperation put = DrawPut(random);
+        return new("txn", StoreValues.Writes([put]), SendAsync) { Key = user.Id, IsWrite = true };
+
+        async Task<StoreReply> SendAsync(KeyValueStore store, RequestId _)
+        {
+            KeyValueWriteResult result = await store.PutAsync(put.Key, put.Value).ConfigureAwait(false);
+            return Committed(user, result.Outcome, result.Reason, result.Position);
+        }
+    }
+
+    public StoreRequest Transaction(StoreUser user, RandomStream random, TimeSpan ttl)
+    {
+        TxnOperation[] writes = DrawWrites(random, ttl);
+        byte[]? guard = random.Chance(0.3) ? keys.Draw(random) : null;
+        RangeQuery query = new(keys.DrawRange(random)) { Reverse = random.Chance(0.5), Limit = 1 + random.Below(4) };
+        TxnOperation[] reads = [TxnOperation.GetRange(query with { CountOnly = true }), TxnOperation.GetRange(query)];
+        KeyValueTransaction transaction = new KeyValueTransaction()
+            .If(guard is null ? [] : [TxnCondition.Exists(guard)])
+            .Then([TxnOperation.Increment(CounterKey), .. writes, .. reads]).Else(reads);
+        CommitOptions options = new()
+        {
+            Durability = random.Chance(0.1) ? WriteDurability.All : WriteDurability.Quorum,
+            Session = random.Chance(0.3) ? user.Token : null,
+        };
+        return new("txn", StoreValues.Writes(NetEffect(writes)), SendAsync)
+        {
+            Key = user.Id,
+            IsWrite = true,
+            TakesRequestId = true,
+            Allows = error => leases.IsLimit(error)
+                || (error == StoreError.LeaseNotFound && writes.Any(write => write.LeaseId != 0)),
+        };
+
+        async Task<StoreReply> SendAsync(KeyValueStore store, RequestId request)
+        {
+            TransactionResult result =
+                await store.CommitAsync(transaction, options with { Request = request }).ConfigureAwait(false);
+            StoreReply reply = Committed(user, result.Outcome, result.Reason, result.Position);
+            CheckResults(result, guard, query);
+            return result.Succeeded ? reply : new() { Kind = AnswerKind.Refused };
+        }
+    }
+
+    private static StoreRequest OnHistory(string name, long revision, Func<KeyValueStore, ValueTask> send)
+    {
+        return new(name, revision, SendAsync) { IsWrite = true, Allows = error => error == StoreError.Compacted };
+
+        async Task<StoreReply> SendAsync(KeyValueStore store, RequestId _)
+        {
+            await send(store).ConfigureAwait(false);
+            return new();
+        }
+    }
+
+    private static StoreReply Committed(
+        StoreUser user, WriteOutcome outcome, RejectReason reason, StorePosition position) =>
+        outcome == WriteOutcome.Committed
+            ? new(position.Revision, () => user.Observe(position))
+            : throw new WriteFailedException(outcome, reason);
+
+    // The last write is a put, whose value identifies the transaction.
+    private TxnOperation[] DrawWrites(RandomStream random, TimeSpan ttl) => random.Below(8) switch
+    {
+        0 => [TxnOperation.DeleteRange(keys.DrawRange(random)), DrawPut(random)],
+        1 => [DrawPut(random), TxnOperation.Delete(keys.Draw(random)), DrawPut(random)],
+        2 or 3 => [DrawPut(random, ttl)],
+        4 or 5 => [DrawPut(random, lease: leases.Draw(random)), DrawPut(random, lease: leases.Draw(random))],
+        _ => [DrawPut(random), DrawPut(random), DrawPut(random)],
+    };
+
+    // The checkers take one put or delete per key.
+    private IEnumerable<TxnOperation> NetEffect(TxnOperation[] writes) => writes
+        .SelectMany(write => write.Query is { } all ? keys.In(all.Range).Select(k => TxnOperation.Delete(k)) : [write])
+        .Reverse().DistinctBy(write => Convert.ToHexString(write.Key.Span));
+
+    // The history has no place for conditions, or for reads inside a transaction.
+    private void CheckResults(TransactionResult result, byte[]? guard, RangeQuery query)
+    {
+        long revision = result.Revision;
+        bool holds = guard is null || reference.ItemAt(guard, result.Succeeded ? revision - 1 : revision) is not null;
+        Require(result.Succeeded == holds, "took the wrong branch");
+        Require(!holds || result.Results[0].Number == reference.ItemAt(CounterKey, revision)?.ChangeCount,
+            "returned a wrong sum");
+        KeyValueItem[] all =
+            [.. keys.In(query.Range).Select(key => reference.ItemAt(key, revision)).OfType<KeyValueItem>()];
+        Require(result.Results[^2].Count == all.Length, $"did not count {all.Length} keys");
+        Require(
+            result.Results[^1].Items.Select(Fields)
+                .SequenceEqual((query.Reverse ? Enumerable.Reverse(all) : all).Take(query.Limit).Select(Fields)),
+            "read other items than that revision has");
+        cluster.Probes.Reached(result.Succeeded ? Probe.TransactionCommitted : Probe.ElseBranchTaken);
+
+        static (ulong, long, long, long, long) Fields(KeyValueItem item) =>
+            (StateHash.Of(item.Value.Span), item.CreateRevision, item.ModRevision, item.ChangeCount, item.LeaseId);
+
+        void Require(bool isRight, string otherwise)
+        {
+            if (!isRight)
+            {
+                cluster.Violate("transaction-results", $"the transaction at revision {revision} {otherwise}");
+            }
+        }
+    }
+}
