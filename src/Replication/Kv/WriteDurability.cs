@@ -62,6 +62,8 @@ public readonly record struct WriteDurability
         null => "quorum",
         _ when this == All => "all",
         { DataCopiesMin: 1, Regions.Count: 0 } => $"regions:{Rule.RegionsMin}",
+        { DataCopiesMin: 1, RegionsMin: 1, Regions: [var name] }
+            when int.TryParse(name, CultureInfo.InvariantCulture, out _) => $"region:{name}",
         { DataCopiesMin: 1, RegionsMin: 1 } => $"regions:{string.Join(',', Rule.Regions)}",
         _ => Rule.ToString(),
     };

@@ -10,14 +10,15 @@ namespace Replication.Kv.History;
 /// <remarks>
 /// The stream is a sequence of revisions, little-endian. A revision has a header (end offset, revision, timestamp, log
 /// index; 8 bytes each) and its changes. A change has a header (the lengths of the key, the value and the previous
-/// state, 4 bytes each, then the lease, 8) and those three parts. A value length of -1 marks a delete. The previous
-/// state is empty for a new key, and otherwise holds its revisions (32), version (8) and value.
+/// state, 4 bytes each, then the lease and its term, 8 each) and those three parts. A value length of -1 marks a
+/// delete. The previous state is empty for a new key, and otherwise holds its revisions (32), version (8), lease term
+/// (8) and value. A lease's term is its time to live, negated if it is the key's own lease.
 /// </remarks>
 internal readonly struct ChangeRecord
 {
     public const int RevisionHeaderBytes = 32;
-    public const int HeaderBytes = 20;
-    public const int PreviousHeaderBytes = KeyRevisions.Bytes + sizeof(long);
+    public const int HeaderBytes = 28;
+    public const int PreviousHeaderBytes = KeyRevisions.Bytes + (2 * sizeof(long));
 
     private readonly ReadOnlyMemory<byte> _bytes;
     private readonly int _keyBytes;
@@ -44,18 +45,20 @@ internal readonly struct ChangeRecord
     public static int SizeOf(int keyBytes, int valueBytes, KeyVersion? previous) =>
         HeaderBytes + keyBytes + valueBytes + SizeOf(previous);
 
-    public static void WriteHeader(Span<byte> header, in PendingChange change)
+    public static void WriteHeader(Span<byte> header, in PendingChange change, long leaseTerm)
     {
         BinaryPrimitives.WriteInt32LittleEndian(header, change.Key.Length);
         BinaryPrimitives.WriteInt32LittleEndian(header[4..], change.IsDelete ? -1 : change.Value.Length);
         BinaryPrimitives.WriteInt32LittleEndian(header[8..], SizeOf(change.Before));
         BinaryPrimitives.WriteInt64LittleEndian(header[12..], change.Lease);
+        BinaryPrimitives.WriteInt64LittleEndian(header[20..], leaseTerm);
     }
 
-    public static void WritePreviousHeader(Span<byte> header, KeyVersion previous)
+    public static void WritePreviousHeader(Span<byte> header, KeyVersion previous, long leaseTerm)
     {
         previous.Revisions.Write(header);
-        BinaryPrimitives.WriteInt64LittleEndian(header[KeyRevisions.Bytes..], previous.Index.Value);
+        header = header[KeyRevisions.Bytes..];
+        LittleEndian.Write(ref header, previous.Index.Value, leaseTerm);
     }
 
     public static KeyValueItem ReadPrevious(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> state) => KeyValueItem.Of(

@@ -1,5 +1,6 @@
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Kv.Leases;
 using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -10,7 +11,7 @@ namespace Replication.Kv.History;
 /// <summary>Appends revisions to the history stream and discards old ones. Called by the state machine only.</summary>
 /// <remarks>Full chunks are rows of the engine, so they share its checkpoints and snapshots, and the index grows by one
 /// entry for each chunk rather than for each change.</remarks>
-internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head)
+internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, LeaseTable leases)
 {
     public const int MaxHolds = 1024;
 
@@ -49,7 +50,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head)
         {
             if (change.HasEffect)
             {
-                ChangeRecord.WriteHeader(header, change);
+                ChangeRecord.WriteHeader(header, change, change.Ttl > 0 ? -change.Ttl : leases.TermOf(change.Lease));
                 Append(header[..ChangeRecord.HeaderBytes]);
                 Append(change.Key.Span);
                 Append(change.Value.Span);
@@ -57,7 +58,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head)
 
             if (change.Before is { } previous)
             {
-                ChangeRecord.WritePreviousHeader(header, previous);
+                ChangeRecord.WritePreviousHeader(header, previous, leases.TermOf(previous.Revisions.Lease));
                 Append(header);
                 Append(engine.BorrowValue(previous).Span);
             }

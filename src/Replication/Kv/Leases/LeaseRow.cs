@@ -15,6 +15,9 @@ internal readonly record struct LeaseRow(long Id, long Ttl, long ExpiresAt, long
     public const long MinTtl = 1000;
     public const long MaxTtl = 365L * 24 * 3600 * 1000;
 
+    /// <summary>Gets what history keeps of the lease, which is enough to recreate it elsewhere.</summary>
+    public long Term => IsKeyTtl ? -Ttl : Ttl;
+
     public KeyRevisions Fields => new(Ttl, ExpiresAt, RenewedBy, IsKeyTtl ? 1 : 0);
 
     public static LeaseRow Of(KeyVersion row)

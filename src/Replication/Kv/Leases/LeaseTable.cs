@@ -19,6 +19,8 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
     public LeaseRow? Find(long id) => engine.Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : null;
 
+    public long TermOf(long id) => id == 0 ? 0 : Find(id).GetValueOrDefault().Term;
+
     public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index)
     {
         head.Leases++;

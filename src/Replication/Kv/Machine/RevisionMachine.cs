@@ -28,8 +28,8 @@ internal sealed class RevisionMachine
     public RevisionMachine(IRevisionEngine engine, StoreHead head, LeaseTimers timers)
     {
         (_engine, Head) = (engine, head);
-        _history = new HistoryWriter(engine, head);
         _leases = new LeaseTable(engine, head, timers);
+        _history = new HistoryWriter(engine, head, _leases);
         _transactions = new TransactionRunner(engine, head, _leases);
         Writer = new RevisionWriter(engine, head, _history, _leases);
 
