@@ -31,19 +31,27 @@ internal static class CommandLine
         HelpName = form,
         Description = description,
         Arity = ArgumentArity.ExactlyOne,
-        CustomParser = result =>
-        {
-            try
-            {
-                return parse(result.Tokens[^1].Value);
-            }
-            catch (FormatException e)
-            {
-                result.AddError($"{name} is \"{result.Tokens[^1].Value}\": {e.Message}");
-                return default;
-            }
-        },
+        CustomParser = result => ParseValue(name, result, parse),
     };
+
+    /// <summary>Creates an argument whose parser reports bad input with a <see cref="FormatException"/>.</summary>
+    public static Argument<T> Argument<T>(
+        string name, string description, Func<string, T> parse, bool isOptional = false) => new(name)
+        {
+            Description = description,
+            Arity = isOptional ? ArgumentArity.ZeroOrOne : ArgumentArity.ExactlyOne,
+            CustomParser = result => ParseValue(name, result, parse),
+        };
+
+    /// <summary>Creates an option that takes no value.</summary>
+    public static Option<bool> Flag(string name, string description) =>
+        new(name) { Description = description, Arity = ArgumentArity.Zero };
+
+    public static Command With(this Command command, params Option[] options)
+    {
+        Array.ForEach(options, command.Add);
+        return command;
+    }
 
     /// <summary>Creates an option for a whole number from 1 to <paramref name="max"/>.</summary>
     public static Option<int?> Number(string name, string description, int max) =>
@@ -58,23 +66,42 @@ internal static class CommandLine
         return command;
     }
 
+    private static T? ParseValue<T>(string name, ArgumentResult result, Func<string, T> parse)
+    {
+        try
+        {
+            return result.Tokens is [.., var last] ? parse(last.Value) : default;
+        }
+        catch (FormatException e)
+        {
+            string text = result.Tokens[^1].Value;
+            result.AddError($"{name} is \"{(text.Length > 100 ? text[..100] + "..." : text)}\": {e.Message}");
+            return default;
+        }
+    }
+
+    private static IEnumerable<string> FlagsOf(Command command) => command.Options
+        .Where(option => option.Arity.MaximumNumberOfValues == 0).Select(option => option.Name)
+        .Concat(command.Subcommands.SelectMany(FlagsOf));
+
     private static List<string> Normalize(Command root, IReadOnlyList<string> arguments)
     {
         List<string> words = [.. arguments];
+        HashSet<string> flags = [.. FlagsOf(root)];
         (Command current, int depth, bool hasOperand) = (root, 0, false);
         for (int i = 0; i < words.Count && words[i] != "--"; i++)
         {
             string word = words[i];
             switch (word.Split('=', 2))
             {
-                case ["--json", _]:
-                    throw new NodeException(ExitCode.BadSetting, "--json takes no value; see --help.");
+                case [string flag, _] when flags.Contains(flag):
+                    throw new NodeException(ExitCode.BadSetting, $"{flag} takes no value; see --help.");
                 case [['-', '-', _, ..] name, ""]:
                     // The parser would take the next argument as the value of "--prefix=".
                     words[i] = name;
                     words.Insert(++i, "");
                     break;
-                case [['-', '-', ..] and not ("--json" or "--follow" or "--help" or "--version")]:
+                case [['-', '-', ..]] when !flags.Contains(word):
                     i++;
                     break;
                 case [_] when !hasOperand && current.Subcommands.FirstOrDefault(c => c.Name == word) is { } named:

@@ -36,9 +36,18 @@ internal enum ExitCode
     /// <summary>A crash left a torn tail or half-written files, and no damage.</summary>
     LeftByCrash = 10,
 
-    /// <summary>The key does not exist, or the log record was trimmed.</summary>
+    /// <summary>The key or lease does not exist, or the log record was trimmed.</summary>
     KeyNotFound = 11,
 
     /// <summary>A write was not confirmed, and may still take effect.</summary>
     Indeterminate = 12,
+
+    /// <summary>A condition of a transaction did not hold, or a lock was not acquired in time.</summary>
+    ConditionFailed = 13,
+
+    /// <summary>A lock, a leadership or a tentative write was lost.</summary>
+    Lost = 14,
+
+    /// <summary>The revision or timestamp is no longer retained.</summary>
+    Compacted = 15,
 }

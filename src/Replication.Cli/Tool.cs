@@ -43,6 +43,8 @@ internal static class Tool
         Command[] commands =
         [
             DevCommand.Create(), KeyCommands.Put(), KeyCommands.Get(), KeyCommands.Delete(), ScanCommand.Create(),
+            KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
+            CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             BootstrapCommand.Create(), .. NodeCommands.Create(),
         ];

@@ -1,8 +1,11 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 
@@ -46,6 +49,11 @@ internal sealed class ClientContext : IDisposable
 
     public TimeSpan Timeout => Arguments.GetValue(TimeoutOption) ?? TimeSpan.FromSeconds(10);
 
+    public SessionToken Session => Arguments.GetValue(StoreOptions.Session) ?? SessionToken.Empty;
+
+    /// <summary>Gets or sets the exit code of a command that ends without an error message.</summary>
+    public ExitCode ExitCode { get; set; }
+
     /// <summary>Adds the shared options and the action to a command.</summary>
     public static Command Define(Command command, Func<ClientContext, Task> action, bool hasStore = true)
     {
@@ -61,7 +69,15 @@ internal sealed class ClientContext : IDisposable
             try
             {
                 await action(context);
-                return ExitCode.Stopped;
+                return context.ExitCode;
+            }
+            catch (FormatException e)
+            {
+                throw new NodeException(ExitCode.BadSetting, e.Message, e);
+            }
+            catch (ReplicationException e) when (e is KeyValueStoreException or WriteFailedException)
+            {
+                throw new NodeException(CodeOf(e), e.Message, e);
             }
             catch (ReplicationException e)
             {
@@ -125,5 +141,24 @@ internal sealed class ClientContext : IDisposable
         }
     }
 
+    public void Print(string text, JsonObject json) => Console.WriteLine(IsJson ? json.ToJsonString() : text);
+
+    /// <summary>Tells of a fallback, which plain output would not show.</summary>
+    public void ReportLevel(ReadConsistency requested, ReadLevel served)
+    {
+        if (!IsJson && requested.Fallback is not null && requested.Level != served)
+        {
+            Console.Error.WriteLine($"Served at the level '{ResultJson.NameOf(served)}'.");
+        }
+    }
+
     public void Dispose() => Client.Dispose();
+
+    private static ExitCode CodeOf(ReplicationException error) => error switch
+    {
+        WriteFailedException { Outcome: WriteOutcome.Indeterminate } => ExitCode.Indeterminate,
+        KeyValueStoreException { Error: StoreError.Compacted } => ExitCode.Compacted,
+        KeyValueStoreException { Error: StoreError.LeaseNotFound } => ExitCode.KeyNotFound,
+        _ => ExitCode.NotDone,
+    };
 }

@@ -8,13 +8,27 @@ using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>The commands for a single key.</summary>
+/// <summary>The commands that read, set and delete keys.</summary>
 internal static class KeyCommands
 {
     // No request can be larger.
     private const int MaxFileBytes = 4 << 20;
 
     private static readonly Argument<string> Key = new("KEY") { Description = "the key, as UTF-8 text" };
+
+    private static readonly Argument<long?> Amount = CommandLine.Argument<long?>(
+        "AMOUNT", "what to add; may be negative (1)", text => StoreText.Signed(text), isOptional: true);
+
+    private static readonly Option<TimeSpan?> Ttl = CommandLine.Option<TimeSpan?>(
+        "--ttl", "DURATION", "delete the key after this time, such as 10s", text => StoreText.Ttl(text));
+
+    private static readonly Option<long> Lease =
+        CommandLine.Option("--lease", "ID", "delete the key when this lease ends", StoreText.Positive);
+
+    private static readonly Option<bool> All = CommandLine.Flag("--all", "every key of the store");
+
+    private static readonly Option<int?> Limit =
+        CommandLine.Number("--limit", "delete at most this many keys of a range (default: all or none)", int.MaxValue);
 
     public static Argument<string?> Value { get; } =
         new("VALUE") { Description = "the value", Arity = ArgumentArity.ZeroOrOne };
@@ -23,27 +37,29 @@ internal static class KeyCommands
         CommandLine.Option("--file", "PATH", "read the value from a file; - for standard input", SettingText.Path);
 
     public static Command Put() => ClientContext.Define(
-        new Command("put", "Set a key.") { Key, Value, ValueFile }, async context =>
-        {
-            byte[] value = ValueOf(context);
-            RemoteKeyValueStore store = await context.OpenStoreAsync();
-            Report(await store.PutAsync(KeyOf(context), value), context.IsJson);
-        });
+        new Command("put", "Set a key.") { Key, Value, ValueFile, Ttl, Lease }.WithDurability(), PutAsync);
 
-    public static Command Get() => ClientContext.Define(new Command("get", "Print a key's value.") { Key }, GetAsync);
+    public static Command Get() =>
+        ClientContext.Define(new Command("get", "Print a key's value.") { Key }.WithConsistency(), GetAsync);
 
     public static Command Delete() => ClientContext.Define(
-        new Command("delete", "Remove a key, if it exists.") { Key }, async context =>
-        {
-            RemoteKeyValueStore store = await context.OpenStoreAsync();
-            Report(await store.DeleteAsync(KeyOf(context)), context.IsJson);
-        });
+        new Command("delete", "Remove a key or a range of keys.") { StoreOptions.OptionalKey }
+            .WithRange().With(All, Limit).WithDurability(),
+        DeleteAsync);
+
+    public static Command Increment() => ClientContext.Define(
+        new Command("increment", "Add to a number atomically and print the sum.") { Key, Amount, Ttl }.WithDurability(),
+        context => StoreWriter.WriteAsync(
+            context,
+            TxnOperation.Increment(
+                KeyOf(context), context.Arguments.GetValue(Amount) ?? 1, context.Arguments.GetValue(Ttl)),
+            result => $"{result.Number}"));
 
     public static byte[] ValueOf(ClientContext context) =>
         (context.Arguments.GetValue(Value), context.Arguments.GetValue(ValueFile)) switch
         {
             (string given, null) => Encoding.UTF8.GetBytes(given),
-            (null, string path) => ReadValue(path),
+            (null, string path) => ReadFile(path),
             _ => throw new NodeException(ExitCode.BadSetting, "Give either VALUE or --file PATH."),
         };
 
@@ -57,55 +73,71 @@ internal static class KeyCommands
 
         if (outcome != WriteOutcome.Committed)
         {
-            throw new NodeException(ExitCode.NotDone,
-                $"The write was rejected ({reason}) and changed nothing. Check 'replication status'.");
+            string remedy = reason == RejectReason.CopyRuleUnmet
+                ? "The members cannot provide the required copies. Check --durability and 'replication members'."
+                : "Check 'replication status'.";
+            throw new NodeException(
+                ExitCode.NotDone, $"The write was rejected ({reason}) and changed nothing. {remedy}");
         }
     }
 
-    /// <summary>Prints the result of a committed write, and throws for any other.</summary>
-    internal static void Report(KeyValueWriteResult result, bool isJson)
+    private static Task PutAsync(ClientContext context)
     {
-        RequireCommitted(result.Outcome, result.Reason);
-        if (isJson)
+        (TimeSpan? ttl, long lease) = (context.Arguments.GetValue(Ttl), context.Arguments.GetValue(Lease));
+        return ttl is null || lease == 0
+            ? StoreWriter.WriteAsync(context, TxnOperation.Put(KeyOf(context), ValueOf(context), ttl, lease))
+            : throw new ArgumentException("Give either --ttl or --lease.");
+    }
+
+    private static Task DeleteAsync(ClientContext context)
+    {
+        ParseResult parsed = context.Arguments;
+        RangeBounds bounds = StoreOptions.BoundsOf(parsed);
+        int? limit = parsed.GetValue(Limit);
+        return (parsed.GetValue(StoreOptions.OptionalKey), bounds.IsGiven, parsed.GetValue(All)) switch
         {
-            ReportLine.Write(new { outcome = "committed", version = result.Id.Index.Value });
-        }
-        else
-        {
-            Console.WriteLine("OK");
-        }
+            (string key, false, false) when limit is null => StoreWriter.WriteAsync(context, TxnOperation.Delete(key)),
+            (null, true, false) => DeleteRangeAsync(bounds.ToDeletedRange()),
+            (null, false, true) => DeleteRangeAsync(KeyRange.All),
+            _ => throw new ArgumentException("Give either KEY alone, a range (--prefix, --from, --to), or --all."),
+        };
+
+        Task DeleteRangeAsync(KeyRange range) => StoreWriter.WriteAsync(
+            context, TxnOperation.DeleteRange(range, limit ?? int.MaxValue), result => $"{result.Count}");
     }
 
     private static async Task GetAsync(ClientContext context)
     {
         byte[] key = KeyOf(context);
+        ReadConsistency consistency = StoreOptions.ConsistencyOf(context.Arguments);
         RemoteKeyValueStore store = await context.OpenStoreAsync();
-        KeyValueReadResult result = await store.GetAsync(key);
-        if (!result.Found)
-        {
-            throw new NodeException(
-                ExitCode.KeyNotFound, $"Key '{DataText.Escape(key)}' was not found in store '{store.Name}'.");
-        }
-
+        KeyValueReadResult result = await store.GetAsync(key, consistency);
+        context.ReportLevel(consistency, result.Level);
         if (context.IsJson)
         {
-            ReportLine.Write(DataText.ToJson(key, result.Value.Span, result.Version.Value));
+            ReportLine.Write(ResultJson.Of(key, result, context.Session));
         }
         else if (Console.IsOutputRedirected)
         {
             await using Stream output = Console.OpenStandardOutput();
             await output.WriteAsync(result.Value);
         }
-        else
+        else if (result.Found)
         {
             Console.WriteLine(DataText.Escape(result.Value.Span));
+        }
+
+        if (!result.Found)
+        {
+            throw new NodeException(
+                ExitCode.KeyNotFound, $"Key '{DataText.Escape(key)}' was not found in store '{store.Name}'.");
         }
     }
 
     private static byte[] KeyOf(ClientContext context) =>
         Encoding.UTF8.GetBytes(context.Arguments.GetRequiredValue(Key));
 
-    private static byte[] ReadValue(string path)
+    public static byte[] ReadFile(string path)
     {
         try
         {
@@ -114,7 +146,7 @@ internal static class KeyCommands
             int length = input.ReadAtLeast(buffer, buffer.Length, throwOnEndOfStream: false);
             return length <= MaxFileBytes
                 ? buffer[..length]
-                : throw new NodeException(ExitCode.BadSetting, $"--file {path} is over 4 MiB. Split the value.");
+                : throw new NodeException(ExitCode.BadSetting, $"--file {path} is over 4 MiB. Split the data.");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

@@ -30,7 +30,8 @@ internal static class LogCommands
             new("append", "Append a record and print its position.") { Name, KeyCommands.Value, KeyCommands.ValueFile },
             AppendAsync, hasStore: false),
         ClientContext.Define(
-            new("read", "Print records in order.") { Name, From, Limit, Follow }, ReadAsync, hasStore: false),
+            new("read", "Print records in order.") { Name, From, Limit, Follow },
+            context => OutputPipe.WhileOpenAsync(stop => ReadAsync(context, stop)), hasStore: false),
     };
 
     private static async Task AppendAsync(ClientContext context)
@@ -49,12 +50,13 @@ internal static class LogCommands
         }
     }
 
-    private static async Task ReadAsync(ClientContext context)
+    private static async Task ReadAsync(ClientContext context, CancellationToken stop)
     {
         RemoteReplicatedLog log = await OpenAsync(context);
         long from = context.Arguments.GetValue(From) ?? await OldestAsync(log);
-        IAsyncEnumerable<LogRecord> records =
-            context.Arguments.GetValue(Follow) ? log.SubscribeAsync(from) : log.ReadAsync(from);
+        IAsyncEnumerable<LogRecord> records = context.Arguments.GetValue(Follow)
+            ? log.SubscribeAsync(from, cancellationToken: stop)
+            : log.ReadAsync(from, cancellationToken: stop);
         records = context.Arguments.GetValue(Limit) is int limit ? records.Take(limit) : records;
         try
         {

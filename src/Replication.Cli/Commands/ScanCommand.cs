@@ -1,5 +1,5 @@
 using System.CommandLine;
-using System.Text;
+using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Grpc;
 using Replication.Kv;
@@ -12,57 +12,86 @@ internal static class ScanCommand
     private const int PageSize = 1000;
     private const int MaxCellBytes = 256;
 
-    public static Command Create()
-    {
-        Option<string> prefix = CommandLine.Option("--prefix", "TEXT", "only keys that start with this", text => text);
-        Option<int?> limit = CommandLine.Number("--limit", "maximum keys to list (default: all)", int.MaxValue);
-        return ClientContext.Define(
-            new Command("scan", "List keys and values in key order.") { prefix, limit },
-            context => ScanAsync(
-                context,
-                Encoding.UTF8.GetBytes(context.Arguments.GetValue(prefix) ?? ""),
-                context.Arguments.GetValue(limit) ?? long.MaxValue));
-    }
+    private static readonly Option<int?> Limit =
+        CommandLine.Number("--limit", "maximum keys to list (default: all)", int.MaxValue);
 
-    private static async Task ScanAsync(ClientContext context, byte[] prefix, long limit)
+    private static readonly Option<bool> Reverse = CommandLine.Flag("--reverse", "start at the last key");
+    private static readonly Option<bool> KeysOnly = CommandLine.Flag("--keys-only", "leave out the values");
+    private static readonly Option<bool> CountOnly = CommandLine.Flag("--count-only", "count the whole range instead");
+
+    public static Command Create() => ClientContext.Define(
+        new Command("scan", "List keys and values in key order, from one revision.")
+            .WithRange().With(Limit, Reverse, KeysOnly, CountOnly).WithConsistency(),
+        ScanAsync);
+
+    private static async Task ScanAsync(ClientContext context)
     {
+        ParseResult parsed = context.Arguments;
+        long remaining = parsed.GetValue(Limit) ?? long.MaxValue;
+        ReadConsistency consistency = StoreOptions.ConsistencyOf(parsed);
+        RangeQuery query = new(StoreOptions.BoundsOf(parsed).ToRange())
+        {
+            Limit = (int)Math.Min(remaining, PageSize),
+            Reverse = parsed.GetValue(Reverse),
+            KeysOnly = parsed.GetValue(KeysOnly),
+            CountOnly = parsed.GetValue(CountOnly),
+        };
         RemoteKeyValueStore store = await context.OpenStoreAsync();
-
-        // UTF-8 never contains 0xFF, so the increment cannot overflow.
-        byte[] end = prefix is [.. var head, byte last] ? [.. head, (byte)(last + 1)] : [];
-        ReadOnlyMemory<byte> from = prefix;
-        KeyValuePage page;
-        do
+        if (query.CountOnly)
         {
-            page = await store.ScanPageAsync(from, end, (int)Math.Min(limit, PageSize));
-            Write(page.Items, context.IsJson);
-            limit -= page.Items.Count;
-            from = page.NextFrom;
+            KeyValuePage counted = await store.ReadRangeAsync(query, consistency);
+            context.ReportLevel(consistency, counted.Level);
+            context.Print($"{counted.Count}", WithSource(new() { ["count"] = counted.Count }, counted, context));
+            return;
         }
-        while (limit > 0 && !from.IsEmpty);
 
-        if (page.HasMore)
+        KeyValuePage? source = null;
+        await foreach (KeyValuePage page in store.EnumeratePagesAsync(query, consistency))
         {
-            await Console.Error.WriteLineAsync("More keys follow. Raise --limit to list them.");
+            // With revisions, later pages are snapshots of the first, so its level describes the whole scan.
+            if (source is not { Revision: > 0 })
+            {
+                source = page;
+                context.ReportLevel(consistency, page.Level);
+            }
+
+            Write(context, page.Items.Take(int.CreateSaturating(remaining)), source);
+            remaining -= page.Items.Count;
+            if (remaining < 0 || (remaining == 0 && page.HasMore))
+            {
+                await Console.Error.WriteLineAsync("More keys follow. Raise --limit to list them.");
+            }
+
+            if (remaining <= 0 || OutputPipe.IsClosed)
+            {
+                return;
+            }
         }
     }
 
-    private static void Write(IReadOnlyList<KeyValueItem> items, bool isJson)
+    private static void Write(ClientContext context, IEnumerable<KeyValueItem> items, KeyValuePage source)
     {
-        if (!isJson && !Console.IsOutputRedirected)
+        (bool keysOnly, bool hasRevisions) = (context.Arguments.GetValue(KeysOnly), source.Revision > 0);
+        if (!context.IsJson && !keysOnly && !Console.IsOutputRedirected)
         {
-            Terminal.WriteTable(["Key", "Value", "Version"], items.Select(
-                item => new[] { DataText.Escape(item.Key.Span), Shorten(item.Value.Span), $"{item.Version.Value}" }));
+            Terminal.WriteTable(["Key", "Value", hasRevisions ? "Revision" : "Version"], items.Select(item => new[]
+            {
+                DataText.Escape(item.Key.Span), Shorten(item.Value.Span),
+                $"{(hasRevisions ? item.ModRevision : item.Version.Value)}",
+            }));
             return;
         }
 
         foreach (KeyValueItem item in items)
         {
-            Console.WriteLine(isJson
-                ? DataText.ToJson(item.Key.Span, item.Value.Span, item.Version.Value).ToJsonString()
-                : $"{DataText.Escape(item.Key.Span)}\t{DataText.Escape(item.Value.Span)}");
+            Console.WriteLine(context.IsJson
+                ? WithSource(ResultJson.Of(item, keysOnly, hasRevisions), source, context).ToJsonString()
+                : DataText.Row(item, keysOnly));
         }
     }
+
+    private static JsonObject WithSource(JsonObject json, KeyValuePage page, ClientContext context) =>
+        json.ServedBy(page.Node, page.Level, page.Staleness).At(page.Position, context.Session);
 
     private static string Shorten(ReadOnlySpan<byte> value) => value.Length <= MaxCellBytes
         ? DataText.Escape(value)

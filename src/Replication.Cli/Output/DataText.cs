@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
+using Replication.Kv;
 using Replication.Log;
 
 namespace Replication.Cli.Output;
@@ -16,8 +17,9 @@ internal static class DataText
     /// <summary>Escapes the control characters in a message or a name.</summary>
     public static string Printable(string text) => Escape(Encoding.UTF8.GetBytes(text), backslash: @"\");
 
-    public static JsonObject ToJson(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long version) =>
-        new() { Property("key", key), Property("value", value), { "version", version } };
+    /// <summary>Formats a key and its value, separated by a tab.</summary>
+    public static string Row(KeyValueItem item, bool keyOnly = false) =>
+        keyOnly ? Escape(item.Key.Span) : $"{Escape(item.Key.Span)}\t{Escape(item.Value.Span)}";
 
     public static JsonObject ToJson(LogRecord record) => new()
     {
@@ -26,7 +28,7 @@ internal static class DataText
         Property("value", record.Value.Span),
     };
 
-    private static KeyValuePair<string, JsonNode?> Property(string name, ReadOnlySpan<byte> data) => Utf8.IsValid(data)
+    public static KeyValuePair<string, JsonNode?> Property(string name, ReadOnlySpan<byte> data) => Utf8.IsValid(data)
         ? new(name, Encoding.UTF8.GetString(data))
         : new(name + "Base64", Convert.ToBase64String(data));
 

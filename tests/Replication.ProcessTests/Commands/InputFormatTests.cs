@@ -44,6 +44,21 @@ public sealed class InputFormatTests
     public void Ambiguous_input_names_the_cause(string option, string value, string cause) => Assert.Contains(
         cause, Assert.Throws<NodeException>(() => Read(option, value)).Message, StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("2027-01-15T08:00:00Z")]
+    [InlineData("2027-01-15 09:00:00.000+01:00")]
+    [InlineData("117964800000065535")]
+    public void A_time_includes_its_whole_millisecond(string text) =>
+        Assert.Equal((1_800_000_000_001L << 16) - 1, StoreText.Timestamp(text).Value);
+
+    [Theory]
+    [InlineData("2027-01-15T08:00:00")]
+    [InlineData("01/02/2027 08:00Z")]
+    [InlineData("1800000000000")]
+    [InlineData("9999-01-01T00:00Z")]
+    public void An_ambiguous_time_is_refused(string text) =>
+        Assert.Throws<FormatException>(() => StoreText.Timestamp(text));
+
     [Fact]
     public void Arrays_keep_their_order_and_a_later_source_replaces_them()
     {

@@ -1,24 +1,15 @@
 using System.Diagnostics;
-using System.Net.NetworkInformation;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Commands;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
-/// <summary>Runs the replication tool as a process.</summary>
-public sealed class ToolTests : IDisposable
+public sealed class ToolTests : ToolTestBase
 {
-    private static readonly string Assembly = typeof(Tool).Assembly.Location;
-    private readonly TemporaryDirectory _directory = new("replication-tool");
-    private string[] _connection = [];
-
-    public void Dispose() => _directory.Dispose();
-
     [Fact]
     public async Task Dev_serves_keys_and_keeps_them_in_a_data_directory()
     {
@@ -51,7 +42,12 @@ public sealed class ToolTests : IDisposable
         Assert.Equal("2\n", await SucceedAsync("log", "append", "events", "read"));
         Assert.Equal("1\ta\\n\n2\tread\n", await followed);
 
-        using Grpc.ReplicationClient client = new(new() { Endpoints = { new($"http://{_connection[1]}") } });
+        Process piped = Start("log", "read", "events", "--follow");
+        await NextLineAsync(piped);
+        piped.StandardOutput.Close();
+        Assert.Equal(0, await ExitCodeAsync(piped));
+
+        using Grpc.ReplicationClient client = Connect();
         (await client.ReplicatedLog("events").TrimAsync(2)).EnsureCommitted();
         JsonNode record = JsonNode.Parse(await SucceedAsync("log", "read", "events", "--json"))!;
         Assert.Equal((2, "read"), ((int)record["position"]!, (string?)record["value"]));
@@ -70,7 +66,7 @@ public sealed class ToolTests : IDisposable
         string[] keys = [.. Enumerable.Range(0, 1010).Select(i => $"k{i:D4}")];
         await Task.WhenAll(keys.Append("j").Append("l").Select(key => cluster.PutAsync(key, "v")));
         int target = await cluster.FollowerAsync();
-        _connection = ["--endpoints", cluster.Nodes.Addresses[target].Authority];
+        Connection = ["--endpoints", cluster.Nodes.Addresses[target].Authority];
 
         Assert.Equal(keys.Select(key => $"{key}\tv"), Lines(await SucceedAsync("scan", "--prefix", "k")));
         Assert.Equal("j\tv\n", await SucceedAsync("--prefix=", "scan", "--limit", "1"));
@@ -86,16 +82,16 @@ public sealed class ToolTests : IDisposable
         Assert.Matches($@"(?m)^ *{stopped} .* unreachable", status.Output);
 
         int joiner = await cluster.Nodes.StartNewAsync();
-        _connection = ["--endpoints", cluster.Nodes.Addresses[joiner].Authority];
+        Connection = ["--endpoints", cluster.Nodes.Addresses[joiner].Authority];
         Assert.Contains($"Node {joiner} knows no leader", (await RunAsync("status")).Error, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Certs_work_for_nodes_clients_and_operators_and_are_never_overwritten()
     {
-        await SucceedAsync("certs", "--output", _directory.Path, "--nodes", "1");
+        await SucceedAsync("certs", "--output", PathOf(""), "--nodes", "1");
         string key = await File.ReadAllTextAsync(PathOf("ca.key"));
-        await FailAsync(4, "already exists", "certs", "--output", _directory.Path);
+        await FailAsync(4, "already exists", "certs", "--output", PathOf(""));
         Assert.Equal(key, await File.ReadAllTextAsync(PathOf("ca.key")));
         if (!OperatingSystem.IsWindows())
         {
@@ -115,7 +111,7 @@ public sealed class ToolTests : IDisposable
             Assembly = Assembly,
             Options = [.. Identity("node1"), "--require-client-certificate", "yes"],
         });
-        _connection = ["--endpoints", address];
+        Connection = ["--endpoints", address];
 
         await SucceedAsync(["put", "a", "b", .. Identity("client")]);
         await FailAsync(9, "operator", ["transfer-leader", "1", .. Identity("client")]);
@@ -128,21 +124,24 @@ public sealed class ToolTests : IDisposable
     [InlineData(2, "one argument too many", "put", "a", "two", "words")]
     [InlineData(2, "either VALUE or --file", "put", "a")]
     [InlineData(2, "--limit is \"0\"", "scan", "--limit", "0")]
+    [InlineData(2, "is malformed", "get", "a", "--session", "AAAA")]
+    [InlineData(2, "would ignore --session", "get", "a", "--session=", "--consistency", "prefix")]
+    [InlineData(2, "Give only one", "get", "a", "--revision", "2", "--consistency", "linearizable")]
+    [InlineData(2, "inverted", "scan", "--from", "b", "--to", "a")]
+    [InlineData(2, "that is not empty", "delete", "--prefix", "")]
+    [InlineData(2, "--all takes no value", "delete", "--all=false")]
     [InlineData(9, "Cannot reach", "put", "a", "b", "--timeout", "100ms")]
     public Task Errors_name_their_cause(int code, string message, params string[] arguments)
     {
-        _connection = ["--endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]}"];
+        Connection = ["--endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]}"];
         return FailAsync(code, message, arguments);
     }
 
     [Theory]
     [InlineData(WriteOutcome.Rejected, 9)]
     [InlineData(WriteOutcome.Indeterminate, 12)]
-    public void A_write_that_is_not_committed_fails(WriteOutcome outcome, int code)
-    {
-        KeyValueWriteResult result = new() { Outcome = outcome, Operations = [] };
-        Assert.Equal(code, (int)Assert.Throws<NodeException>(() => KeyCommands.Report(result, isJson: false)).Code);
-    }
+    public void A_write_that_is_not_committed_fails(WriteOutcome outcome, int code) => Assert.Equal(
+        code, (int)Assert.Throws<NodeException>(() => KeyCommands.RequireCommitted(outcome, default)).Code);
 
     [Fact]
     public async Task Version_and_help_need_no_cluster()
@@ -151,64 +150,9 @@ public sealed class ToolTests : IDisposable
         Assert.Contains("replication get <KEY>", await SucceedAsync("get", "--help"), StringComparison.Ordinal);
     }
 
-    private static string[] Lines(string text) => text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
-
-    private static int ThreeFreePorts()
-    {
-        int[] used = [.. IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Select(e => e.Port)];
-        return FreePorts.Take(10).First(port => !used.Contains(port + 1) && !used.Contains(port + 2));
-    }
-
-    private string PathOf(string name) => Path.Combine(_directory.Path, name);
-
     private string[] Identity(string name) =>
     [
         "--authority", PathOf("ca.pem"),
         "--certificate", PathOf($"{name}.pem"), "--certificate-key", PathOf($"{name}.key"),
     ];
-
-    // Returns the data directory.
-    private async Task<string> WithDevAsync(string[] options, Func<Task> test)
-    {
-        int port = ThreeFreePorts();
-        using Process process = Process.Start(
-            KvNodeProgram.Prepare(["dev", "--json", "--port", $"{port}", .. options], assembly: Assembly))!;
-        try
-        {
-            Task<string> errors = process.StandardError.ReadToEndAsync();
-            string ready = await process.StandardOutput.ReadLineAsync().WaitAsync(TestCluster.Patience)
-                ?? throw new InvalidOperationException(await errors);
-            string path = (string)JsonNode.Parse(ready)!["path"]!;
-            Assert.True(Directory.Exists(path));
-            _connection = ["--endpoints", $"127.0.0.1:{port}"];
-            await test();
-            _connection = [];
-
-            PosixSignals.Send(process.Id, PosixSignals.Terminate);
-            await process.WaitForExitAsync().WaitAsync(TestCluster.Patience);
-            Assert.True(process.ExitCode == 0, await errors);
-            return path;
-        }
-        finally
-        {
-            process.Kill();
-        }
-    }
-
-    private Task<ProgramResult> RunAsync(params string[] arguments) =>
-        KvNodeProgram.RunAsync([arguments[0], .. _connection, .. arguments[1..]], TestCluster.Patience, Assembly);
-
-    private async Task<string> SucceedAsync(params string[] arguments)
-    {
-        ProgramResult result = await RunAsync(arguments);
-        Assert.True(result.ExitCode == 0, $"{result}");
-        return result.Output;
-    }
-
-    private async Task FailAsync(int code, string message, params string[] arguments)
-    {
-        ProgramResult result = await RunAsync(arguments);
-        Assert.True(result.ExitCode == code && result.Error.Contains(message, StringComparison.Ordinal), $"{result}");
-        Assert.Empty(result.Output);
-    }
 }

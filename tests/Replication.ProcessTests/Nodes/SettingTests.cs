@@ -218,7 +218,7 @@ public sealed class SettingTests
 
         Assert.All(
             SettingTable.All, s => Assert.Contains($"  {s.Option} ", output.ToString(), StringComparison.Ordinal));
-        Assert.All(Enum.GetValues<ExitCode>().Except([ExitCode.KeyNotFound, ExitCode.Indeterminate]), c => Assert
+        Assert.All(Enum.GetValues<ExitCode>().Where(code => code < ExitCode.KeyNotFound), c => Assert
             .Contains($"\n  {(int)c}  ", output.ToString(), StringComparison.Ordinal));
     }
 

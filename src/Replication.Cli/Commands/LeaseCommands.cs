@@ -1,0 +1,99 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+using Replication.Grpc;
+using Replication.Kv;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>The commands for leases.</summary>
+internal static class LeaseCommands
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxRenewalInterval = TimeSpan.FromHours(1);
+
+    private static readonly Argument<TimeSpan> Ttl =
+        CommandLine.Argument("TTL", "the time to live, such as 30s", StoreText.Ttl);
+
+    private static readonly Argument<long> Id = CommandLine.Argument("ID", "the lease id", StoreText.Positive);
+    private static readonly Option<bool> Once = CommandLine.Flag("--once", "renew once and exit");
+
+    public static Command Create() => new("lease", "Grant, renew, revoke or show a lease.")
+    {
+        ClientContext.Define(new("grant", "Create a lease and print its id.") { Ttl }, GrantAsync),
+        ClientContext.Define(
+            new("keep-alive", "Renew a lease until Ctrl+C.") { Id, Once },
+            context => OutputPipe.WhileOpenAsync(stop => KeepAliveAsync(context, stop))),
+        ClientContext.Define(new("revoke", "End a lease and delete its keys.") { Id }, RevokeAsync),
+        ClientContext.Define(new("show", "Print the time that a lease has left.") { Id }, ShowAsync),
+    };
+
+    private static async Task GrantAsync(ClientContext context)
+    {
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        LeaseInfo lease = await store.GrantLeaseAsync(context.Arguments.GetValue(Ttl));
+        context.Print($"{lease.Id}", JsonOf(lease));
+    }
+
+    private static async Task KeepAliveAsync(ClientContext context, CancellationToken stop)
+    {
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        TimeSpan ttl = TimeSpan.Zero;
+        long renewedAt = 0;
+        while (true)
+        {
+            long sentAt = Stopwatch.GetTimestamp();
+            try
+            {
+                LeaseInfo lease =
+                    await store.KeepAliveAsync(context.Arguments.GetValue(Id), stop) ?? throw NotFound(context);
+                Print(context, lease);
+                if (context.Arguments.GetValue(Once))
+                {
+                    return;
+                }
+
+                (ttl, renewedAt) = (lease.Ttl, sentAt);
+                await Task.Delay(ttl / 3 < MaxRenewalInterval ? ttl / 3 : MaxRenewalInterval, stop);
+            }
+            catch (WriteFailedException) when (Stopwatch.GetElapsedTime(renewedAt) < ttl)
+            {
+                await Task.Delay(RetryDelay, stop);
+            }
+        }
+    }
+
+    private static async Task RevokeAsync(ClientContext context)
+    {
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        long id = context.Arguments.GetValue(Id);
+        if (!await store.RevokeLeaseAsync(id))
+        {
+            throw NotFound(context);
+        }
+
+        context.Print("OK", new JsonObject { ["outcome"] = "committed", ["lease"] = $"{id}" });
+    }
+
+    private static async Task ShowAsync(ClientContext context)
+    {
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        Print(context, await store.GetLeaseAsync(context.Arguments.GetValue(Id)) ?? throw NotFound(context));
+    }
+
+    private static void Print(ClientContext context, LeaseInfo lease) => context.Print(
+        $"Lease {lease.Id} has {lease.Remaining.TotalSeconds:0.#}s of {lease.Ttl.TotalSeconds}s left.", JsonOf(lease));
+
+    private static JsonObject JsonOf(LeaseInfo lease) => new()
+    {
+        ["lease"] = $"{lease.Id}",
+        ["ttlMs"] = (long)lease.Ttl.TotalMilliseconds,
+        ["remainingMs"] = (long)lease.Remaining.TotalMilliseconds,
+    };
+
+    private static NodeException NotFound(ClientContext context) => new(
+        ExitCode.KeyNotFound,
+        $"Lease {context.Arguments.GetValue(Id)} was not found. It has expired, was revoked, or is of another store.");
+}

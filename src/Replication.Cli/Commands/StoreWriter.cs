@@ -1,0 +1,85 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Grpc;
+using Replication.Kv;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Sends a command's write with its <c>--durability</c> and <c>--session</c>.</summary>
+internal static class StoreWriter
+{
+    private static readonly Option<Durability> Level = CommandLine.Option(
+        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or tentative", ParseDurability);
+
+    public static Command WithDurability(this Command command) => command.With(Level, StoreOptions.Session);
+
+    /// <summary>Sends a put or a delete of one key and prints the result.</summary>
+    public static async Task WriteAsync(ClientContext context, TxnOperation write)
+    {
+        if (write.Ttl is not null || write.LeaseId != 0 || context.Arguments.GetValue(Level).IsTentative)
+        {
+            await WriteAsync(context, write, _ => "OK");
+            return;
+        }
+
+        // Unlike transactions, batches need no revisions, and those without options work on servers of release 0.1.
+        KeyValueBatch batch = new();
+        _ = write.Kind == TxnOperationKind.Put ? batch.Put(write.Key, write.Value) : batch.Delete(write.Key);
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        CommitOptions options = OptionsOf(context);
+        KeyValueWriteResult result =
+            await (options == default ? store.WriteAsync(batch) : store.CommitBatchAsync(batch, options));
+        KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        context.Print("OK", ResultJson.Of(result, context.Session));
+    }
+
+    /// <summary>Sends one operation as a transaction and prints the result.</summary>
+    public static async Task WriteAsync(
+        ClientContext context, TxnOperation write, Func<TxnOperationResult, string> describe)
+    {
+        if (await CommitAsync(context, new KeyValueTransaction().Then(write)) is { Results: [var own] } result)
+        {
+            context.Print(describe(own), ResultJson.Of(result, context.Session).With(write, own));
+            if (own.HasMore)
+            {
+                await Console.Error.WriteLineAsync("More keys remain. Run the command again to delete them.");
+            }
+        }
+    }
+
+    /// <summary>Returns a committed result. A tentative write has none: this prints its id and returns null.</summary>
+    public static async Task<TransactionResult?> CommitAsync(ClientContext context, KeyValueTransaction transaction)
+    {
+        bool isTentative = context.Arguments.GetValue(Level).IsTentative;
+        if (isTentative && !context.Session.IsEmpty)
+        {
+            throw new ArgumentException("A tentative write cannot be part of a session. Omit --session.");
+        }
+
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        if (isTentative)
+        {
+            string id = $"{await store.WriteTentativeAsync(transaction)}";
+            context.Print(id, new JsonObject { ["outcome"] = "tentative", ["id"] = id });
+            return null;
+        }
+
+        TransactionResult result = await store.CommitAsync(transaction, OptionsOf(context));
+        KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+        return result;
+    }
+
+    private static CommitOptions OptionsOf(ClientContext context) => new()
+    {
+        Durability = context.Arguments.GetValue(Level).Copies,
+        Session = context.Session.IsEmpty ? null : context.Session,
+    };
+
+    private static Durability ParseDurability(string text) =>
+        text.Trim().Equals("tentative", StringComparison.OrdinalIgnoreCase)
+            ? new(default, IsTentative: true)
+            : new(WriteDurability.Parse(text), IsTentative: false);
+
+    private readonly record struct Durability(WriteDurability Copies, bool IsTentative);
+}

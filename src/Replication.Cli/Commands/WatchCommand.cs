@@ -1,0 +1,103 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+using Replication.Grpc;
+using Replication.Kv;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Prints the changes of a key or a range, one per line.</summary>
+internal static class WatchCommand
+{
+    private static readonly Option<long> FromRevision = CommandLine.Option(
+        "--from-revision", "NUMBER", "the first revision to print (default: the next one)", Quantities.LongCount);
+
+    private static readonly Option<bool> Previous = CommandLine.Flag("--previous", "also print previous values");
+
+    private static readonly Option<bool> NoFollow =
+        CommandLine.Flag("--no-follow", "exit at the current revision instead of waiting for changes");
+
+    private static readonly Option<TimeSpan?> Progress = CommandLine.Option<TimeSpan?>(
+        "--progress", "DURATION", "print the revision reached at the start, and this often while nothing changes",
+        text => Quantities.Duration(text));
+
+    private static readonly Option<int?> Limit =
+        CommandLine.Number("--limit", "exit after the revision that reaches this many changes", int.MaxValue);
+
+    public static Command Create() => ClientContext.Define(
+        new Command("watch", "Print the changes of a key, a range or all keys.") { StoreOptions.OptionalKey }
+            .WithRange().With(FromRevision, Previous, Progress, Limit, NoFollow),
+        context => OutputPipe.WhileOpenAsync(stop => WatchAsync(context, stop)));
+
+    private static async Task WatchAsync(ClientContext context, CancellationToken stop)
+    {
+        ChangeQuery query = QueryOf(context.Arguments);
+        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        bool showsProgress = query.ProgressInterval is not null;
+        long remaining = context.Arguments.GetValue(Limit) ?? long.MaxValue;
+        long last = long.MaxValue;
+        if (context.Arguments.GetValue(NoFollow))
+        {
+            // Only a progress notification shows that the watch has passed the changes of other keys.
+            last = (await store.ReadChangesAsync(new ChangeQuery(query.Range), stop)).Revision;
+            query = query with { ProgressInterval = TimeSpan.FromMilliseconds(50) };
+        }
+
+        await foreach (ChangeBatch batch in store.WatchAsync(query, stop))
+        {
+            if (showsProgress && batch.Changes.Count == 0)
+            {
+                context.Print($"{batch.Revision}\tPROGRESS", Event("progress", [], batch).At(batch.Position));
+            }
+
+            foreach (KeyValueChange change in batch.Changes.TakeWhile(change => change.Revision <= last))
+            {
+                Console.WriteLine(context.IsJson ? JsonOf(change, batch).ToJsonString() : TextOf(change));
+                last = --remaining == 0 ? change.Revision : last;
+            }
+
+            if (batch.Revision >= last)
+            {
+                return;
+            }
+        }
+    }
+
+    private static ChangeQuery QueryOf(ParseResult parsed)
+    {
+        RangeBounds bounds = StoreOptions.BoundsOf(parsed);
+        KeyRange range = parsed.GetValue(StoreOptions.OptionalKey) is not { } key ? bounds.ToRange()
+            : bounds.IsGiven ? throw new ArgumentException("Give either KEY or a range (--prefix, --from, --to).")
+            : KeyRange.Key(key);
+        return new ChangeQuery(range)
+        {
+            FromRevision = parsed.GetValue(FromRevision),
+            IncludePrevious = parsed.GetValue(Previous),
+            ProgressInterval = parsed.GetValue(Progress),
+        };
+    }
+
+    private static string TextOf(KeyValueChange change) =>
+        $"{change.Revision}\t{(change.IsDelete ? "DELETE" : "PUT")}\t{DataText.Row(change.Item)}"
+        + (change.Previous is { } previous ? $"\t{DataText.Escape(previous.Value.Span)}" : "");
+
+    private static JsonObject JsonOf(KeyValueChange change, ChangeBatch batch)
+    {
+        JsonObject json = change.IsDelete
+            ? Event("delete", new() { DataText.Property("key", change.Item.Key.Span) }, batch)
+            : Event("put", ResultJson.Of(change.Item), batch);
+        if (change.Previous is { } previous)
+        {
+            json["previous"] = ResultJson.Of(previous);
+        }
+
+        return json.At(batch.Position with { Revision = change.Revision, Timestamp = change.Timestamp });
+    }
+
+    private static JsonObject Event(string type, JsonObject json, ChangeBatch batch)
+    {
+        json.Insert(0, "type", type);
+        return json.ServedBy(batch.Node, ReadLevel.ConsistentPrefix);
+    }
+}
