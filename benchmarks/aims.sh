@@ -6,7 +6,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
-    failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts
+    failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
+    transactions-scans watchers read-levels overwrites
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -19,6 +20,7 @@ load() {
 
 puts() { load --systems replication,etcd,bound --operations put --passes 5 --seconds 1 --failovers 0 "$@"; }
 gets() { load --clients 256,4x64 --passes 5 --seconds 1 --failovers 0 "$@"; }
+store() { load --systems replication,etcd --put-keys 10000 --stored-keys 10000 --passes 3 --seconds 1 --failovers 0 "$@"; }
 failover() { load --operations put --clients 256 --passes 1 --seconds 1 --warm-up 10 --failovers 20 "$@"; }
 
 # Beside so many processes that spin, until the load ends.
@@ -76,6 +78,10 @@ for name in "$@"; do
         gets-absent) gets --systems replication,etcd --operations get --warm-up 18 --stored-keys 0 ;;
         follower-gets) gets --systems replication --operations get,follower-get,local-get --warm-up 30 ;;
         history) gets --systems replication --operations put,get --warm-up 20 --passes 25 ;;
+        transactions-scans) store --operations txn,scan --clients 256,4x64 --warm-up 24 ;;
+        watchers) store --operations watch --watchers 1000 --clients 1,32 --seconds 2 --warm-up 10 ;;
+        read-levels) store --systems replication --operations local-get,session-get,bounded-get --clients 256,4x64 --passes 5 --warm-up 18 ;;
+        overwrites) store --systems replication --operations put --clients 4x1x64 --put-keys 100000 --passes 1 --warm-up 0 --soak 80 ;;
         failover) failover --systems replication,etcd ;;
         failover-leases) failover --systems replication --lease-duration 250 ;;
         failover-thrifty) failover --systems replication --failover-clients 1 --thrifty-delay 4 ;;

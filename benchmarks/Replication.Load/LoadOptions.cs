@@ -52,6 +52,10 @@ internal sealed record LoadOptions
 
     public int FailoverClients { get; private init; }
 
+    public int Watchers { get; private init; }
+
+    public TimeSpan Soak { get; private init; }
+
     public string? Output { get; private init; }
 
     public ulong Seed { get; } = 1;
@@ -63,7 +67,10 @@ internal sealed record LoadOptions
         Symbols.Number("--passes", "Passes, in alternating order. Medians are reported.", 1, 1000, 10),
         Symbols.Text("--operations", "names", "Comma-separated. put; get: linearizable, from the leader (Redis: from "
             + "the master, which promises less); follower-get: linearizable, from a follower; local-get: a follower's "
-            + "local state.", "put,get"),
+            + "local state; session-get and bounded-get: those levels on a follower; txn: a condition, a get and two "
+            + "puts; scan: 100 keys; watch: a put and its delivery to all watchers.", "put,get"),
+        Symbols.Number("--watchers", "Watchers of the operation watch, 100 per stream.", 1, 10_000, 1000),
+        Symbols.Number("--soak", "Seconds of the first load after the passes, sampling memory and disk.", 0, 86_400, 0),
         Symbols.Text("--clients", "shapes", "Comma-separated. 256: clients with one call in flight each; 4x64: four "
             + "connections with 64 calls in flight each; 4x1x64: one batch of 64 puts in flight on each; 2000/s: calls "
             + "that arrive at random, timed from their arrival.", "1,16,256,4x64"),
@@ -87,7 +94,7 @@ internal sealed record LoadOptions
     /// <summary>Reads the command line; throws FormatException with the offending text.</summary>
     public static LoadOptions Parse(IReadOnlyList<string> arguments) => From(CommandRunner.Parse(Define(), arguments));
 
-    public static LoadOptions From(ParseResult line) => new()
+    public static LoadOptions From(ParseResult line) => new LoadOptions
     {
         Systems = SystemsOf(line.GetRequiredValue<string>("--systems")),
         Operations = ListOf(line, "--operations", OperationOf),
@@ -105,8 +112,17 @@ internal sealed record LoadOptions
         Connections = line.GetValue<int>("--connections"),
         Failovers = line.GetValue<int>("--failovers"),
         FailoverClients = line.GetValue<int>("--failover-clients"),
+        Watchers = line.GetValue<int>("--watchers"),
+        Soak = TimeSpan.FromSeconds(line.GetValue<int>("--soak")),
         Output = line.GetValue<string>("--output"),
-    };
+    }.Checked();
+
+    private LoadOptions Checked() =>
+        Groups > 1 && Operations.Any(call => call is StoreCall.Scan or StoreCall.Watch or StoreCall.SessionGet)
+            ? throw new FormatException($"--groups is {Groups}: scan, watch and session-get need a single group.")
+        : StoredKeys < LoadKeys.ScanKeys && Operations.Contains(StoreCall.Scan)
+            ? throw new FormatException($"--stored-keys is {StoredKeys}: scan needs at least {LoadKeys.ScanKeys}.")
+        : this;
 
     private static T[] ListOf<T>(ParseResult line, string name, Func<string, T> parse) =>
         [.. line.GetRequiredValue<string>(name).Split(',').Select(parse)];
@@ -128,8 +144,14 @@ internal sealed record LoadOptions
         "get" => StoreCall.Get,
         "follower-get" => StoreCall.FollowerGet,
         "local-get" => StoreCall.LocalGet,
+        "session-get" => StoreCall.SessionGet,
+        "bounded-get" => StoreCall.BoundedGet,
+        "txn" => StoreCall.Txn,
+        "scan" => StoreCall.Scan,
+        "watch" => StoreCall.Watch,
         _ => throw new FormatException(
-            $"--operations has \"{text}\": put, get, follower-get and local-get are known."),
+            $"--operations has \"{text}\": put, get, follower-get, local-get, session-get, bounded-get, txn, scan "
+            + "and watch are known."),
     };
 
     private static ClientShape ShapeOf(string text) => ClientShape.TryParse(text, out ClientShape shape)

@@ -44,6 +44,11 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
 
             foreach ((ILoadedSystem system, SystemReport measured) in _systems)
             {
+                if (options.Soak > TimeSpan.Zero && system is IElectedSystem elected && LoadsOf(system).Any())
+                {
+                    measured.Footprint = await SoakMeasurement.RunAsync(elected, LoadsOf(system).First(), options);
+                }
+
                 await MeasureFailoverAsync(system, measured);
             }
         }
@@ -76,7 +81,7 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
         await system.StartAsync(directory);
         measured.Description = system.Description;
         Workload[] loads = [.. LoadsOf(system)];
-        foreach (Workload load in loads.Where(l => l.Operation != StoreCall.Put).DistinctBy(l => l.ValueBytes))
+        foreach (Workload load in loads.Where(l => !l.IsWrite).DistinctBy(l => l.ValueBytes))
         {
             await new LoadKeys(load, options).StoreAsync(system);
         }
@@ -97,7 +102,9 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
 
     private async Task MeasureThroughputAsync(int pass)
     {
-        foreach (Workload load in _systems.SelectMany(s => LoadsOf(s.System)).Distinct())
+        // Loads are compared with each other too, so their order alternates like that of the systems.
+        IEnumerable<Workload> loads = _systems.SelectMany(s => LoadsOf(s.System)).Distinct();
+        foreach (Workload load in pass % 2 == 0 ? loads : loads.Reverse())
         {
             foreach ((ILoadedSystem system, SystemReport measured) in
                 pass % 2 == 0 ? _systems : _systems.AsEnumerable().Reverse())

@@ -52,6 +52,8 @@ public class FailoverMeasurementTests
 
         public IReadOnlyList<StoreCall> Operations => [];
 
+        public IEnumerable<(int ProcessId, string Directory)> Nodes => [];
+
         public Task StartAsync(string directory) => Task.CompletedTask;
 
         public Task<IClients> ConnectAsync(Workload load) => throw new NotSupportedException();

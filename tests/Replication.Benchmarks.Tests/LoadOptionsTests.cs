@@ -18,7 +18,7 @@ public class LoadOptionsTests
 
     [Theory]
     [InlineData("--value-size", "16,7")]
-    [InlineData("--operations", "put,scan")]
+    [InlineData("--operations", "put,sort")]
     [InlineData("--systems", "replication,mongodb")]
     [InlineData("--flush-time", "-1")]
     [InlineData("--groups", "0")]

@@ -19,6 +19,10 @@ internal sealed class EtcdProcess(
 
     public bool IsRunning => _process is { HasExited: false };
 
+    public int ProcessId => _process!.Id;
+
+    public string DataDirectory => Path.Combine(directory, Name);
+
     public TimeSpan ProcessorTime => ServerProcess.TimeOf(_process!);
 
     public void Start(string cluster)
@@ -26,7 +30,7 @@ internal sealed class EtcdProcess(
         _process?.Dispose();
         _process = ServerProcess.Start(wrapper,
         [
-            "etcd", "--name", Name, "--data-dir", Path.Combine(directory, Name),
+            "etcd", "--name", Name, "--data-dir", DataDirectory,
             "--listen-peer-urls", PeerAddress, "--initial-advertise-peer-urls", PeerAddress,
             "--listen-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),
             "--advertise-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),

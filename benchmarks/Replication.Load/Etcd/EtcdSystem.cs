@@ -24,7 +24,9 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         $"etcd {_version}, options as by default, {options.Connections} connection(s) for single calls";
 
     public IReadOnlyList<StoreCall> Operations =>
-        [StoreCall.Put, StoreCall.Get, StoreCall.FollowerGet, StoreCall.LocalGet];
+        [.. Enum.GetValues<StoreCall>().Except([StoreCall.SessionGet, StoreCall.BoundedGet])];
+
+    public IEnumerable<(int ProcessId, string Directory)> Nodes => _nodes.Select(n => (n.ProcessId, n.DataDirectory));
 
     private string Cluster => string.Join(',', _nodes.Select(n => $"{n.Name}={n.PeerAddress}"));
 
@@ -69,19 +71,16 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         EtcdProcess leader = await WaitForLeaderAsync();
         _leader = leader;
         EtcdProcess target = load.IsAtFollower ? _nodes.First(n => n.IsRunning && n != leader) : leader;
-        bool isLocal = load.Operation == StoreCall.LocalGet;
-        return new GrpcClients(
-            [target.ClientAddress],
-            GrpcClients.ConnectionsOf(load.Clients, options.Connections),
-            static (grpc, _, key, value) => grpc.CallAsync(
-                "etcdserverpb.KV/Put", new PutRequest { Key = key, Value = value }, PutResponse.Parser, default),
-            (grpc, _, key) => grpc.CallAsync(
-                "etcdserverpb.KV/Range", new RangeRequest { Key = key, Serializable = isLocal },
-                RangeResponse.Parser, default))
+        EtcdCalls calls = new(load.Operation, target.ClientAddress);
+        int connections = GrpcClients.ConnectionsOf(load.Clients, options.Connections);
+        GrpcClients clients = new([target.ClientAddress], connections, calls.WriteAsync, calls.ReadAsync)
         {
             Batch = static (grpc, puts) => grpc.CallAsync(
                 "etcdserverpb.KV/Txn", TransactionOf(puts), TxnResponse.Parser, default),
         };
+        return load.Operation == StoreCall.Watch
+            ? await new WatchedClients(clients, load.Clients.Clients, options.Watchers).StartAsync(calls.WatchAsync)
+            : clients;
     }
 
     public ServerTimes Times() => new(

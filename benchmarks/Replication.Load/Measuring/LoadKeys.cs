@@ -1,4 +1,5 @@
 using System.Text;
+using Replication.Kv;
 using Replication.Load.Systems;
 
 namespace Replication.Load.Measuring;
@@ -8,16 +9,31 @@ namespace Replication.Load.Measuring;
 /// all.</summary>
 internal sealed class LoadKeys(Workload load, LoadOptions options)
 {
+    public const int ScanKeys = 100;
+
     private const int StoredBytesMax = 128 << 20;
     private const int WritersMin = 256;
 
     /// <summary>Gets how many there are for each group; at least a batch.</summary>
     public int Count => Math.Max(load.Clients.BatchSize, AllCount / options.Groups);
 
-    private bool AreStored => load.Operation != StoreCall.Put && options.StoredKeys > 0;
+    /// <summary>Gets how many of them calls draw from. Scans leave out an incomplete last hundred.</summary>
+    public int DrawnCount => load.Operation == StoreCall.Scan ? Count - (Count % ScanKeys) : Count;
+
+    /// <summary>Gets the range of the keys of write loads.</summary>
+    public static KeyRange Written { get; } = KeyRange.Prefix("key");
+
+    private bool AreStored => !load.IsWrite && options.StoredKeys > 0;
 
     private int AllCount =>
         AreStored ? Math.Min(options.StoredKeys, StoredBytesMax / load.ValueBytes) : options.PutKeys;
+
+    /// <summary>Gets the 100 keys that differ from a key only in its last two digits.</summary>
+    /// <remarks>An open range with a limit would be unfair to etcd, which counts all keys of a range.</remarks>
+    public static KeyRange ScanAround(ReadOnlyMemory<byte> key) => KeyRange.Prefix(key[..^2]);
+
+    /// <summary>Gets the second key that a transaction writes.</summary>
+    public static byte[] PartnerOf(ReadOnlySpan<byte> key) => [.. key, (byte)'+'];
 
     /// <summary>Makes a key that of a number below <see cref="Count"/>, in the group of a client.</summary>
     public void Number(byte[] key, int client, int number) => ((number * options.Groups) + (client % options.Groups))

@@ -41,6 +41,10 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     private volatile LatencyHistogram? _histogram;
     private long _failed;
     private ulong _seed;
+    private long _answered;
+
+    /// <summary>Gets the successful calls so far of the current or last measurement.</summary>
+    public long Completed => (_histogram?.Count ?? _answered) * load.Clients.BatchSize;
 
     /// <summary>Loads the system by short measurements that don't count.</summary>
     /// <remarks>What connects and measures is compiled too when it has run often enough, and would take a tenth of
@@ -57,7 +61,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     /// <summary>Measures; each pass draws other keys, the same for all systems.</summary>
     public Task<ThroughputResult> RunAsync(int pass) => RunAsync(pass, options.WarmUp, options.Duration);
 
-    private async Task<ThroughputResult> RunAsync(int pass, TimeSpan warmUp, TimeSpan duration)
+    public async Task<ThroughputResult> RunAsync(int pass, TimeSpan warmUp, TimeSpan duration)
     {
         _seed = SplitMix64.Mix(options.Seed + (ulong)pass);
         using IClients clients = await system.ConnectAsync(load);
@@ -70,6 +74,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
         long began = Stopwatch.GetTimestamp();
         _histogram = histogram;
         await Task.Delay(duration);
+        _answered = histogram.Count;
         _histogram = null;
         TimeSpan elapsed = Stopwatch.GetElapsedTime(began);
         ServerTimes servers = system.Times();
@@ -152,7 +157,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     private async Task CallAsync(IClients clients, int client, KeyValuePair<byte[], byte[]>[] puts, long began)
     {
         (byte[] key, byte[] value) = puts[0];
-        bool done = load.Operation != StoreCall.Put ? await clients.GetAsync(client, key)
+        bool done = !load.IsWrite ? await clients.GetAsync(client, key)
             : puts.Length == 1 ? await clients.PutAsync(client, key, value)
             : await clients.PutAsync(client, puts);
         if (_histogram is not { } histogram)
@@ -176,7 +181,7 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     // Each put of a batch has its own range of keys: etcd refuses a batch that sets one twice.
     private void Fill(int client, KeyValuePair<byte[], byte[]>[] puts, SplitMix64 random)
     {
-        long keys = _keys.Count;
+        long keys = _keys.DrawnCount;
         for (int i = 0; i < puts.Length; i++)
         {
             int number = random.Next((int)(keys * i / puts.Length), (int)(keys * (i + 1) / puts.Length));

@@ -14,6 +14,21 @@ internal enum StoreCall
 
     /// <summary>A read of what a follower has, which may be behind.</summary>
     LocalGet,
+
+    /// <summary>A session read from a follower, with a token of the current revision.</summary>
+    SessionGet,
+
+    /// <summary>A read from a follower that is at most a second stale.</summary>
+    BoundedGet,
+
+    /// <summary>A transaction with a revision condition that holds, a get and two puts.</summary>
+    Txn,
+
+    /// <summary>A linearizable read of 100 consecutive keys from the leader.</summary>
+    Scan,
+
+    /// <summary>A put, and its delivery by the leader to every watcher.</summary>
+    Watch,
 }
 
 /// <summary>One load on a system.</summary>
@@ -23,5 +38,8 @@ internal enum StoreCall
 internal readonly record struct Workload(StoreCall Operation, ClientShape Clients, int ValueBytes)
 {
     /// <summary>Gets whether the calls go to a node that doesn't lead.</summary>
-    public bool IsAtFollower => Operation is StoreCall.FollowerGet or StoreCall.LocalGet;
+    public bool IsAtFollower =>
+        Operation is StoreCall.FollowerGet or StoreCall.LocalGet or StoreCall.SessionGet or StoreCall.BoundedGet;
+
+    public bool IsWrite => Operation is StoreCall.Put or StoreCall.Txn or StoreCall.Watch;
 }

@@ -27,6 +27,15 @@ internal sealed class GrpcClients(
     public static int ConnectionsOf(ClientShape shape, int otherwise) =>
         shape.IsPipelined ? shape.Connections : otherwise;
 
+    /// <summary>Counts the current call as failed unless its result is right.</summary>
+    public static void Require(bool isExpected)
+    {
+        if (!isExpected)
+        {
+            throw new HttpRequestException("The call returned an unexpected result.");
+        }
+    }
+
     public Task<bool> PutAsync(int client, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) => EndAsync(
         put(At(client), client % targets.Count, UnsafeByteOperations.UnsafeWrap(key),
             UnsafeByteOperations.UnsafeWrap(value)));

@@ -3,6 +3,9 @@ namespace Replication.Load.Systems;
 /// <summary>A system that replaces a leader that dies.</summary>
 internal interface IElectedSystem : ILoadedSystem
 {
+    /// <summary>Gets the process and the data directory of each node.</summary>
+    IEnumerable<(int ProcessId, string Directory)> Nodes { get; }
+
     /// <summary>Sets a key by way of whoever leads; true if it was acknowledged.</summary>
     Task<bool> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, CancellationToken cancellationToken);
 

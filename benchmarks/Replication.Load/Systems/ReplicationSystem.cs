@@ -1,10 +1,8 @@
 using KvProcesses.Clients;
 using KvProcesses.Processes;
-using Replication.Grpc.Api.V1;
 using Replication.Kv;
 using Replication.Load.Measuring;
-using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
-using WriteOutcome = Replication.Primitives.WriteOutcome;
+using Replication.Primitives;
 
 namespace Replication.Load.Systems;
 
@@ -26,8 +24,10 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "")
             + (options.ThriftyMilliseconds > 0 ? $", but a ThriftyDelay of {options.ThriftyMilliseconds} ms" : "");
 
-    public IReadOnlyList<StoreCall> Operations =>
-        [StoreCall.Put, StoreCall.Get, StoreCall.FollowerGet, StoreCall.LocalGet];
+    public IReadOnlyList<StoreCall> Operations => Enum.GetValues<StoreCall>();
+
+    public IEnumerable<(int ProcessId, string Directory)> Nodes =>
+        _cluster!.NodeIds.Select(id => (_cluster[id].ProcessId, _cluster.DataDirectory(id)));
 
     // The first one is that of the clients that look for the leader.
     private string[] Stores { get; } =
@@ -59,24 +59,23 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
     {
         _leader = await _client!.WaitForLeaderAsync(Patience);
         Uri[] targets = await Task.WhenAll(Stores.Select(store => TargetAsync(store, load.IsAtFollower)));
+        ReadConsistency consistency = load.Operation switch
+        {
+            StoreCall.LocalGet => ReadConsistency.ConsistentPrefix,
+            StoreCall.BoundedGet => ReadConsistency.BoundedStaleness(TimeSpan.FromSeconds(1)),
+            StoreCall.SessionGet => ReadConsistency.Session((await _client.Store.GetAsync(new byte[1])).SessionToken),
+            _ => ReadConsistency.Linearizable,
+        };
+        ReplicationCalls calls = new(load.Operation, Stores, targets[0], consistency);
+        int connections = GrpcClients.ConnectionsOf(load.Clients, options.Connections);
 
         // ReplicationClient takes linearizable reads to the leader.
-        if (load.Clients.IsPipelined && load.Operation != StoreCall.FollowerGet)
-        {
-            return new StoreClients([.. Stores.Zip(targets)], load);
-        }
-
-        ReadLevel level =
-            load.Operation == StoreCall.LocalGet ? ReadLevel.ConsistentPrefix : ReadLevel.Linearizable;
-        return new GrpcClients(
-            targets,
-            GrpcClients.ConnectionsOf(load.Clients, options.Connections),
-            (grpc, store, key, value) => grpc.CallAsync(
-                "replication.v1.KeyValue/Put", new PutRequest { Group = Stores[store], Key = key, Value = value },
-                WriteResponse.Parser, default),
-            (grpc, store, key) => grpc.CallAsync(
-                "replication.v1.KeyValue/Get", new GetRequest { Group = Stores[store], Key = key, Level = level },
-                GetResponse.Parser, default));
+        IClients clients = load.Clients.IsPipelined && load.Operation != StoreCall.FollowerGet
+            ? new StoreClients([.. Stores.Zip(targets)], load, consistency)
+            : new GrpcClients(targets, connections, calls.WriteAsync, calls.ReadAsync);
+        return load.Operation == StoreCall.Watch
+            ? await new WatchedClients(clients, load.Clients.Clients, options.Watchers).StartAsync(calls.WatchAsync)
+            : clients;
     }
 
     public async Task<bool> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value,

@@ -12,28 +12,32 @@ internal sealed class StoreClients : IClients
     private readonly Dictionary<Uri, ReplicationClient> _clients;
     private readonly RemoteKeyValueStore[] _stores;
     private readonly ReadConsistency _consistency;
+    private readonly StoreCall _operation;
 
     /// <summary>Creates the clients; they take turns at the stores.</summary>
     /// <param name="stores">The stores and the node that is asked for each.</param>
     /// <param name="load">What they do.</param>
-    public StoreClients(IReadOnlyList<(string Name, Uri Target)> stores, Workload load)
+    public StoreClients(IReadOnlyList<(string Name, Uri Target)> stores, Workload load, ReadConsistency consistency)
     {
         _clients = stores.Select(store => store.Target).Distinct().ToDictionary(
             target => target,
             target => new ReplicationClient(new ReplicationClientOptions
             {
                 Endpoints = { target }, ConnectionsPerNode = load.Clients.Connections,
+                DiscoverMembers = !load.IsAtFollower,
             }));
         _stores = [.. stores.Select(store => _clients[store.Target].KeyValueStore(store.Name))];
-        _consistency = load.Operation == StoreCall.LocalGet
-            ? ReadConsistency.ConsistentPrefix : ReadConsistency.Linearizable;
+        (_consistency, _operation) = (consistency, load.Operation);
     }
 
     public async Task<bool> PutAsync(int client, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)
     {
         try
         {
-            return (await _stores[client % _stores.Length].PutAsync(key, value)).Outcome == WriteOutcome.Committed;
+            RemoteKeyValueStore store = _stores[client % _stores.Length];
+            return _operation == StoreCall.Txn
+                ? (await store.CommitAsync(TransactionOf(key, value))).Succeeded
+                : (await store.PutAsync(key, value)).Outcome == WriteOutcome.Committed;
         }
         catch (ReplicationException)
         {
@@ -63,8 +67,10 @@ internal sealed class StoreClients : IClients
     {
         try
         {
-            await _stores[client % _stores.Length].GetAsync(key, _consistency);
-            return true;
+            RemoteKeyValueStore store = _stores[client % _stores.Length];
+            return _operation == StoreCall.Scan
+                ? (await store.ReadRangeAsync(new(LoadKeys.ScanAround(key)), _consistency)).Count == LoadKeys.ScanKeys
+                : (await store.GetAsync(key, _consistency)).Level == _consistency.Level;
         }
         catch (ReplicationException)
         {
@@ -79,4 +85,8 @@ internal sealed class StoreClients : IClients
             client.Dispose();
         }
     }
+
+    private static KeyValueTransaction TransactionOf(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
+        new KeyValueTransaction().If(TxnCondition.ModRevision(key, TxnComparison.Less, long.MaxValue)).Then(
+            TxnOperation.Get(key), TxnOperation.Put(key, value), TxnOperation.Put(LoadKeys.PartnerOf(key.Span), value));
 }
