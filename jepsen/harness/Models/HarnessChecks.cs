@@ -3,6 +3,7 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Logs;
+using Replication.Testing.Checkers.Stores;
 
 namespace Harness.Models;
 
@@ -19,6 +20,8 @@ internal static class HarnessChecks
         checks.Add("contiguity", (history, _) => Verdict.All(
             LogCheck.Contiguity(history), LogFreshness.Check(history)));
         checks.Add("exactly-once", (history, _) => CounterCheck.ExactlyOnce(history));
+        checks.Add("leases-and-locks", (history, _) => Verdict.All(
+            StoreCheck.Leases(history), StoreCheck.Locks(history), StoreCheck.Reads(history)));
         checks.Add("stock", (history, _) => LinearizabilityChecker.Check(history, new StockModel()));
         return checks;
     }

@@ -1,6 +1,7 @@
 using Harness.Drivers;
 using Harness.Nemeses;
 using Harness.Workloads;
+using Replication.Kv;
 using Replication.Testing.Checkers;
 
 namespace Harness.Runs;
@@ -52,7 +53,8 @@ internal sealed record Aftermath(Verdict Recovery, Verdict LastReads, Verdict No
             {
                 await workload.ReadAllAsync(reader, limit.Token).ConfigureAwait(false);
             }
-            catch (Exception e) when (e is ArgumentException or FormatException)
+            catch (Exception e)
+                when (e is ArgumentException or FormatException or InvalidDataException or KeyValueStoreException)
             {
                 return Verdict.Invalid($"A valid read failed with {e.GetType().Name}: {e.Message}");
             }

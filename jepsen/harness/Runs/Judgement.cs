@@ -35,6 +35,7 @@ internal sealed class Judgement(TestOptions options, IWorkload workload)
         new("faults", EffectGuard.Check(options.Nemeses, faults)),
         .. snapshots is null ? (NamedVerdict[])[]
             : [new("snapshots", SnapshotGuard.Check(options.Nemeses, faults, snapshots))],
+        .. workload.Coverage(history) is { } coverage ? [new("coverage", coverage)] : (NamedVerdict[])[],
         new("overlap", OverlapGuard.Check(history, workload.AccessesOf)),
         new("stability", StableGuard.Check(history.Operations, faults)),
         new("amount", Amount(history)),

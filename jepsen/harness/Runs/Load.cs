@@ -82,8 +82,9 @@ internal sealed class Load : IDisposable
     // Every second client knows all nodes, the others one each: both ways to the leader are used.
     private WorkloadClient Client(int number, SplitMix64 random)
     {
-        int own = _driver.Nodes[number / 2 % _driver.Nodes.Count];
-        ClientTargets targets = new(number % 2 == 0 ? _driver.Nodes : [own], _driver);
+        int own = number / 2 % _driver.Nodes.Count;
+        ClientTargets targets =
+            number % 2 == 0 ? new(_driver.Nodes, _driver) { Nearest = own } : new([_driver.Nodes[own]], _driver);
         return new WorkloadClient(number, _options.Clients, targets, _recorder, new(random.Next()));
     }
 

@@ -69,7 +69,7 @@ internal sealed record TestOptions
         Symbols.Number("--witnesses", "The last nodes vote without data; fewer than half of the votes.", 0, 4, 0),
         Symbols.Number("--learners", "The last nodes before the witnesses have no vote.", 0, 8, 0),
         Symbols.Choice("--workload", "What clients do.", WorkloadTable.Names, Defaults.Workload),
-        Symbols.Choice("--level", "Read level; not for counter. consistent-prefix is weaker and must fail the check.",
+        Symbols.Choice("--level", "Read level; not for counter, lease or watch. consistent-prefix must fail the check.",
             ReadLevels.Names, Defaults.Level),
         Symbols.Choice("--client", "A careless client must fail the check (counter: retries without a request id; "
             + "bank: a transfer is two writes; log: repeats appends).", ["sound", "careless"], Defaults.Client),

@@ -8,6 +8,12 @@ namespace Harness.Workloads;
 /// <param name="Driver">Knows their addresses.</param>
 internal sealed record ClientTargets(IReadOnlyList<int> Nodes, IClusterDriver Driver)
 {
+    /// <summary>Gets the index in <see cref="Nodes"/> of the first choice for weak reads and watches.</summary>
+    public int Nearest { get; init; }
+
+    /// <summary>Gets whether the client must stay with these nodes, even if they are isolated.</summary>
+    public bool IsPinned => Nodes.Count < Driver.Nodes.Count;
+
     /// <summary>Gets where they serve gRPC.</summary>
     public IReadOnlyList<Uri> Grpc => [.. Nodes.Select(Driver.AddressOf)];
 
@@ -20,8 +26,9 @@ internal sealed record ClientTargets(IReadOnlyList<int> Nodes, IClusterDriver Dr
         ReplicationClientOptions options = new()
         {
             CallTimeout = callTimeout, AttemptTimeout = attemptTimeout, AllowPlaintextBeyondLoopback = true,
+            DiscoverMembers = !IsPinned,
         };
-        foreach (Uri endpoint in Grpc)
+        foreach (Uri endpoint in Grpc.Skip(Nearest).Concat(Grpc.Take(Nearest)))
         {
             options.Endpoints.Add(endpoint);
         }

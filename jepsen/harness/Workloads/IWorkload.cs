@@ -1,4 +1,5 @@
 using Harness.Drivers;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
@@ -25,6 +26,9 @@ internal interface IWorkload
     /// <param name="client">Who.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     Task ReadAllAsync(WorkloadClient client, CancellationToken cancellationToken);
+
+    /// <summary>Checks that the run reached the cases that this workload targets; null if it has none.</summary>
+    Verdict? Coverage(History history) => null;
 
     /// <summary>Gets what an operation uses.</summary>
     IEnumerable<Access> AccessesOf(Operation operation) => [new Access(operation.Key, operation.F == "read")];

@@ -11,6 +11,9 @@ namespace Harness.Workloads;
 /// <param name="Reason">Why it was rejected.</param>
 internal readonly record struct Receipt(WriteOutcome Outcome, HistoryValue Value, long Position, string Reason)
 {
+    /// <summary>Creates the receipt of a successful call that reports no position.</summary>
+    public static Receipt Committed(HistoryValue value) => new(WriteOutcome.Committed, value, 0, "");
+
     /// <summary>Takes the answer of a store.</summary>
     public static Receipt Of(KeyValueWriteResult result, Func<KeyValueWriteResult, HistoryValue> valueOf) => new(
         result.Outcome,

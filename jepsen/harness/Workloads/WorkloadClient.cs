@@ -30,7 +30,7 @@ internal sealed class WorkloadClient : IDisposable
     /// <param name="random">Its own.</param>
     public WorkloadClient(int number, int clients, ClientTargets targets, Recorder recorder, SplitMix64 random)
     {
-        Process = number;
+        Process = Number = number;
         Targets = targets;
         _processStride = clients;
         _recorder = recorder;
@@ -39,6 +39,9 @@ internal sealed class WorkloadClient : IDisposable
         Store = _client.KeyValueStore(targets.Driver.Program.Group);
         Service = new ServiceClient(targets.Http, number % Math.Max(1, targets.Nodes.Count), CallTimeout);
     }
+
+    /// <summary>Gets its number, which never changes.</summary>
+    public int Number { get; }
 
     /// <summary>Gets the process that its operations are of.</summary>
     public long Process { get; private set; }
@@ -122,6 +125,11 @@ internal sealed class WorkloadClient : IDisposable
                     break;
             }
         }
+        catch (KeyValueStoreException refusal) when (IsOfStore(refusal))
+        {
+            Unsuccessful++;
+            _recorder.Add(invoked with { Type = HistoryEventType.Fail, Error = ShortOf(refusal) });
+        }
         catch (Exception error) when (IsOfStore(error))
         {
             Crash(invoked, ShortOf(error));
@@ -129,8 +137,9 @@ internal sealed class WorkloadClient : IDisposable
     }
 
     /// <summary>Gets whether an error is one that a call may end with under faults.</summary>
-    public static bool IsOfStore(Exception error) =>
-        error is ReplicationException or OperationCanceledException or TimeoutException or HttpRequestException
+    public static bool IsOfStore(Exception error) => error is KeyValueStoreException refusal
+        ? refusal.IsSafeToRetry || refusal.Error is StoreError.LeaseNotFound or StoreError.FutureTimestamp
+        : error is ReplicationException or OperationCanceledException or TimeoutException or HttpRequestException
             or IOException or SocketException or RedisErrorException;
 
     public void Dispose()

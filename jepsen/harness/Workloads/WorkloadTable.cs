@@ -1,3 +1,5 @@
+using Harness.Workloads.Stores;
+
 namespace Harness.Workloads;
 
 /// <summary>The workloads by name.</summary>
@@ -8,12 +10,15 @@ internal static class WorkloadTable
         ["bank"] = new(settings => new BankWorkload(settings.Level, settings.IsSound), HasLevels: true,
             HasCareless: true),
         ["counter"] = new(settings => new CounterWorkload(settings.IsSound), HasLevels: false, HasCareless: true),
+        ["lease"] = new(_ => new LeaseWorkload(), HasLevels: false, HasCareless: false),
+        ["levels"] = new(settings => new LevelsWorkload(settings.Level), HasLevels: true, HasCareless: false),
         ["list-append"] = new(settings => new ListAppendWorkload(settings.Level), HasLevels: true, HasCareless: false),
         ["log"] = new(settings => new LogWorkload(settings), HasLevels: true, HasCareless: true),
         ["register"] = new(settings => new RegisterWorkload(settings.Registers), HasLevels: true, HasCareless: false),
         ["set"] = new(settings => new SetWorkload(settings.Level), HasLevels: true, HasCareless: false),
         ["sizes"] = new(settings => new SizesWorkload(settings.Level), HasLevels: true, HasCareless: false),
         ["state-machine"] = new(settings => new StockWorkload(settings), HasLevels: true, HasCareless: false),
+        ["watch"] = new(_ => new WatchWorkload(), HasLevels: false, HasCareless: false),
     };
 
     /// <summary>Gets all names.</summary>

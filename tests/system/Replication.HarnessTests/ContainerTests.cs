@@ -40,9 +40,6 @@ public sealed class ContainerTests : IClassFixture<ContainerTests.PreparedMachin
         {
             cluster.Network.Cut(leader, other);
             cluster.Network.Cut(other, leader);
-
-            // Otherwise the client would discover the majority.
-            cluster.Network.Cut(INetworkFaults.Clients, other);
         }
 
         await AssertUnavailableAsync(cluster, leader);
@@ -53,7 +50,6 @@ public sealed class ContainerTests : IClassFixture<ContainerTests.PreparedMachin
         await cluster.StartAsync(leader);
         await AssertUnavailableAsync(cluster, leader);
 
-        Array.ForEach(others, other => cluster.Network.Heal(INetworkFaults.Clients, other));
         using ReplicationClient majority = Connect(cluster, await WaitForLeaderAsync(cluster, others), Limit);
         Assert.Equal(WriteOutcome.Committed,
             (await majority.KeyValueStore(cluster.Program.Group).PutAsync(Key, new byte[] { 2 })).Outcome);
@@ -81,6 +77,7 @@ public sealed class ContainerTests : IClassFixture<ContainerTests.PreparedMachin
         new(new ReplicationClientOptions
         {
             Endpoints = { cluster.AddressOf(node) },
+            DiscoverMembers = false,
             CallTimeout = timeout,
             AttemptTimeout = timeout,
             AllowPlaintextBeyondLoopback = true,

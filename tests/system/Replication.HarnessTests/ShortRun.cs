@@ -9,7 +9,7 @@ namespace Replication.HarnessTests;
 internal static class ShortRun
 {
     // How much a run shows depends on the machine as well; what is asked for here does not.
-    private static readonly string[] ForTheMachine = ["overlap", "amount"];
+    private static readonly string[] ForTheMachine = ["overlap", "amount", "coverage"];
 
     /// <summary>Reads a plan that stands beside the tests.</summary>
     public static IReadOnlyList<PlannedRun> PlanOf(string name) =>
