@@ -76,8 +76,12 @@ public sealed class RemoteStateMachine
         ReadOnlyMemory<byte> query, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default)
     {
-        QueryRequest message =
-            new() { Group = Name, Query = ApiConversions.Copy(query), Level = (Api.V1.ReadLevel)consistency.Level };
+        QueryRequest message = new()
+        {
+            Group = Name,
+            Query = ApiConversions.Copy(query),
+            Level = ReadConversions.BasicLevelOf(consistency),
+        };
         RemoteResult<QueryResponse> result = await _caller
             .CallAsync(StateMachineMethods.Query, message, CallKinds.Of(consistency), cancellationToken)
             .ConfigureAwait(false);

@@ -14,8 +14,7 @@ internal static class ChangeConversions
 
     public static ChangesRequest ToApi(this ChangeQuery query, string group)
     {
-        ArgumentNullException.ThrowIfNull(query);
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.MaxBytes);
+        query = ChangeQuery.Validated(query);
         return new ChangesRequest
         {
             Group = group,
@@ -24,7 +23,7 @@ internal static class ChangeConversions
             HistoryId = query.HistoryId,
             IncludePrevious = query.IncludePrevious,
             MaxBytes = query.MaxBytes,
-            ProgressIntervalMs = Durations.ToOptionalMs(query.ProgressInterval, nameof(query.ProgressInterval)),
+            ProgressIntervalMs = Durations.ToMs(query.ProgressInterval.GetValueOrDefault()),
             RequireLeader = query.RequireLeader,
         };
     }

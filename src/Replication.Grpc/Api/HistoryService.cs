@@ -9,17 +9,20 @@ namespace Replication.Grpc.Api;
 /// <summary>Serves <c>replication.v1.History</c>.</summary>
 internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogger logger) : History.HistoryBase
 {
+    private readonly ChangeEncoder _encoder = new();
+
     public override Task Watch(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
-        return RunWatchAsync(request, response => SendAsync(responseStream, response, token), token);
+        return RunWatchAsync(request, batch => SendAsync(responseStream, batch, token), token);
     }
 
     public override Task WatchMany(
         IAsyncStreamReader<WatchCommands> requestStream, IServerStreamWriter<WatchEvents> responseStream,
         ServerCallContext context) =>
-        new ServedWatches(RunWatchAsync, responseStream, logger, context.WorkToken()).ServeAsync(requestStream, time);
+        new ServedWatches(RunWatchAsync, _encoder, responseStream, logger, context.WorkToken())
+            .ServeAsync(requestStream, time);
 
     public override async Task ReadChanges(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
@@ -27,10 +30,7 @@ internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogge
         CancellationToken token = context.WorkToken();
         ChangeBatch batch = await calls.ReadStoreAsync(
             request.Group, store => store.ReadChangesAsync(request.ToStore(), token)).ConfigureAwait(false);
-        foreach (ChangesResponse response in ChangeConversions.Split(batch))
-        {
-            await SendAsync(responseStream, response, token).ConfigureAwait(false);
-        }
+        await SendAsync(responseStream, batch, token).ConfigureAwait(false);
     }
 
     public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
@@ -49,23 +49,22 @@ internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogge
             return new HoldResponse();
         }).AsTask();
 
-    private static Task SendAsync(
-        IServerStreamWriter<ChangesResponse> stream, ChangesResponse response, CancellationToken token)
+    private static async Task SendAsync(
+        IServerStreamWriter<ChangesResponse> stream, ChangeBatch batch, CancellationToken token)
     {
-        response.Header?.AddSessionToken();
-        return stream.WriteAsync(response, token);
+        foreach (ChangesResponse response in ChangeConversions.Split(batch))
+        {
+            response.Header?.AddSessionToken();
+            await stream.WriteAsync(response, token).ConfigureAwait(false);
+        }
     }
 
-    private Task<bool> RunWatchAsync(
-        ChangesRequest request, Func<ChangesResponse, Task> send, CancellationToken token) =>
+    private Task<bool> RunWatchAsync(ChangesRequest request, Func<ChangeBatch, Task> send, CancellationToken token) =>
         calls.ReadStoreAsync<bool>(request.Group, async store =>
         {
             await foreach (ChangeBatch batch in store.WatchAsync(request.ToStore(), token).ConfigureAwait(false))
             {
-                foreach (ChangesResponse response in ChangeConversions.Split(batch))
-                {
-                    await send(response).ConfigureAwait(false);
-                }
+                await send(batch).ConfigureAwait(false);
             }
 
             throw new ObjectDisposedException(request.Group);

@@ -39,8 +39,10 @@ internal sealed class ReadBudget(TimeProvider time)
         }
         catch (TimeoutException)
         {
-            // It ends with the call's token or at ReadTimeout.
+            // The read ends with the call's token. The probe runs to ReadTimeout, so that the store learns that it has
+            // no quorum and lets later reads fall back at once.
             _ = ObserveAsync(pending);
+            _ = ObserveAsync(store.GetAsync(AnyKey, level, CancellationToken.None).AsTask());
         }
 
         if (level.Fallback is { } next)

@@ -24,6 +24,16 @@ internal static class ReadConversions
         return options;
     }
 
+    /// <summary>Gets the level at which a log or a state machine meets a request. They have no revisions.</summary>
+    public static ReadLevel BasicLevelOf(ReadConsistency consistency) => consistency switch
+    {
+        { Level: Kv.ReadLevel.Snapshot } or { Fallback: not null } => throw new ArgumentException(
+            "Logs and state machines support neither snapshot reads nor fallbacks.", nameof(consistency)),
+        { Level: Kv.ReadLevel.ConsistentPrefix or Kv.ReadLevel.Eventual } => ReadLevel.ConsistentPrefix,
+        { Level: Kv.ReadLevel.LeaseLinearizable } => ReadLevel.LeaseLinearizable,
+        _ => ReadLevel.Linearizable,
+    };
+
     public static ReadConsistency ConsistencyOf(ReadLevel level, ReadOptions? options)
     {
         options ??= NoOptions;
@@ -85,7 +95,7 @@ internal static class ReadConversions
 
     public static RangeRead ToApi(this RangeQuery query)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
+        query.Validate();
         return new RangeRead
         {
             Keys = query.Range.ToApi(),

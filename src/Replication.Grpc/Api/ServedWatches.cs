@@ -1,18 +1,21 @@
 using System.Collections.Concurrent;
+using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
+using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 
 /// <summary>The watches of one <c>WatchMany</c> stream. Each has at most one unconfirmed response.</summary>
 /// <param name="run">Runs a watch until it fails or is canceled, and awaits each send.</param>
+/// <param name="encoder">Serializes the batches.</param>
 /// <param name="responses">The response stream.</param>
 /// <param name="logger">Receives internal errors.</param>
 /// <param name="ending">Fires when the client has gone or the node stops.</param>
 internal sealed class ServedWatches(
-    Func<ChangesRequest, Func<ChangesResponse, Task>, CancellationToken, Task> run,
+    Func<ChangesRequest, Func<ChangeBatch, Task>, CancellationToken, Task> run, ChangeEncoder encoder,
     IServerStreamWriter<WatchEvents> responses, ILogger logger, CancellationToken ending)
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
@@ -115,11 +118,14 @@ internal sealed class ServedWatches(
 
         _watches.TryRemove(id, out _);
 
-        Task SendAsync(ChangesResponse response)
+        async Task SendAsync(ChangeBatch batch)
         {
-            watch.Confirmation = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            _events.Add([new WatchEvent { Id = id, Response = response }]);
-            return watch.Confirmation.Task.WaitAsync(token);
+            foreach (ByteString response in encoder.Encode(request, batch))
+            {
+                watch.Confirmation = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                _events.Add([new WatchEvent { Id = id, Response = response }]);
+                await watch.Confirmation.Task.WaitAsync(token).ConfigureAwait(false);
+            }
         }
     }
 

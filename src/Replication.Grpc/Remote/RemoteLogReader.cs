@@ -81,7 +81,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
         long from, ReadConsistency consistency, uint waitMs, CancellationToken cancellationToken)
     {
         LogReadRequest request =
-            new() { Group = name, From = from, Level = (Api.V1.ReadLevel)consistency.Level, WaitMs = waitMs };
+            new() { Group = name, From = from, Level = Api.ReadConversions.BasicLevelOf(consistency), WaitMs = waitMs };
         return caller.CallAsync(LogMethods.Read, request, CallKinds.Of(consistency), cancellationToken);
     }
 

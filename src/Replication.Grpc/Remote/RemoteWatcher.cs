@@ -17,9 +17,6 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
 {
     // Progress keeps the resume position of a quiet range within the retained history.
     private const long MaxProgressMs = 2000;
-
-    // Two bounds of the largest key size fit. A request above the message limit would break the shared stream.
-    private const int MaxRequestBytes = 256 << 10;
     private static readonly TimeSpan ResumePause = TimeSpan.FromMilliseconds(50);
 
     // During an outage only this many watches look for a node.
@@ -28,18 +25,10 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
     public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken token)
     {
         ChangesRequest request = query.ToApi(name);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(
-            query.ProgressInterval ?? default, TimeSpan.FromDays(1), nameof(query.ProgressInterval));
-        if (request.CalculateSize() > MaxRequestBytes)
-        {
-            throw new ArgumentException(
-                $"The watch request has {request.CalculateSize()} bytes; the limit is {MaxRequestBytes}. Use shorter "
-                + "range bounds.", nameof(query));
-        }
 
         // The caller sees every n-th progress notification, or none.
         long wanted = request.ProgressIntervalMs;
-        long every = wanted == 0 ? long.MaxValue : Math.Max((wanted + MaxProgressMs - 1) / MaxProgressMs, 1);
+        long every = wanted == 0 ? long.MaxValue : (wanted + MaxProgressMs - 1) / MaxProgressMs;
         request.ProgressIntervalMs = wanted == 0 ? MaxProgressMs : wanted / every;
 
         // Otherwise a partitioned node would look like an idle store.
@@ -80,12 +69,12 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
             List<KeyValueChange> changes = [];
             while (await watch.WaitAsync(token).ConfigureAwait(false))
             {
-                if (ChangeConversions.Join(changes, watch.Take()) is not { } batch)
+                if (watch.Take().Join(changes) is not { } batch)
                 {
                     continue;
                 }
 
-                bool isWanted = position is null || changes.Count > 0 || ++quiet >= progressEvery;
+                bool isWanted = position is null || batch.Changes.Count > 0 || ++quiet >= progressEvery;
                 (position, changes) = (batch.Position, []);
                 if (isWanted)
                 {

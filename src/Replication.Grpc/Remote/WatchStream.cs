@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Google.Protobuf;
 using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -13,12 +14,14 @@ internal sealed class WatchStream
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<ulong, Subscription> _watches = [];
+    private readonly WatchMessage?[] _recent = new WatchMessage?[8];
     private readonly NodeChannel _channel;
     private readonly TimeSpan _silenceTimeout;
     private readonly TimeProvider _time;
     private readonly BatchWriter<WatchCommand> _commands;
     private AsyncDuplexStreamingCall<WatchCommands, WatchEvents>? _call;
     private ulong _lastId;
+    private int _newest;
     private bool _isOver;
 
     public WatchStream(NodeChannel channel, TimeSpan silenceTimeout, TimeProvider time)
@@ -103,6 +106,20 @@ internal sealed class WatchStream
         }
     }
 
+    private WatchMessage Share(ByteString bytes)
+    {
+        foreach (WatchMessage? known in _recent)
+        {
+            if (known?.Bytes == bytes)
+            {
+                return known;
+            }
+        }
+
+        _newest = (_newest + 1) % _recent.Length;
+        return _recent[_newest] = new WatchMessage(bytes);
+    }
+
     private void FailAll(CallException end)
     {
         _commands.Close();
@@ -115,13 +132,14 @@ internal sealed class WatchStream
             }
 
             _watches.Clear();
+            Array.Clear(_recent);
         }
     }
 
     /// <summary>One watch on the stream. It buffers one response: the node sends the next when that is read.</summary>
     internal sealed class Subscription(WatchStream stream, ulong id) : IDisposable
     {
-        private readonly Channel<ChangesResponse> _responses = Channel.CreateBounded<ChangesResponse>(1);
+        private readonly Channel<WatchMessage> _responses = Channel.CreateBounded<WatchMessage>(1);
 
         private readonly WatchCommand _next = new() { Id = id, Next = true };
 
@@ -132,9 +150,9 @@ internal sealed class WatchStream
         public ValueTask<bool> WaitAsync(CancellationToken token) => _responses.Reader.WaitToReadAsync(token);
 
         /// <summary>Takes the response that <see cref="WaitAsync"/> has found, and asks for the next.</summary>
-        public ChangesResponse Take()
+        public WatchMessage Take()
         {
-            _responses.Reader.TryRead(out ChangesResponse? response);
+            _responses.Reader.TryRead(out WatchMessage? response);
             stream._commands.Add([_next]);
             return response!;
         }
@@ -145,7 +163,7 @@ internal sealed class WatchStream
             {
                 Fail(ErrorDetails.ToException(failure));
             }
-            else if (received.Response is not { } response || !_responses.Writer.TryWrite(response))
+            else if (!received.HasResponse || !_responses.Writer.TryWrite(stream.Share(received.Response)))
             {
                 Fail(new CallException(StatusCode.Internal, "The node sent an unexpected watch event."));
             }

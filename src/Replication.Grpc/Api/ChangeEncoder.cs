@@ -1,0 +1,48 @@
+using Google.Protobuf;
+using Replication.Grpc.Api.V1;
+using Replication.Kv;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serializes batches of changes, once for watches that receive the same one. Thread-safe.</summary>
+internal sealed class ChangeEncoder
+{
+    // Bounds the cache at 16 MiB.
+    private const int MaxCachedBytes = 512 << 10;
+    private readonly Entry?[] _recent = new Entry?[32];
+
+    /// <summary>Gets the serialized <see cref="ChangesResponse"/> messages of a batch.</summary>
+    public IEnumerable<ByteString> Encode(ChangesRequest request, ChangeBatch batch)
+    {
+        long first = batch.Changes.Count == 0 ? 0 : batch.Changes[0].Revision;
+        BatchId id = new(request.Keys, request.IncludePrevious, first, batch.Position, batch.HasMore);
+        int slot = HashCode.Combine(first, batch.Revision) & (_recent.Length - 1);
+        if (_recent[slot] is { } known && known.Id == id)
+        {
+            yield return known.Message;
+            yield break;
+        }
+
+        bool isWhole = true;
+        foreach (ChangesResponse response in ChangeConversions.Split(batch))
+        {
+            ByteString message = response.ToByteString();
+            isWhole &= !response.Fragment;
+
+            // The enumerator keeps the response alive while the watch waits for its client.
+            response.Changes.Clear();
+            if (isWhole && message.Length <= MaxCachedBytes)
+            {
+                _recent[slot] = new Entry(id, message);
+            }
+
+            yield return message;
+        }
+    }
+
+    // History is immutable, so these determine the contents of a batch.
+    private readonly record struct BatchId(
+        KeySelector? Keys, bool IncludePrevious, long FirstRevision, StorePosition End, bool HasMore);
+
+    private sealed record Entry(BatchId Id, ByteString Message);
+}
