@@ -1,3 +1,4 @@
+using Replication.Grpc.Calls;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Storage.Identity;
@@ -10,7 +11,8 @@ public abstract class SingleNodeTest : IAsyncLifetime
     protected SingleNodeTest()
     {
         ClusterMember[] members = TestNode.Members(1);
-        Cluster = new(members) { Define = Define };
+        Cluster = new(members) { Define = Define, Configure = (_, options) => Configure(options) };
+        Channel = new(new("127.0.0.1", members[0].Address.Port), new());
         Client = new(new()
         {
             Endpoints = { members[0].Address },
@@ -24,6 +26,8 @@ public abstract class SingleNodeTest : IAsyncLifetime
 
     protected ReplicaHost Host => Cluster[1];
 
+    private protected NodeChannel Channel { get; }
+
     private LoopbackCluster Cluster { get; }
 
     public Task InitializeAsync() => Cluster.StartAsync(1);
@@ -31,10 +35,15 @@ public abstract class SingleNodeTest : IAsyncLifetime
     public async Task DisposeAsync()
     {
         Client.Dispose();
+        Channel.Dispose();
         await Cluster.DisposeAsync();
     }
 
     protected virtual void Define(ReplicaHostDefinition definition) => definition.ReplicatedLogs.Add("log");
+
+    protected virtual void Configure(GrpcTransportOptions options)
+    {
+    }
 
     protected IKeyValueStore StoreOf(bool isRemote) => isRemote ? Client.KeyValueStore("kv") : Host.KeyValueStore("kv");
 

@@ -18,7 +18,8 @@ import uuid
 import grpc
 from google.protobuf import any_pb2
 
-PROTOS = ["replication/v1/key_value.proto", "grpc/health/v1/health.proto", "google/rpc/status.proto"]
+PROTOS = ["replication/v1/key_value.proto", "replication/v1/history.proto", "replication/v1/lease.proto",
+          "grpc/health/v1/health.proto", "google/rpc/status.proto"]
 
 
 def generate(protos, out):
@@ -32,7 +33,7 @@ def generate(protos, out):
     if code != 0:
         sys.exit("the .proto files could not be compiled")
     # The packages google and grpc exist already: the generated files go beside them under their own names.
-    for proto in PROTOS:
+    for proto in (p for p in PROTOS if not p.startswith("replication/")):
         source = pathlib.Path(out, proto.replace(".proto", "_pb2.py"))
         source.replace(pathlib.Path(out, source.name))
     sys.path.insert(0, str(out))
@@ -41,8 +42,8 @@ def generate(protos, out):
 class Client:
     def __init__(self, channel, group):
         import health_pb2
-        import key_value_pb2
         import status_pb2
+        from replication.v1 import key_value_pb2
         self.channel, self.group = channel, group
         self.kv, self.health, self.status = key_value_pb2, health_pb2, status_pb2
 
@@ -259,9 +260,40 @@ def pipeline(c):
     assert answers[202].WhichOneof("answer") == "get" and not answers[202].get.found, answers[202]
 
 
+def history_transactions_and_leases(c):
+    from replication.v1 import history_pb2 as history, lease_pb2 as leases
+    k, keys = key("h/a"), {"prefix": key("h/")}
+    lease = c.call("/replication.v1.Leases/Grant", leases.GrantLeaseRequest(group=c.group, ttl_ms=600_000),
+                   leases.LeaseResponse).lease_id
+    first = c.kv_call("Put", key=k, value=b"1").header
+    txn = c.kv_call("Txn", conditions=[{"key": k, "mod_revision": first.revision}], durability={"all": True}, then=[
+        {"increment": {"key": k, "delta": 2}}, {"put": {"key": key("h/b"), "value": b"x", "lease_id": lease}}])
+    assert txn.succeeded and txn.results[0].number == 3, txn
+    now = c.kv_call("Get", key=k, level="READ_LEVEL_SESSION", options={"session_tokens": [txn.header.session_token]})
+    assert now.value == b"3" and now.create_revision == first.revision and now.header.session_token, now
+    past = lambda: c.kv_call("Get", key=k, level="READ_LEVEL_SNAPSHOT", options={"revision": first.revision})
+    assert past().value == b"1"
+    page = c.kv_call("Range", answer=c.kv.ScanResponse, query={"keys": keys, "reverse": True})
+    assert [item.value for item in page.items] == [b"x", b"3"], page
+
+    stream = c.channel.unary_stream(
+        "/replication.v1.History/Watch", lambda m: m.SerializeToString(), history.ChangesResponse.FromString)(
+        history.ChangesRequest(group=c.group, keys=keys, from_revision=txn.header.revision), timeout=30)
+    assert not next(stream).changes
+    assert [change.item.value for change in next(stream).changes] == [b"3", b"x"]
+    c.call("/replication.v1.Leases/Revoke", leases.LeaseRequest(group=c.group, lease_id=lease), leases.LeaseResponse)
+    assert [(change.deleted, change.item.key) for change in next(stream).changes] == [(True, key("h/b"))]
+    stream.cancel()
+
+    c.call("/replication.v1.History/Compact", history.CompactRequest(group=c.group, revision=txn.header.revision),
+           history.CompactResponse)
+    _, error = c.fails(grpc.StatusCode.OUT_OF_RANGE, past, c.kv.REJECT_REASON_STORE_ERROR)
+    assert (error.store_error, error.available_revision) == (c.kv.STORE_ERROR_CODE_COMPACTED, txn.header.revision)
+
+
 CHECKS = [put_and_get, delete, compare_and_set, append, batch, scan, session, status, large_values, bad_input,
           unknown_method, compressed_message, deadlines, health, many_calls_at_once,
-          pipeline]
+          pipeline, history_transactions_and_leases]
 
 
 def open_channel(options):

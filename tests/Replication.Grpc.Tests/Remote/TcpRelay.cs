@@ -1,0 +1,69 @@
+using System.Net;
+using System.Net.Sockets;
+using Replication.Grpc.Wire;
+
+namespace Replication.Grpc.Tests.Remote;
+
+/// <summary>Forwards connections to a loopback port. Frozen, it accepts connections and drops all bytes.</summary>
+internal sealed class TcpRelay : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stop = new();
+    private readonly TcpListener _listener;
+    private readonly int _targetPort;
+    private readonly Task _accepting;
+
+    public TcpRelay(int targetPort, IPEndPoint? address = null)
+    {
+        (_targetPort, _listener) = (targetPort, new(address ?? new IPEndPoint(IPAddress.Loopback, 0)));
+        _listener.Start();
+        Address = new Uri($"http://{_listener.LocalEndpoint}");
+        _accepting = AcceptAsync();
+    }
+
+    public Uri Address { get; }
+
+    public bool IsFrozen { get; set; }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await _accepting;
+        _listener.Dispose();
+    }
+
+    private async Task AcceptAsync()
+    {
+        List<Task> connections = [];
+        try
+        {
+            while (true)
+            {
+                connections.Add(RelayAsync(await _listener.AcceptSocketAsync(_stop.Token).ConfigureAwait(false)));
+            }
+        }
+        catch (OperationCanceledException)
+        {
+            await Task.WhenAll(connections).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task RelayAsync(Socket accepted)
+    {
+        using Socket client = accepted;
+        client.NoDelay = true;
+        using Socket server = await SocketConnector.ConnectAsync("127.0.0.1", _targetPort, _stop.Token);
+        await Task.WhenAny(CopyAsync(client, server), CopyAsync(server, client));
+    }
+
+    private async Task CopyAsync(Socket from, Socket to)
+    {
+        Memory<byte> buffer = new byte[64 << 10];
+        while (await from.ReceiveAsync(buffer, _stop.Token) is var count and > 0)
+        {
+            if (!IsFrozen)
+            {
+                await to.SendAsync(buffer[..count], _stop.Token);
+            }
+        }
+    }
+}
