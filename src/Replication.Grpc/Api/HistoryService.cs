@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
@@ -9,20 +10,26 @@ namespace Replication.Grpc.Api;
 /// <summary>Serves <c>replication.v1.History</c>.</summary>
 internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogger logger) : History.HistoryBase
 {
+    // The HTTP/2 error that gRPC clients report as UNAVAILABLE. It invites a retry, which is safe for a watch.
+    private const int RefusedStream = 7;
+
     private readonly ChangeEncoder _encoder = new();
 
     public override Task Watch(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
-        return RunWatchAsync(request, batch => SendAsync(responseStream, batch, token), token);
+        return ResetOnStopAsync(
+            context, RunWatchAsync(request, batch => SendAsync(responseStream, batch, token), token));
     }
 
     public override Task WatchMany(
         IAsyncStreamReader<WatchCommands> requestStream, IServerStreamWriter<WatchEvents> responseStream,
-        ServerCallContext context) =>
-        new ServedWatches(RunWatchAsync, _encoder, responseStream, logger, context.WorkToken())
-            .ServeAsync(requestStream, time);
+        ServerCallContext context)
+    {
+        ServedWatches watches = new(RunWatchAsync, _encoder, responseStream, logger, context.WorkToken());
+        return ResetOnStopAsync(context, watches.ServeAsync(requestStream, time));
+    }
 
     public override async Task ReadChanges(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
@@ -48,6 +55,21 @@ internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogge
                 .ConfigureAwait(false);
             return new HoldResponse();
         }).AsTask();
+
+    // A status would queue behind responses that the client has not read, and the server would wait for it.
+    private static async Task ResetOnStopAsync(ServerCallContext context, Task serving)
+    {
+        try
+        {
+            await serving.ConfigureAwait(false);
+        }
+        catch (Exception e) when (context.ConnectionToken().IsCancellationRequested
+            || (e is RpcException rpc && ErrorDetails.Find(rpc)?.Reason == RejectReason.Stopping))
+        {
+            context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
+            throw;
+        }
+    }
 
     private static async Task SendAsync(
         IServerStreamWriter<ChangesResponse> stream, ChangeBatch batch, CancellationToken token)

@@ -12,6 +12,7 @@ public sealed class ClientOptionsBindingTests
         [
             "Endpoints:0=https://127.0.0.1:1", "Endpoints:1=https://127.0.0.1:2", $"ClusterId={cluster}",
             "CallTimeout=00:00:07", "AttemptTimeout=00:00:06", "ConnectTimeout=00:00:05", "ConnectionsPerNode=4",
+            "DiscoverMembers=false",
             "AllowPlaintextBeyondLoopback=true", "CertificateFiles:CertificatePath=client.pfx",
             "CertificateFiles:AuthorityPath=ca.pem",
         ]).Build();

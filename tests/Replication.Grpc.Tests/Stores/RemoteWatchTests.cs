@@ -96,8 +96,10 @@ public sealed class RemoteWatchTests : SingleNodeTest
         Assert.Equal((StoreError.Compacted, revision), (error.Error, error.AvailableRevision));
     }
 
-    [Fact]
-    public async Task Idle_and_blocked_watches_do_not_delay_shutdown()
+    [Theory]
+    [InlineData(2)] // Just above the client's window: the last write completes, but stays buffered.
+    [InlineData(6)]
+    public async Task Idle_and_blocked_watches_do_not_delay_shutdown(int mebibytes)
     {
         long first = (await Local.FillAsync("k")).Revision;
         ChangesRequest all = new() { Group = "kv", FromRevision = first };
@@ -107,13 +109,14 @@ public sealed class RemoteWatchTests : SingleNodeTest
         using var many = Channel.History.WatchMany();
         await many.RequestStream.WriteAsync(new() { Commands = { new WatchCommand { Id = 1, Start = all } } });
         Assert.True(await many.ResponseStream.MoveNext());
-        for (int i = 0; i < 6; i++)
+        for (int i = 0; i < mebibytes; i++)
         {
             await Local.FillAsync("k", 1 << 20);
         }
 
         await Host.DisposeAsync().AsTask().WaitAsync(StopGrace * 0.9);
-        await Assert.ThrowsAsync<RpcException>(() => idle.ResponseStream.MoveNext());
+        RpcException end = await Assert.ThrowsAsync<RpcException>(() => idle.ResponseStream.MoveNext());
+        Assert.Equal(StatusCode.Unavailable, end.StatusCode);
     }
 
     [Fact]
