@@ -14,6 +14,7 @@ internal sealed class DiskSpaceWatch(TurnContext turn, IFileSystem files, long r
     private const int MeasureFraction = 16;
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private long _writtenBytes;
+    private long _unwrittenBytes;
     private Instant _regularAt;
 
     /// <summary>Gets when <see cref="Run"/> is due; never while a measurement is in progress.</summary>
@@ -28,9 +29,11 @@ internal sealed class DiskSpaceWatch(TurnContext turn, IFileSystem files, long r
 
     public void Run()
     {
-        if (turn.Now >= Deadline || (Deadline != Instant.Never && _writtenBytes > reserveBytes / MeasureFraction))
+        // A small delete can copy a large value into history.
+        long growth = Math.Max(_writtenBytes, turn.Memory.UnwrittenBytes - _unwrittenBytes);
+        if (turn.Now >= Deadline || (Deadline != Instant.Never && growth > reserveBytes / MeasureFraction))
         {
-            (Deadline, _writtenBytes) = (Instant.Never, 0);
+            (Deadline, _writtenBytes, _unwrittenBytes) = (Instant.Never, 0, turn.Memory.UnwrittenBytes);
             turn.Measurements.Post(new FreeSpaceItem(turn.Home, files));
         }
     }

@@ -114,8 +114,11 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
             : peers.Where(peer => peer.IsActive && membership.MayLead(peer.Peer) && !IsDiskFull(peer.Peer))
                 .OrderByDescending(peer => peer.MatchIndex.Value).Select(peer => (NodeId?)peer.Peer).FirstOrDefault();
 
-    private bool HasQuorumWithSpace(Membership membership, IReadOnlyList<PeerStatus> peers) =>
-        2 * (1 + peers.Count(peer => peer.IsActive && membership.IsVoter(peer.Peer) && !IsDiskFull(peer.Peer)))
+    public bool HasQuorumOfPeersWithSpace(Membership membership, IReadOnlyList<PeerStatus> peers) =>
+        HasQuorumWithSpace(membership, peers, own: 0);
+
+    private bool HasQuorumWithSpace(Membership membership, IReadOnlyList<PeerStatus> peers, int own = 1) =>
+        2 * (own + peers.Count(peer => peer.IsActive && membership.IsVoter(peer.Peer) && !IsDiskFull(peer.Peer)))
         > membership.Members.Count(member => member.Votes);
 
     private bool IsDiskFull(NodeId node) => _peers.Exists(peer => peer.Id == node && peer.IsDiskFull);

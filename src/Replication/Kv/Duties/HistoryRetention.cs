@@ -18,6 +18,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan RaiseInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan CompactionGrace = TimeSpan.FromSeconds(1);
 
     private readonly LeaderProposer _proposer = new();
     private StoreHead? _checked;
@@ -25,6 +26,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
     private Instant _dueAt;
     private Instant _raiseAt;
     private Instant _ageAt;
+    private Instant _discardAt = Instant.Never;
 
     /// <summary>Gets the configured limits, lowered to what the disk and the memory allow.</summary>
     public StoreLimits LimitsFor(ReplicaGroup group, TurnContext turn, long historyBytes)
@@ -49,17 +51,27 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
         }
 
         (_checked, _checkAt) = (head, turn.Now + CheckInterval);
-        StoreLimits limits = LimitsFor(group, turn, head.HistoryBytes);
+        _discardAt = head.OldestChange > head.Start.Revision + 1
+            ? Instant.Min(_discardAt, turn.Now + CompactionGrace)
+            : Instant.Never;
+
+        // A leader that alone is out of space is about to hand over, and the others keep their history.
+        StoreLimits limits = turn.IsDiskFull
+            && group.Resources.HasQuorumOfPeersWithSpace(group.Raft.Membership, group.Peers)
+            ? head.Limits
+            : LimitsFor(group, turn, head.HistoryBytes);
         _dueAt = Instant.Min(
             limits == head.Limits ? Instant.Never
                 : limits.HistoryBytes < head.Limits.HistoryBytes ? turn.Now : _raiseAt,
             TrimAt(head, turn.Now, Math.Max(turn.UtcUnixMilliseconds, logTime.UnixMilliseconds)));
+        _dueAt = Instant.Min(_dueAt, _discardAt);
         if (_dueAt > turn.Now)
         {
             return _dueAt;
         }
 
         (_raiseAt, _ageAt) = (turn.Now + RaiseInterval, turn.Now + (options.MaxHistoryAge / 10));
+        _discardAt = Instant.Never;
         long maxAge = (long)options.MaxHistoryAge.TotalMilliseconds;
         _proposer.Propose(group, StoreCommand.Of(StoreCommandKind.Retain, [maxAge, .. limits.ToNumbers()]).ToPayload());
         return _proposer.ReadyAt;

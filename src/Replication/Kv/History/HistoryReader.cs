@@ -8,6 +8,9 @@ namespace Replication.Kv.History;
 /// <summary>Reads the history stream of one open snapshot. May read the disk.</summary>
 internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, HistoryCache cache)
 {
+    // A slow watcher of one key must not keep a larger revision in memory.
+    private const int MaxSharedBytes = 4 << 20;
+
     /// <summary>Finds the last revision that satisfies a condition which holds for a prefix of the history.</summary>
     /// <returns>Its mark; the head's start if no retained revision does.</returns>
     public HistoryMark FindLast(Func<HistoryMark, bool> condition)
@@ -38,13 +41,15 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         while (position.Offset < end)
         {
             ReadOnlyMemory<byte> rest = ReadRevision(position.Offset, out position, out LogIndex index);
+            bool isHuge = rest.Length > MaxSharedBytes;
             while (!rest.IsEmpty)
             {
                 ChangeRecord record = new(rest);
                 if (query.Range.Contains(record.Key.Span))
                 {
                     long origin = head.OriginOf(position.Revision);
-                    changes.Add(record.ToChange(position, index, origin, query.IncludePrevious));
+                    KeyValueChange change = record.ToChange(position, index, origin, query.IncludePrevious);
+                    changes.Add(isHuge ? Copy(change) : change);
                 }
 
                 rest = rest[record.Length..];
@@ -108,6 +113,12 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
 
         return bytes;
     }
+
+    private static KeyValueChange Copy(KeyValueChange change) =>
+        change with { Item = Copy(change.Item), Previous = change.Previous is { } previous ? Copy(previous) : null };
+
+    private static KeyValueItem Copy(KeyValueItem item) =>
+        item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() };
 
     private ReadOnlyMemory<byte> ReadRevision(long offset, out HistoryMark mark, out LogIndex index)
     {

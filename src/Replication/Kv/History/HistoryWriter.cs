@@ -34,9 +34,10 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
     /// <summary>Appends the record of the head's revision, before its changes reach the engine.</summary>
     public void Append(in ApplyContext context, ReadOnlySpan<PendingChange> changes, long bytes)
     {
-        if (EntryBytes + bytes > head.Limits.EntryBytes)
+        StoreLimits limits = head.Limits;
+        if (EntryBytes + bytes > Math.Min(limits.EntryBytes, Math.Max(limits.HistoryBytes, limits.HeldBytes)))
         {
-            // Batches and lease revocations must succeed whatever they replace, within bounded memory.
+            // Deletes must succeed whatever they replace, within bounded memory and on a full disk.
             Discard(new HistoryMark(head.Revision, context.Timestamp, head.EndOffset));
             return;
         }
@@ -72,7 +73,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         StoreError error = CheckRetained(revision);
         if (error == StoreError.None)
         {
-            DiscardWhile(mark => mark.Revision < revision);
+            // Open watches may be a moment behind, so the bytes stay until the next trim.
             head.OldestRevision = revision;
         }
 
@@ -84,8 +85,8 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
     {
         head.Holds = Array.FindAll(
             head.Holds, hold => hold.Until > now.UnixMilliseconds && hold.Revision >= head.OldestRevision);
-        DiscardWhile(mark => mark.Revision <= HeldRevision
-            && now.UnixMilliseconds - mark.Timestamp.UnixMilliseconds >= maxAgeMilliseconds);
+        DiscardWhile(mark => mark.Revision < head.OldestRevision || (mark.Revision <= HeldRevision
+            && now.UnixMilliseconds - mark.Timestamp.UnixMilliseconds >= maxAgeMilliseconds));
         TrimToSize();
     }
 

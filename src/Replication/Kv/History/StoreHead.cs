@@ -53,6 +53,9 @@ internal sealed record StoreHead : IEngineMetadata
 
     public long HistoryId => Epochs[^1].HistoryId;
 
+    /// <summary>Gets the oldest revision from which a new reader may read changes.</summary>
+    public long OldestChange => Math.Max(OldestRevision, Start.Revision + 1);
+
     public long HistoryBytes => EndOffset - Start.Offset;
 
     /// <summary>Gets the number of the chunk in <see cref="Tail"/>. Earlier ones are rows.</summary>

@@ -26,7 +26,9 @@ internal sealed class ChangeFeed(LocalReplica replica)
             () => $"revision {query.FromRevision}", cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
         long after = query.FromRevision == 0 ? reached.Revision : query.FromRevision - 1;
-        return ReadHistory(after, (history, _) => history.FindLast(mark => mark.Revision <= after));
+        return after + 1 >= reached.OldestChange
+            ? ReadHistory(after, (history, _) => history.FindLast(mark => mark.Revision <= after))
+            : throw StoreErrors.Of(replica.Name, StoreError.Compacted, reached.OldestChange, $"revision {after + 1}");
     }
 
     /// <summary>Reads the next batch, and returns it with its end.</summary>
@@ -61,6 +63,6 @@ internal sealed class ChangeFeed(LocalReplica replica)
             return call.after >= head.Start.Revision
                 ? call.read(new HistoryReader(state, head, call.replica.Cache), head)
                 : throw StoreErrors.Of(
-                    call.replica.Name, StoreError.Compacted, head.Start.Revision + 1, $"revision {call.after + 1}");
+                    call.replica.Name, StoreError.Compacted, head.OldestChange, $"revision {call.after + 1}");
         });
 }

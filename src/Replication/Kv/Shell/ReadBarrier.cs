@@ -154,10 +154,10 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
 
     private ReplicationException Unmet(ReadConsistency level, QuorumUnavailableException failure)
     {
-        if (level.Level == ReadLevel.Session && replica.Head is { } head)
+        if (level.Level == ReadLevel.Session)
         {
-            string token = Describe(replica.PositionIn(level.Token, head));
-            return StoreErrors.Of(replica.Name, StoreError.SessionNotReady, head.Revision, token);
+            string token = replica.Head is { } head ? Describe(replica.PositionIn(level.Token, head)) : "the session";
+            return StoreErrors.Of(replica.Name, StoreError.SessionNotReady, replica.Head?.Revision ?? 0, token);
         }
 
         TimeSpan? staleness = _freshness.Staleness;

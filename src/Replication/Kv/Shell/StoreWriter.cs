@@ -103,6 +103,12 @@ internal sealed class StoreWriter(LocalReplica replica)
         {
             return new() { Outcome = WriteOutcome.Rejected, Reason = error.Reason, Leader = error.Leader };
         }
+        catch (KeyValueStoreException) when (command.Kind == StoreCommandKind.Batch
+            && options.Session?.Positions.ToArray().Any(position => position.StoreId == replica.StoreId) != true)
+        {
+            // The token covers only other stores, and this one has no snapshots in which to order the write.
+            return await SendAsync(envelope.ToPayload(command.Body.Span)).ConfigureAwait(false);
+        }
 
         if (options.Session is { IsEmpty: false } token)
         {
@@ -112,9 +118,10 @@ internal sealed class StoreWriter(LocalReplica replica)
                 : command with { After = needed with { Timestamp = token.Timestamp } };
         }
 
-        return await replica.Group.ProposeAsync(
-            command.ToPayload(envelope), options.Durability.Rule, static (in completion) => completion,
-            cancellationToken).ConfigureAwait(false);
+        return await SendAsync(command.ToPayload(envelope)).ConfigureAwait(false);
+
+        ValueTask<ProposalCompletion> SendAsync(byte[] payload) => replica.Group.ProposeAsync(
+            payload, options.Durability.Rule, static (in completion) => completion, cancellationToken);
     }
 
     // Returns null if the command is not known to have run; the completion then says why.
