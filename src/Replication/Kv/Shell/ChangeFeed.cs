@@ -6,6 +6,8 @@ namespace Replication.Kv.Shell;
 /// <summary>Reads the changes that this node has applied. Thread-safe.</summary>
 internal sealed class ChangeFeed(LocalReplica replica)
 {
+    private readonly RecentChanges _recent = new();
+
     public async ValueTask<ChangeBatch> ReadAsync(ChangeQuery query, CancellationToken cancellationToken)
     {
         HistoryMark position = await SeekAsync(query, cancellationToken).ConfigureAwait(false);
@@ -35,7 +37,7 @@ internal sealed class ChangeFeed(LocalReplica replica)
     public (ChangeBatch Batch, HistoryMark End) Read(HistoryMark position, ChangeQuery query) =>
         ReadHistory(position.Revision, (history, head) =>
         {
-            List<KeyValueChange> changes = history.ReadChanges(ref position, query);
+            IReadOnlyList<KeyValueChange> changes = _recent.Read(history, head, ref position, query);
             return (BatchOf(changes, position, head), position);
         });
 
