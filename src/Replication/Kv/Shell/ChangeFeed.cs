@@ -6,8 +6,6 @@ namespace Replication.Kv.Shell;
 /// <summary>Reads the changes that this node has applied. Thread-safe.</summary>
 internal sealed class ChangeFeed(LocalReplica replica)
 {
-    private readonly RecentChanges _recent = new();
-
     public async ValueTask<ChangeBatch> ReadAsync(ChangeQuery query, CancellationToken cancellationToken)
     {
         HistoryMark position = await SeekAsync(query, cancellationToken).ConfigureAwait(false);
@@ -34,10 +32,12 @@ internal sealed class ChangeFeed(LocalReplica replica)
     }
 
     /// <summary>Reads the next batch, and returns it with its end.</summary>
-    public (ChangeBatch Batch, HistoryMark End) Read(HistoryMark position, ChangeQuery query) =>
+    public (ChangeBatch Batch, HistoryMark End) Read(
+        HistoryMark position, ChangeQuery query, RecentChanges? shared = null) =>
         ReadHistory(position.Revision, (history, head) =>
         {
-            IReadOnlyList<KeyValueChange> changes = _recent.Read(history, head, ref position, query);
+            IReadOnlyList<KeyValueChange> changes =
+                shared?.Read(history, head, ref position, query) ?? history.ReadChanges(ref position, query);
             return (BatchOf(changes, position, head), position);
         });
 

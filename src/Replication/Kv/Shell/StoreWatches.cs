@@ -15,6 +15,7 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
 
     private static readonly TimeSpan LeaderCheckInterval = TimeSpan.FromSeconds(1);
 
+    private readonly RecentChanges _recent = new();
     private int _count;
 
     public IdleWatchers Idle { get; } = new(replica, feed);
@@ -37,7 +38,7 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
             for (int leaderless = 0; ;)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                (ChangeBatch batch, position) = feed.Read(position, query);
+                (ChangeBatch batch, position) = feed.Read(position, query, _recent);
                 if (batch.Changes.Count > 0 || replica.Group.Now >= progressAt)
                 {
                     yield return batch;
