@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Kv;
 using Replication.Sessions;
 
@@ -113,6 +114,11 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
             when (level.Level == ReadLevel.Session && error.Error == StoreError.RevisionsUnavailable)
         {
             // Handled below.
+        }
+        catch (ReplicationException error) when (level.Level == ReadLevel.Session && error.IsSafeToRetry)
+        {
+            session.WasUnavailable = true;
+            throw;
         }
 
         // The token cannot record writes to this store, so only a linearizable read is sure to see them.

@@ -21,6 +21,9 @@ public sealed class StoreSession(SessionToken? token = null)
     /// <summary>Gets or sets the error with which a store refused the token.</summary>
     internal KeyValueStoreException? Refusal { get; set; }
 
+    /// <summary>Gets or sets whether a session read found no replica that could serve it.</summary>
+    internal bool WasUnavailable { get; set; }
+
     /// <summary>Adds what another session has seen.</summary>
     /// <exception cref="InvalidOperationException">The token would cover more than 32 stores.</exception>
     public void Merge(SessionToken other)

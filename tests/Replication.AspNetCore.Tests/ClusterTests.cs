@@ -3,6 +3,8 @@ using Microsoft.Extensions.Hosting;
 using Replication.Coordination;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Storage.Files;
+using Replication.Storage.Inspection;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -68,6 +70,27 @@ public sealed class ClusterTests : Applications
         await StopAsync(apps[2]);
         RangeQuery query = new(KeyRange.All) { Limit = 1 };
         Assert.Equal(2, await store.EnumerateAsync(query, ReadConsistency.ConsistentPrefix).CountAsync());
+    }
+
+    [Fact]
+    public async Task A_quorum_recovery_ends_a_lock_and_raises_the_epoch()
+    {
+        Guid cluster = Guid.NewGuid();
+        string settings = $"ClusterName={cluster} Members=1={Address(1)}";
+        IHost app = await StartAsync(1, settings);
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        IKeyValueStore store = client.KeyValueStore("orders");
+        LockHandle held = await store.AcquireLockAsync("a", Waiting.Hour);
+
+        await StopAsync(app);
+        QuorumRecovery.Execute(new PhysicalFileSystem(Path.Combine(Root.Path, "data1")), cluster, "test");
+        await StartAsync(1, settings);
+
+        await CancelledAsync(held.Lost);
+        await held.DisposeAsync();
+        await using LockHandle next = await store.AcquireLockAsync("a", Waiting.Hour).WaitAsync(Patience);
+        Assert.Equal((1, 2), (held.FencingToken.Epoch, next.FencingToken.Epoch));
     }
 
     [Fact]

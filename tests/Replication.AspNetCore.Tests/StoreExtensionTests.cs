@@ -53,6 +53,27 @@ public sealed class StoreExtensionTests(SharedCluster.Nodes cluster)
     }
 
     [Fact]
+    public async Task The_documented_loops_work()
+    {
+        IKeyValueStore store = await cluster.ResetAsync(true);
+        await store.PutAsync("orders/1", "v");
+        using CancellationTokenSource stop = new();
+        (int loaded, int changed, int terms) = (0, 0, 0);
+        Task mirror = WatchRecipes.MirrorAsync(
+            store, items => loaded += items.Count, changes => changed += changes.Count, stop.Token);
+        await UntilAsync(() => loaded == 1);
+        Task leading = LeaseRecipes.LeadAsync(store, term => Task.Delay(++terms * Hour, term), stop.Token);
+        await UntilAsync(() => terms >= 1);
+
+        await store.DeleteRangeAsync(KeyRange.All);
+
+        await UntilAsync(() => changed == 1 && terms >= 2);
+        await stop.CancelAsync();
+        await leading;
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => mirror);
+    }
+
+    [Fact]
     public async Task An_indeterminate_update_is_not_repeated()
     {
         InterceptedStore store = new(await cluster.ResetAsync(false)) { CommitResponsesToLose = 1 };

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Options;
+using Replication.Errors;
 using Replication.Kv;
 
 namespace Replication.Middleware;
@@ -32,23 +33,31 @@ internal sealed class SessionMiddleware(
         {
             await ambient.RunAsync(session, next, context).ConfigureAwait(false);
         }
-        catch (KeyValueStoreException error) when (!context.Response.HasStarted
-            && (error.Error == session.Refusal?.Error || error.Error == StoreError.SessionNotReady))
+        catch (ReplicationException error) when (!context.Response.HasStarted && CodeOf(error, session) is { } code)
         {
             context.Response.Clear();
             context.Response.Headers.RetryAfter = error.IsSafeToRetry ? "1" : null;
 
             // The exception's message names nodes and stores, which are not for HTTP clients.
-            (int status, string detail) = error.Error switch
+            (int status, string detail) = code switch
             {
-                StoreError.SessionNotReady => (503, "This server has not caught up with the session. Retry shortly."),
+                StoreError.SessionNotReady => (503, "No replica can serve the session now. Retry shortly."),
                 StoreError.SessionLost => (409, "Data that this session has seen was lost. Retry without the token."),
                 StoreError.TokenForeign => (400, "The session token is from another cluster. Retry without it."),
                 _ => (400, "The session token is ahead of the store. Retry without it."),
             };
-            await RespondAsync(context, status, error.Error.ToString(), detail).ConfigureAwait(false);
+            await RespondAsync(context, status, code.ToString(), detail).ConfigureAwait(false);
         }
     }
+
+    /// <summary>Returns null for an error that has nothing to do with the session.</summary>
+    private static StoreError? CodeOf(ReplicationException error, StoreSession session) => error switch
+    {
+        KeyValueStoreException refused when refused.Error == session.Refusal?.Error => refused.Error,
+        QuorumUnavailableException or KeyValueStoreException { Error: StoreError.SessionNotReady }
+            when session.WasUnavailable => StoreError.SessionNotReady,
+        _ => null,
+    };
 
     private static Task RespondAsync(HttpContext context, int status, string code, string detail) =>
         Results.Problem(detail, statusCode: status, extensions: new Dictionary<string, object?> { ["code"] = code })

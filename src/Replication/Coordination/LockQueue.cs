@@ -46,8 +46,11 @@ internal sealed class LockQueue
     {
         try
         {
-            await Store.WatchAsync(new ChangeQuery(keys).ContinueAfter(after), cancellationToken)
-                .AnyAsync(batch => batch.Changes.Count > 0, cancellationToken).ConfigureAwait(false);
+            // Progress notifications reveal a new epoch that left the keys unchanged.
+            ChangeQuery query = new(keys) { ProgressInterval = TimeSpan.FromSeconds(2) };
+            await Store.WatchAsync(query.ContinueAfter(after), cancellationToken)
+                .AnyAsync(batch => batch.Changes.Count > 0 || batch.Position.Epoch > after.Epoch, cancellationToken)
+                .ConfigureAwait(false);
             _watchBackoff = new();
         }
         catch (ReplicationException)
