@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Primitives;
 using Replication.Sessions;
 
 namespace Replication;
@@ -71,6 +72,27 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
         TentativeOutcome outcome = await base.GetOutcomeAsync(write, cancellationToken).ConfigureAwait(false);
         Session()?.Observe(outcome.Position, isWrite: true);
         return outcome;
+    }
+
+    public override async ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken)
+    {
+        bool existed = await base.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            // A revoke reports no position, but a linearizable read of any key finds one that includes it.
+            if (Session() is { } session)
+            {
+                KeyValueReadResult read = await base
+                    .GetAsync(new byte[1], ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
+                session.Observe(read.Position, isWrite: true);
+            }
+
+            return existed;
+        }
+        catch (QuorumUnavailableException)
+        {
+            throw new WriteFailedException(WriteOutcome.Indeterminate, RejectReason.None);
+        }
     }
 
     private static (ReadLevel, StorePosition) Describe(KeyValuePage page) => (page.Level, page.Position);

@@ -210,6 +210,22 @@ public sealed class StoreExtensionTests(SharedCluster.Nodes cluster)
     }
 
     [Fact]
+    public async Task A_session_token_covers_a_revoke_and_a_tentative_outcome()
+    {
+        StoreSession session = new();
+        IKeyValueStore view = (await cluster.ResetAsync(true)).WithSession(session);
+        LeaseInfo lease = await view.GrantLeaseAsync(Hour);
+        TentativeOutcome put = await view.WaitForOutcomeAsync(await view.WriteTentativeAsync(
+            new KeyValueTransaction().Then(TxnOperation.Put("a", "1", leaseId: lease.Id))));
+        Assert.Equal(SessionToken.At(put.Position), session.Token);
+
+        await view.RevokeLeaseAsync(lease.Id);
+
+        SessionToken deleted = SessionToken.At(put.Position with { Revision = put.Position.Revision + 1 });
+        Assert.Equal(session.Token, session.Token.Merge(deleted));
+    }
+
+    [Fact]
     public async Task A_session_with_a_full_token_reads_linearizably()
     {
         SessionToken full = Enumerable.Range(1, SessionToken.MaxStores)
