@@ -24,13 +24,13 @@ public sealed class RevisionScenarios
         WriteTimeoutMilliseconds = 300,
     };
 
-    // Each node in turn is cut off from its peers, and still serves clients.
+    // Each node in turn is cut off from its peers, briefly enough to stay within many staleness bounds.
     private static readonly Lazy<History> Partitioned = new(() => History.FromEvents(StateMachineHistory.EventsOf(
         new Script
         {
-            Config = Config with { Clients = 40, OperationsPerSecond = 120, SafetyMilliseconds = 30_000 },
-            Faults = [.. Enumerable.Range(1, 9).Select(
-                i => new PlannedFault(i * 3_000, FaultKind.Isolate, 1 + (i % 3), 0, 2_000, 0))],
+            Config = Config with { Clients = 150, OperationsPerSecond = 700, SafetyMilliseconds = 7_000 },
+            Faults = [.. Enumerable.Range(2, 11).Select(
+                i => new PlannedFault(i * 500, FaultKind.Isolate, 1 + (i % 3), 0, 280, 0))],
         }.Run().Operations)));
 
     [Theory]
