@@ -1,8 +1,9 @@
+using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Engine.Tree;
 
-namespace Replication.Kv.History;
+namespace Replication.Kv.Shell;
 
 /// <summary>The state of a store at a retained revision. A key that has changed since had the previous state of its
 /// first later change; any other key had its current state.</summary>
