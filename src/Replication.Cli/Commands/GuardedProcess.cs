@@ -7,6 +7,8 @@ namespace Replication.Cli.Commands;
 /// <summary>Runs a program that must not outlast a lock. It shares this process's standard streams.</summary>
 internal static class GuardedProcess
 {
+    private const int SigPipe = 13;
+
     private static readonly (PosixSignal Signal, int Number)[] Forwarded =
         [(PosixSignal.SIGHUP, 1), (PosixSignal.SIGINT, 2), (PosixSignal.SIGQUIT, 3), (PosixSignal.SIGTERM, 15)];
 
@@ -44,6 +46,17 @@ internal static class GuardedProcess
 
     private static Process Start(ProcessStartInfo start)
     {
+        if (!OperatingSystem.IsWindows())
+        {
+            // The program would inherit that .NET ignores SIGPIPE, and its pipelines might never end. A handler that
+            // does nothing has the same effect here, but exec resets it.
+            SetHandler(SigPipe, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
+
+            // .NET would search the current directory before the PATH.
+            start.ArgumentList.Insert(0, start.FileName);
+            start.FileName = "/usr/bin/env";
+        }
+
         try
         {
             return Process.Start(start)!;
@@ -51,11 +64,15 @@ internal static class GuardedProcess
         catch (Exception e) when (e is Win32Exception or InvalidOperationException)
         {
             throw new NodeException(ExitCode.BadSetting,
-                $"{e.Message.TrimEnd('.')}. Give a program and its arguments, or -- sh -c 'COMMAND LINE'.", e);
+                $"{e.Message.TrimEnd('.')}. Give a program and its arguments after --.", e);
         }
     }
 
     [DllImport("libc", EntryPoint = "kill")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static extern int SendSignal(int processId, int signal);
+
+    [DllImport("libc", EntryPoint = "signal")]
+    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
+    private static extern nint SetHandler(int signal, nint handler);
 }

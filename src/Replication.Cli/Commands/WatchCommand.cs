@@ -20,7 +20,9 @@ internal static class WatchCommand
 
     private static readonly Option<TimeSpan?> Progress = CommandLine.Option<TimeSpan?>(
         "--progress", "DURATION", "print the revision reached at the start, and this often while nothing changes",
-        text => Quantities.Duration(text));
+        text => Quantities.Duration(text) is { TotalMilliseconds: >= 10, TotalDays: <= 1 } interval
+            ? interval
+            : throw new FormatException("a duration from 10ms to 1d is expected"));
 
     private static readonly Option<int?> Limit =
         CommandLine.Number("--limit", "exit after the revision that reaches this many changes", int.MaxValue);

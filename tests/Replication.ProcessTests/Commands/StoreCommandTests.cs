@@ -126,7 +126,9 @@ public sealed class StoreCommandTests : ToolTestBase
         Assert.True(FencingToken.Parse(await NextLineAsync(second)) > FencingToken.Parse(held[0]));
         PosixSignals.Send(second.Id, PosixSignals.Terminate);
         Assert.Equal(42, await ExitCodeAsync(second));
-        Assert.Equal("ran\n", await SucceedAsync("lock", "job", "--wait", "0", "--", "echo", "ran"));
+
+        // Only SIGPIPE ends this program early.
+        Assert.Equal(141, (await RunAsync("lock", "job", "--wait", "0", "--", "sh", "-c", "kill -PIPE $$")).ExitCode);
     });
 
     [Fact]
