@@ -30,7 +30,9 @@ public sealed class JoiningTests
         // Longer than any election timeout: it had its chances.
         await Task.Delay(TimeSpan.FromSeconds(2));
         using NodeApi api = new(Joiner, joiner.Address, ClusterClient.Group);
-        NodeView view = (await api.TryViewAsync())!;
+        NodeView? view = null;
+        await TestCluster.EventuallyAsync("the joiner responds", async () => (view = await api.TryViewAsync()) != null);
+        Assert.NotNull(view);
         Assert.False(view.IsLeader);
         Assert.Equal(0, view.Term);
         Assert.Equal(0, view.AppliedIndex);
