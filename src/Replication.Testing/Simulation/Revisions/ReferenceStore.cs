@@ -80,7 +80,7 @@ internal sealed class ReferenceStore
     public bool HasApplied(TentativeWrite write) => _termOfIndex.GetValueOrDefault(write.Index) == write.Term;
 
     public bool HasCompacted(ChangeQuery query) =>
-        query.FromRevision > 0 && query.FromRevision <= _head!.Start.Revision;
+        query.FromRevision > 0 && query.FromRevision < _head!.OldestChange;
 
     public bool HasCompacted(ReadConsistency level) => level.Revision > 0
         ? level.Revision < _head!.OldestRevision

@@ -33,6 +33,9 @@ internal static class RevisionProfiles
             MaxLeases = random.Chance(0.15) ? 8 : int.MaxValue,
             Faults = config.Faults | FaultClasses.Partitions | FaultClasses.Kills | FaultClasses.Pauses,
             IsDeep = false,
+
+            // An entry that exceeds both history limits leaves no record, and the checkers need every change.
+            MaxHeldHistoryBytes = random.LogBetween(64 << 10, 128 << 10),
         };
     }
 
