@@ -19,6 +19,9 @@ internal sealed class ProcessDriver : IClusterDriver
     [
         "--log-bytes-max", $"{Ballast.LogBytesMax}",
         "--snapshot-bytes-per-second-max", $"{Ballast.SnapshotBytesPerSecondMax}",
+
+        // Snapshots include the history, which would take minutes at this rate.
+        "--max-history-bytes", "64KiB",
     ];
 
     private readonly Guid _clusterId = Guid.NewGuid();

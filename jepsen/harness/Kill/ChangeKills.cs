@@ -31,6 +31,9 @@ internal sealed class ChangeKills(NodeCluster cluster, SplitMix64 random)
         "--checkpoint-log-bytes", "128KiB", "--log-bytes-max", "256MiB",
         "--election-timeout-min", "1s", "--election-timeout-max", "1500ms",
         "--snapshot-bytes-per-second-max", $"{Math.Max(64 << 10, (long)options.Keys * options.ValueBytes)}",
+
+        // Snapshots include the history, which would take minutes at this rate.
+        "--max-history-bytes", "64KiB",
     ];
 
     /// <summary>Makes the next change, with its kill. Before and after it all nodes run and vote.</summary>
