@@ -16,7 +16,7 @@ namespace Replication.Faster.Tests.Compatibility;
 /// only that release's public API.</summary>
 /// <param name="root">The folder that holds the data directories.</param>
 /// <param name="day">Days since the fixture was written. The date is fixed so that sessions never expire.</param>
-internal sealed class FixtureCluster(string root, int day) : IAsyncDisposable
+internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
 {
     public const string ManifestName = "manifest.json";
     public const string MachineType = "digest";
@@ -176,7 +176,8 @@ internal sealed class FixtureCluster(string root, int day) : IAsyncDisposable
 }
 
 /// <summary>What the release that wrote a fixture read back from it, and the session writes that it made.</summary>
-internal sealed record FixtureManifest(List<string> Contents, List<SessionWrite> SessionWrites);
+internal sealed record FixtureManifest(
+    List<string> Contents, List<SessionWrite> SessionWrites, List<string>? History = null);
 
 /// <summary>A write whose retry must return the same result and change nothing.</summary>
 internal sealed record SessionWrite(string Group, int Number, int Bytes, long Session, string Result);

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using Replication.Errors;
 using Replication.Hosting;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
@@ -103,6 +104,72 @@ public sealed class ReleasedDataTests : IDisposable
         }
 
         Assert.Equal(before, HashFiles());
+    }
+
+    [Fact]
+    public async Task Keys_from_before_revisions_take_their_version_as_create_and_mod_revision()
+    {
+        Extract("ec0e7bde.tar.gz");
+        await using FixtureCluster cluster = new(_root, day: 1);
+        await cluster.StartAsync();
+        foreach (KeyValueStore store in FixtureHistory.StoresOf(cluster.Hosts[0]))
+        {
+            KeyValueReadResult start = default;
+            await UntilAsync(async () => (start = await store.GetAsync(Key(200))).Revision > 0);
+            Assert.Equal(start.AppliedId.Index.Value, start.Revision);
+            Assert.Equal(start.Revision + 1, (await store.PutAsync(Key(200), Key(0))).Revision);
+            foreach (KeyValueStore replica in cluster.Hosts.Select(host => host.KeyValueStore(store.Name)))
+            {
+                KeyValueReadResult now = await replica.GetAsync(Key(200));
+                Assert.Equal((start.Version.Value, 2L), (now.CreateRevision, now.ChangeCount));
+                KeyValuePage past =
+                    await replica.ReadRangeAsync(new(KeyRange.All), ReadConsistency.Snapshot(start.Revision));
+                Assert.Contains(past.Items, item => item.Value.Span.SequenceEqual(start.Value.Span));
+                Assert.All(past.Items, item => Assert.Equal(
+                    (item.Version.Value, item.Version.Value, 1L),
+                    (item.CreateRevision, item.ModRevision, item.ChangeCount)));
+                Assert.Equal(start.Revision, await OldestAsync(replica));
+            }
+        }
+    }
+
+    [Theory]
+    [InlineData("c712f432.tar.gz")]
+    public async Task Every_replica_keeps_its_history_leases_and_holds(string fixture)
+    {
+        FixtureManifest manifest = Extract(fixture);
+        await using (FixtureCluster cluster = new(_root, day: 0.01))
+        {
+            await cluster.StartAsync();
+            await Assert.AllAsync(
+                cluster.Hosts, async host => Assert.Equal(manifest.History, await FixtureHistory.ReadAllAsync(host)));
+        }
+
+        // By now only the hold keeps any history.
+        await using FixtureCluster later = new(_root, day: 0.5);
+        await later.StartAsync();
+        KeyValueStore store = later.Hosts[0].KeyValueStore("store");
+        await UntilAsync(async () => await OldestAsync(store) > FixtureHistory.Oldest);
+        Assert.InRange(await OldestAsync(store), FixtureHistory.Oldest, FixtureHistory.Held);
+        foreach (string key in (string[])["leased-0", "ttl-0", "leased-6", "ttl-6"])
+        {
+            KeyValueItem item = Assert.Single((await store.ReadRangeAsync(new(KeyRange.Key(key)))).Items);
+            Assert.True(await store.RevokeLeaseAsync(item.LeaseId));
+            Assert.Null(await store.GetStringAsync(key));
+        }
+    }
+
+    private static async Task<long> OldestAsync(KeyValueStore store) =>
+        (await Assert.ThrowsAsync<KeyValueStoreException>(
+            () => store.GetAsync(Key(0), ReadConsistency.Snapshot(1)).AsTask())).AvailableRevision;
+
+    private static async Task UntilAsync(Func<Task<bool>> condition)
+    {
+        using CancellationTokenSource limit = new(TimeSpan.FromMinutes(1));
+        while (!await condition())
+        {
+            await Task.Delay(10, limit.Token);
+        }
     }
 
     private static async Task WriteUntilCheckpointAsync(FixtureCluster cluster, string group)

@@ -52,14 +52,17 @@ foreach (GroupDescription group in host.ListGroups())
 await Task.WhenAll(cluster.Hosts.Select(each => each.RemoveGroupAsync(RemovedGroup)));
 sessionWrites.RemoveAll(write => write.Group == RemovedGroup);
 List<string>[] contents = await Task.WhenAll(cluster.Hosts.Select(ReadAllAsync));
+FixtureManifest manifest = new(contents[0], sessionWrites);
+#if REVISIONS
+manifest = manifest with { History = await FixtureHistory.ReadAllAsync(host) };
+#endif
 
 // Node 3 is copied while it runs idle, which gives the files that a killed process leaves.
 Copy("node3");
 await cluster.DisposeAsync();
 Copy("node1");
 Copy("node2");
-File.WriteAllText(
-    Path.Combine(output, ManifestName), JsonSerializer.Serialize(new FixtureManifest(contents[0], sessionWrites)));
+File.WriteAllText(Path.Combine(output, ManifestName), JsonSerializer.Serialize(manifest));
 return 0;
 
 async Task WriteEveryCommandAsync(string group, GroupKind kind, int first)
@@ -81,6 +84,9 @@ async Task WriteEveryCommandAsync(string group, GroupKind kind, int first)
 
         // This condition fails, and must fail again when the log is replayed.
         await store.CompareAndSetAsync(Key(200), Key(first), Key(first + 2));
+#if REVISIONS
+        await FixtureHistory.WriteEveryCommandAsync(store, first);
+#endif
         session = await store.OpenSessionAsync();
     }
     else if (kind == GroupKind.ReplicatedLog)
