@@ -6,8 +6,14 @@ internal static class ReleasedNode
     private const string Commit = "ec0e7bde";
 
     /// <summary>Builds in an empty folder and returns the path of the program's assembly.</summary>
+    /// <remarks>To skip the build, set RELEASED_KVNODE to the path of an existing KvNode.dll.</remarks>
     public static async Task<string> BuildAsync(string folder)
     {
+        if (Environment.GetEnvironmentVariable("RELEASED_KVNODE") is { } existing)
+        {
+            return existing;
+        }
+
         string archive = Path.Combine(folder, "source.tar");
         ToolResult export = await Tool.RunAsync("git", ["-C", Tool.RepositoryRoot, "archive", "-o", archive, Commit]);
         Assert.True(

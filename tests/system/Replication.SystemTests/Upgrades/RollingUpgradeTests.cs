@@ -1,6 +1,8 @@
 using System.Text;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
+using Replication.Grpc;
+using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.SystemTests.Nodes;
@@ -13,6 +15,7 @@ namespace Replication.SystemTests.Upgrades;
 public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifetime, IDisposable
 {
     private static readonly string Current = KvNodeProgram.Assembly;
+    private static readonly RangeQuery Everything = new(KeyRange.All) { Limit = 200_000 };
     private readonly TemporaryDirectory _build = new("replication-release");
     private readonly CancellationTokenSource _stop = new();
     private string _released = null!;
@@ -46,6 +49,8 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
     public async Task No_acknowledged_write_is_lost_with_an_old_leader_a_new_leader_or_a_rollback()
     {
         await _cluster.Nodes.StartAllAsync();
+        await _cluster.LeaderAsync();
+        await ReleasedServerChecks.AssertNoOptionIsIgnoredAsync(_cluster.Client.Store);
         int last = await _cluster.LeaderAsync();
         (int first, int second) = ((last % 3) + 1, ((last + 1) % 3) + 1);
         _cluster.StartLoad();
@@ -63,11 +68,26 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
 
         // Rollback of one node: the release must open what this build wrote.
         await RestartAsync(first, _released);
+
+        // Every node has now announced support once, but that of the rolled-back node must no longer count.
+        await RestartAsync(last, Current);
+        await AssertRevisionsWaitForAsync(first, asked: second);
+
+        // One node that disables revisions keeps rollback possible.
+        await StopAsync(last);
+        await StartAsync(last, Current, "--enable-revisions", "false");
         await RestartAsync(first, Current);
+        await AssertRevisionsWaitForAsync(last, asked: second);
 
         // Both running nodes are new, so a new leader sends the snapshot to the old build.
         await RestartAsync(last, _released, needsSnapshot: true);
         await RestartAsync(last, Current);
+        await LoadedCluster.EventuallyAsync("revisions are on", async () =>
+            (await _cluster.Client.Store.GetAsync(new byte[1])).Revision > 0);
+        KeyValuePage start = await _cluster.Client.Store.ReadRangeAsync(Everything);
+        await _cluster.MoreWritesAsync(200);
+        await AssertReleaseCannotOpenAsync(first);
+        await RestartAsync(second, Current, needsSnapshot: true);
 
         await _stop.CancelAsync();
         List<string> inserted = await inserts;
@@ -79,7 +99,69 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
             .Where(item => item.Key.Span.SequenceEqual(item.Value.Span))
             .Select(item => Encoding.ASCII.GetString(item.Key.Span)).ToListAsync()));
         output.WriteLine($"{_cluster.Acknowledged} overwrites and {inserted.Count} inserts were acknowledged.");
+        await Assert.AllAsync(_cluster.Nodes.NodeIds, node => AssertHistoryAsync(node, start));
+        await AssertReleaseCannotJoinAsync();
     }
+
+    private async Task AssertRevisionsWaitForAsync(int node, int asked)
+    {
+        using ReplicationClient client = Connect(asked);
+        await LoadedCluster.EventuallyAsync($"the error names node {node}", async () =>
+        {
+            KeyValueStoreException error = await Assert.ThrowsAsync<KeyValueStoreException>(
+                () => client.KeyValueStore(ClusterClient.Group).ReadChangesAsync(new(KeyRange.All)).AsTask());
+            Assert.Equal(StoreError.RevisionsUnavailable, error.Error);
+            return error.Message.Contains($"node {node}");
+        });
+    }
+
+    private async Task AssertHistoryAsync(int node, KeyValuePage start)
+    {
+        using ReplicationClient client = Connect(node);
+        RemoteKeyValueStore store = client.KeyValueStore(ClusterClient.Group);
+        KeyValuePage past = await store.ReadRangeAsync(Everything, ReadConsistency.Snapshot(start.Revision));
+        Assert.Equal(node, past.Node.Value);
+        Assert.Equal(start.Items.Select(Describe), past.Items.Select(Describe));
+
+        static (long, long, string) Describe(KeyValueItem item) =>
+            (item.CreateRevision, item.ModRevision, Convert.ToHexString(item.Value.Span));
+    }
+
+    private async Task AssertReleaseCannotOpenAsync(int node)
+    {
+        await StopAsync(node);
+        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
+            () => _cluster.Nodes.StartAsync(node, launch => launch with { Assembly = _released }));
+        output.WriteLine(error.Message);
+        Assert.Matches("(format|version) 2", error.Message);
+        await StartAsync(node, Current);
+    }
+
+    private async Task AssertReleaseCannotJoinAsync()
+    {
+        using ReplicationClient client = Connect(await _cluster.LeaderAsync());
+        int node = await _cluster.Nodes.StartNewAsync();
+        MembershipChange add = new() { Voters = [new(new(node), _cluster.Nodes.Addresses[node])] };
+        using CancellationTokenSource limit = new(LoadedCluster.Patience);
+
+        Task<Exception?> attempt = TryAddAsync(limit.Token);
+        await LoadedCluster.EventuallyAsync("the leader refuses the node", () => Task.FromResult(
+            _cluster.Nodes.NodeIds.SelectMany(id => _cluster.Nodes[id].Log.Recent(200))
+                .Any(line => line.Contains($"ignores node {node}"))));
+        limit.CancelAfter(TimeSpan.FromSeconds(2));
+
+        Assert.NotNull(await attempt);
+        output.WriteLine((await attempt)!.Message);
+        Assert.Equal([1, 2, 3], (await _cluster.Client.MembersAsync(1))!.Voters);
+        await StopAsync(node);
+        await _cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
+        await LoadedCluster.EventuallyAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
+
+        Task<Exception?> TryAddAsync(CancellationToken token) =>
+            Record.ExceptionAsync(() => client.ChangeMembershipAsync(ClusterClient.Group, add, token));
+    }
+
+    private ReplicationClient Connect(int node) => new(new() { Endpoints = { _cluster.Nodes.Addresses[node] } });
 
     // The cluster's load overwrites its keys, which could hide an early loss. These keys are written once.
     private async Task<List<string>> InsertAsync()
@@ -146,9 +228,10 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
         Assert.Equal(0, await _cluster.Nodes[node].WaitForExitAsync(LoadedCluster.Patience));
     }
 
-    private async Task StartAsync(int node, string assembly)
+    private async Task StartAsync(int node, string assembly, params string[] options)
     {
-        await _cluster.Nodes.StartAsync(node, launch => launch with { Assembly = assembly });
+        await _cluster.Nodes.StartAsync(
+            node, launch => launch with { Assembly = assembly, Options = [.. launch.Options, .. options] });
         long committed = await CommitNewEntriesAsync();
         await LoadedCluster.EventuallyAsync($"node {node} applies entry {committed}", async () =>
             (await _cluster.Client.ViewAsync(node))?.AppliedIndex >= committed);
