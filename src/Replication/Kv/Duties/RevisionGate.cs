@@ -23,6 +23,7 @@ internal sealed class RevisionGate(
     private readonly Dictionary<NodeId, Instant> _agreedAt = [];
     private volatile long[] _waitingFor = [];
     private Term _term;
+    private Term _listTerm;
     private Instant _leadsSince;
     private Instant _pollAt;
     private Instant _warnAt;
@@ -46,6 +47,12 @@ internal sealed class RevisionGate(
     public Instant Run(ReplicaGroup group, TurnContext turn, bool leads)
     {
         StoreHead? head = machine.PublishedHead;
+        if (_listTerm != group.Raft.CurrentTerm)
+        {
+            // The new leader may not poll, and the last one's list would then stay for ever.
+            (_listTerm, _waitingFor) = (group.Raft.CurrentTerm, []);
+        }
+
         if (leads && _term != group.Raft.CurrentTerm)
         {
             (_term, _leadsSince, _pollAt) = (group.Raft.CurrentTerm, turn.Now, turn.Now);
