@@ -32,6 +32,15 @@ public static class MetricNames
     /// <summary>Counter: messages that found a full queue, no connection or no such group.</summary>
     public const string DroppedMessages = "replication.transport.dropped_messages";
 
+    /// <summary>Gauge, revisions: how far a standby was behind at the last contact. Absent while unknown.</summary>
+    public const string LinkLag = "replication.link.lag";
+
+    /// <summary>Gauge, seconds: the standby has every write acknowledged this long ago. Absent while unknown.</summary>
+    public const string LinkRpo = "replication.link.rpo";
+
+    /// <summary>Tag: the name of the link.</summary>
+    public const string LinkName = "replication.link.name";
+
     /// <summary>Tag: the name of the group.</summary>
     public const string GroupName = "replication.group.name";
 }

@@ -51,7 +51,8 @@ internal sealed class ReplicationMetrics : IDisposable
     /// <param name="unit">Its unit.</param>
     /// <param name="description">What it is.</param>
     /// <param name="observe">Reads the number for each group.</param>
-    public void Observe(string name, string unit, string description, Func<IEnumerable<Measurement<long>>> observe) =>
+    public void Observe<T>(string name, string unit, string description, Func<IEnumerable<Measurement<T>>> observe)
+        where T : struct =>
         _meter.CreateObservableGauge(name, observe, unit, description);
 
     public void Dispose() => _meter.Dispose();

@@ -9,7 +9,7 @@ namespace Replication.Groups;
 /// <summary>The answers to proposals whose entries are applied here: each goes out when its entry is known to be
 /// wherever its proposer asked for.</summary>
 /// <remarks>Only a leader knows where entries are: one that is none any more answers that nobody can say.</remarks>
-internal sealed class Acknowledgements(RaftCore core)
+internal sealed class Acknowledgements(RaftCore core, Func<Proposal, bool> mayAcknowledge)
 {
     private readonly List<Held> _held = [];
 
@@ -40,7 +40,7 @@ internal sealed class Acknowledgements(RaftCore core)
             return;
         }
 
-        proposal.Complete(completion);
+        Respond(proposal, completion);
     }
 
     /// <summary>Gives the answers whose entries have arrived, and ends those that have waited too long.</summary>
@@ -54,7 +54,7 @@ internal sealed class Acknowledgements(RaftCore core)
             Held held = _held[at];
             if (isLeader && IsMet(held.Rule, held.Completion.Id.Index))
             {
-                held.Proposal.Complete(held.Completion with { DataCopies = DataCopies(held.Completion.Id) });
+                Respond(held.Proposal, held.Completion with { DataCopies = DataCopies(held.Completion.Id) });
             }
             else if (!isLeader || held.Proposal.ArrivedAt <= arrivedBefore)
             {
@@ -79,6 +79,9 @@ internal sealed class Acknowledgements(RaftCore core)
 
         _held.Clear();
     }
+
+    private void Respond(Proposal proposal, in ProposalCompletion completion) => proposal.Complete(
+        mayAcknowledge(proposal) ? completion : new() { Outcome = WriteOutcome.Indeterminate, Id = completion.Id });
 
     // The leader's own copy is durable, because it has applied the entry.
     private bool IsMet(CopyRule rule, LogIndex index) => AllVoters.Equals(rule)

@@ -33,6 +33,8 @@ internal sealed class GroupOrigin
 
     public IGroupDuties? Duties { get; init; }
 
+    public IWriteGuard? Guard { get; init; }
+
     /// <summary>Gets the serial queue for state machine calls that may block; null to make them on the
     /// executor.</summary>
     public IInbox? MachineQueue { get; init; }

@@ -341,6 +341,7 @@ internal sealed partial class ReplicaGroup
         {
             (HybridTimestamp after, bool isTentative) = _duties?.Inspect(proposal.Payload) ?? default;
             _log.RaiseTimestamp(LogClock.CanFollow(after, _turn.UtcUnixMilliseconds) ? after : default);
+            _log.RaiseTimestamp(_guard?.FloorOf(proposal.Payload) ?? default);
             AppendOwn(index, EntryKind.Command, proposal.Payload);
             if (isTentative)
             {

@@ -33,6 +33,7 @@ internal sealed partial class ReplicaGroup : IDisposable
     private readonly WriteAdmission _admission;
     private readonly CleanupProposals _cleanup;
     private readonly IGroupDuties? _duties;
+    private readonly IWriteGuard? _guard;
     private RaftStatus _status;
     private Instant _coreDeadline;
     private long _durableSequence;
@@ -48,7 +49,7 @@ internal sealed partial class ReplicaGroup : IDisposable
         Id = origin.Id;
         _settings = settings;
         _turn = turn;
-        (_machine, _duties) = (origin.Machine, origin.Duties);
+        (_machine, _duties, _guard) = (origin.Machine, origin.Duties, origin.Guard);
         RecoveredGroup recovered = origin.Recovered;
         _log = new GroupLog(recovered, read, settings.EntryCacheBytesMax);
         IsWitness = origin.IsWitness;
@@ -59,7 +60,7 @@ internal sealed partial class ReplicaGroup : IDisposable
         Background = origin.Background ?? turn.Background;
         _resources = new MemberResources(Id, origin.Config.NodeId, turn);
         _resources.Account(_applier.Worker.Usage, isWriting: false);
-        _admission = new WriteAdmission(Name, _machine, _resources, turn);
+        _admission = new WriteAdmission(Name, _machine, _resources, turn) { Guard = _guard };
         _cleanup = new CleanupProposals(this, turn);
         _applier.BringFirstCheckpointForward(
             CheckpointPhase.HeadStart(Id, origin.Config.NodeId, settings.CheckpointLogBytes));
@@ -68,7 +69,7 @@ internal sealed partial class ReplicaGroup : IDisposable
         _core = new RaftCore(origin.Config, origin.Recovery(_applier.CheckpointId.Index), now);
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
         _forwards = new ForwardedProposals(settings.BootId);
-        _acknowledgements = new Acknowledgements(_core);
+        _acknowledgements = new(_core, proposal => _guard?.MayAcknowledge(proposal.LentPayload, turn.Now) != false);
         _board = new StatusBoard(Name);
         SnapshotSettings snapshots = settings.Snapshots;
         _sender = new SnapshotSender(this, turn, origin.Files, origin.SnapshotDirectory, snapshots);

@@ -12,7 +12,7 @@ internal static class HostGauges
     {
         metrics.Observe(
             MetricNames.LogSize, "By", "Payload bytes of the retained log.", () => Measure(status => status.LogBytes));
-        metrics.Observe(
+        metrics.Observe<long>(
             MetricNames.LogSpan, "By", "Disk that the write-ahead log of all groups takes.",
             () => [new Measurement<long>(log.RetainedBytes)]);
         metrics.Observe(

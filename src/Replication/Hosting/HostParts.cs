@@ -1,13 +1,14 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Groups.Snapshots;
+using Replication.Geo.Shell;
 using Replication.Groups;
+using Replication.Groups.Snapshots;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
-using Replication.Raft;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
@@ -29,6 +30,8 @@ internal sealed class HostParts
     public required IRecordLogFactory Records { get; init; }
 
     public required ITransport Transport { get; init; }
+
+    public ILinkTransport? LinkTransport { get; init; }
 
     /// <summary>Gets the groups that there are at the start.</summary>
     public required IReadOnlyList<HostedGroup> Groups { get; init; }

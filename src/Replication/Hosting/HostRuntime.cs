@@ -43,6 +43,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     private readonly QueuedLogger _logger;
     private readonly WorkerPool _workers = new();
     private readonly ThreadPoolWatch _threadPool;
+    private readonly HostLinks _links;
 
     // Groups on several executors tell of their members.
     private readonly Lock _membersGate = new();
@@ -60,6 +61,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         _parts = parts;
         _logger = new QueuedLogger(parts.LoggerFactory.CreateLogger("Replication"));
         _threadPool = new ThreadPoolWatch(_logger);
+        _links = new HostLinks(parts, _logger, () => _places.Values.Select(place => place.Hosted));
         _clock = new MonotonicClock(parts.TimeProvider);
         _startedAt = _clock.Now;
         _members = new ClusterMembers(parts.Transport);
@@ -130,6 +132,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
         HostGauges.Register(_parts.Metrics, _log, () => _places.Values.Select(place => place.Group));
         await _parts.Transport.StartAsync(this, cancellationToken).ConfigureAwait(false);
+        _links.Start();
     }
 
     /// <summary>Hands leadership over.</summary>
@@ -267,6 +270,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             await executor.StopAsync(stopped).ConfigureAwait(false);
         }
 
+        await _links.DisposeAsync().ConfigureAwait(false);
         await CloseDiskAsync().ConfigureAwait(false);
         _parts.Metrics.Dispose();
         _logger.HostStopped(_parts.NodeId.Value);
@@ -415,6 +419,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         Config = _parts.Config(group.Record, _seed, _bootId),
         Machine = group.Machine,
         Duties = group.Duties,
+        Guard = group.Guard,
         MachineQueue = _workers.CreateQueue(),
         IsUserCode = group.IsUserCode,
         Background = group.IsUserCode ? _workers.CreateQueue() : null,
@@ -431,8 +436,8 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         ReplicaGroup group = new(origin, settings, loop.Executor.Turn, _log.Read);
 
         HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, loop.CallersStep, Refusal);
-        hosted.Attach(client, _parts.Options);
-        return new GroupPlace(group, loop);
+        hosted.Attach(client, _parts.Options, _links);
+        return new GroupPlace(group, loop, hosted);
     }
 
     // Members that have a group go on speaking of it to those that don't.
@@ -483,5 +488,5 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         }
     }
 
-    private sealed record GroupPlace(ReplicaGroup Group, ExecutorLoop Loop);
+    private sealed record GroupPlace(ReplicaGroup Group, ExecutorLoop Loop, HostedGroup Hosted);
 }

@@ -1,3 +1,5 @@
+using Replication.Geo.Shell;
+using Replication.Groups;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Duties;
@@ -48,6 +50,11 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets the store, if it is one and runs.</summary>
     public KeyValueStore? Store { get; private set; }
 
+    /// <summary>Gets the links of a running group that can have any.</summary>
+    public LinkedGroup? Links { get; private set; }
+
+    public IWriteGuard? Guard => Duties?.Machine.Guard;
+
     /// <summary>Gets the log, if it is one and runs.</summary>
     public ReplicatedLog? Log { get; private set; }
 
@@ -61,7 +68,8 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Puts what callers use on top of the running group.</summary>
     /// <param name="client">The group.</param>
     /// <param name="options">The host's settings.</param>
-    public void Attach(GroupClient client, ReplicaHostOptions options)
+    /// <param name="links">Connects it to other clusters.</param>
+    public void Attach(GroupClient client, ReplicaHostOptions options, HostLinks links)
     {
         _client = client;
         if (LogMachine is not null)
@@ -71,6 +79,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         else if (Engine is not null)
         {
             Store = new KeyValueStore(client, Engine, options.KeyValue, options.NodeId, options.SessionTimeout, Duties);
+            Links = Store.AttachLinks(links.NewEnvironment(), links.Stopping);
         }
     }
 }

@@ -1,5 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Geo;
+using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Shell;
 using Replication.Kv;
@@ -114,6 +116,12 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <exception cref="ArgumentException">There is no such log on this host.</exception>
     public ReplicatedLog ReplicatedLog(string group) =>
         _groups.Find(group)?.Log ?? throw Missing("replicated log", group);
+
+    /// <summary>Gets the links of a store or log to other clusters.</summary>
+    /// <exception cref="ArgumentException">There is no such store or log with the built-in engine.</exception>
+    public GroupLinks Links(string group) => FindLinks(group)?.Operator ?? throw Missing("linkable group", group);
+
+    internal LinkedGroup? FindLinks(string group) => _groups.Find(group)?.Links;
 
     /// <summary>Gets a user's state machine.</summary>
     /// <typeparam name="TMachine">The machine's type.</typeparam>
@@ -298,6 +306,7 @@ public sealed class ReplicaHost : IAsyncDisposable
                 Directory = definition.Directory,
                 Records = definition.Records,
                 Transport = definition.Transport,
+                LinkTransport = definition.LinkTransport,
                 Groups = groups.All,
                 Catalog = catalog,
                 TimeProvider = definition.TimeProvider,

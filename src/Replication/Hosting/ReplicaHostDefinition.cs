@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Geo.Shell;
 using Replication.Groups.Shell;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -59,4 +60,7 @@ public sealed class ReplicaHostDefinition
 
     /// <summary>Gets where meters come from; null makes one that stands alone.</summary>
     public IMeterFactory? MeterFactory { get; init; }
+
+    /// <summary>Gets what reaches other clusters; by default the transport, if it can.</summary>
+    internal ILinkTransport? LinkTransport { get => field ?? Transport as ILinkTransport; set; }
 }

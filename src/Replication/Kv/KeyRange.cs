@@ -55,6 +55,9 @@ public readonly struct KeyRange
     internal KeyRange Through(ReadOnlyMemory<byte> key, bool reverse) =>
         reverse ? this with { From = key } : this with { To = Successor(key) };
 
+    internal bool IsWithin(KeyRange outer) => outer.Contains(From.Span)
+        && (outer.To.IsEmpty || (!To.IsEmpty && To.Span.SequenceCompareTo(outer.To.Span) <= 0));
+
     internal void Validate()
     {
         // The successor of the longest key is one byte longer.

@@ -28,6 +28,9 @@ public readonly record struct KeyValueItem
     /// <summary>Gets the key's lease; 0 for none.</summary>
     public long LeaseId { get; init; }
 
+    /// <summary>Gets the term of the lease, if the item comes from history.</summary>
+    internal long LeaseTerm { get; init; }
+
     internal static KeyValueItem Of(in KeyValueRecord record) =>
         Of(record.Key, record.Value, record.Version, record.Revisions);
 
@@ -35,7 +38,8 @@ public readonly record struct KeyValueItem
         Of(version.Key, value, version.Index, version.Revisions);
 
     internal static KeyValueItem Of(
-        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, LogIndex version, in KeyRevisions stored)
+        ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, LogIndex version, in KeyRevisions stored,
+        long leaseTerm = 0)
     {
         KeyRevisions revisions = stored.OrUpgradedFrom(version);
         return new KeyValueItem
@@ -47,6 +51,7 @@ public readonly record struct KeyValueItem
             ModRevision = revisions.Mod,
             ChangeCount = revisions.Changes,
             LeaseId = revisions.Lease,
+            LeaseTerm = leaseTerm,
         };
     }
 }

@@ -1,7 +1,9 @@
 using Replication.Codecs;
+using Replication.Geo.Shell;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
+using Replication.Kv.Shell;
 using Replication.Kv.Transactions;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Snapshots;
@@ -23,7 +25,9 @@ public sealed partial class KeyValueStore
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
-        _writer.CommitAsync(TransactionCodec.ToCommand(transaction, _limits), WithOwnRule(options), cancellationToken);
+        TransactionCodec.ToCommand(transaction, _limits) is var command && options.Durability.Link is null
+            ? _writer.CommitAsync(command, WithOwnRule(options), cancellationToken)
+            : new GeoAckedWriter(_replica, _writer).CommitAsync(command, transaction, options, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> CommitBatchAsync(
@@ -32,7 +36,8 @@ public sealed partial class KeyValueStore
         ArgumentNullException.ThrowIfNull(batch);
 
         // Format 1 works without revisions and can be merged. A retry must have the same bytes on every node, though.
-        if (options.Session is not { IsEmpty: false } token || (options.Request.IsNone && _writer.Follows(token)))
+        if (options.Durability.Link is null
+            && (options.Session is not { IsEmpty: false } token || (options.Request.IsNone && _writer.Follows(token))))
         {
             return (options.Durability.Rule is { } rule ? WithAcknowledgement(rule) : this)
                 .WriteAsync(batch.AsSpan(), options.Request, cancellationToken);
@@ -42,7 +47,9 @@ public sealed partial class KeyValueStore
         byte[] plain = KeyValueCommandCodec.ToPayload(
             CommandEnvelope.ForCommand(default), batch.AsSpan(), _limits.ValueBytesMax, new ExactBufferWriter());
         StoreCommand command = new(StoreCommandKind.Batch, plain.AsMemory(CommandEnvelope.Plain.Length));
-        return _writer.CommitBatchAsync(command, WithOwnRule(options), cancellationToken);
+        return options.Durability.Link is null
+            ? _writer.CommitBatchAsync(command, WithOwnRule(options), cancellationToken)
+            : new GeoAckedWriter(_replica, _writer).CommitAsync(command, batch, options, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -101,14 +108,28 @@ public sealed partial class KeyValueStore
     /// <inheritdoc/>
     public async ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
     {
-        await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        await _replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
         StoreHead head = await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        _replica.Links?.RequirePrimary(head);
         LeaseRow? found = _replica.Read(leaseId, static (state, id) =>
             ((EngineSnapshot)state).Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : default(LeaseRow?));
         return found is not { } lease ? null : Renewed(leaseId, lease.Ttl) with
         {
             Remaining = _replica.Duties!.Machine.Timers.Remaining(lease, head.LeaseClock, _group.Now),
         };
+    }
+
+    /// <summary>Connects the store to other clusters; null if its engine cannot have links. Called once.</summary>
+    internal LinkedGroup? AttachLinks(LinkEnvironment environment, CancellationToken stop)
+    {
+        if (_replica.Duties?.Machine is { RevisionEngine: { } engine, Guard: { } guard } machine)
+        {
+            StoreLinkData data = new(this, _replica, _writer);
+            _replica.Links = new LinkedGroup(new LinkedReplica(_group, engine, data, guard, environment), stop);
+            machine.Published += _replica.Links.Published;
+        }
+
+        return _replica.Links;
     }
 
     /// <summary>Ends all watches, because the host stops or the store was removed.</summary>

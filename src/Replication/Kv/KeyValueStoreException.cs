@@ -69,4 +69,10 @@ public enum StoreError
 
     /// <summary>The store has reached its limit of history holds.</summary>
     TooManyHolds = 14,
+
+    /// <summary>The cluster is not the primary. Callers get a <see cref="NotPrimaryException"/> instead.</summary>
+    NotPrimary = 15,
+
+    /// <summary>This standby does not have the keys: it copies another prefix, or is still seeding.</summary>
+    NotReplicated = 16,
 }

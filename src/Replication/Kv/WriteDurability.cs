@@ -19,6 +19,16 @@ public readonly record struct WriteDurability
 
     internal CopyRule? Rule { get; }
 
+    /// <summary>Gets the link of a GeoAcked write; otherwise null.</summary>
+    internal string? Link { get; private init; }
+
+    /// <summary>Requires a majority here, and a majority of the cluster at the other end of a link.</summary>
+    public static WriteDurability GeoAcked(string link)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(link);
+        return new() { Link = link };
+    }
+
     /// <summary>Requires a majority, and copies in at least <paramref name="count"/> regions (1 to 64).</summary>
     public static WriteDurability Regions(int count) => new(new CopyRule(regionsMin: count));
 
@@ -27,7 +37,8 @@ public readonly record struct WriteDurability
         ? new(new CopyRule(regions: names))
         : throw new ArgumentException("Name at least one region.", nameof(names));
 
-    /// <summary>Parses <c>quorum</c>, <c>all</c>, <c>regions:2</c> or <c>regions:east,west</c>.</summary>
+    /// <summary>Parses <c>quorum</c>, <c>all</c>, <c>regions:2</c>, <c>regions:east,west</c> or <c>geo:LINK</c>.
+    /// </summary>
     /// <exception cref="FormatException">The text is not a durability level.</exception>
     public static WriteDurability Parse(string text)
     {
@@ -40,6 +51,7 @@ public readonly record struct WriteDurability
             {
                 ["QUORUM" or "MAJORITY"] => Quorum,
                 ["ALL"] => All,
+                ["GEO" or "GEOACKED" or "GEO-ACKED", var link] => GeoAcked(link),
                 ["REGIONS", var number] when int.TryParse(number, CultureInfo.InvariantCulture, out int count) =>
                     Regions(count),
                 ["REGIONS" or "REGION", var names] =>
@@ -53,13 +65,14 @@ public readonly record struct WriteDurability
         }
 
         FormatException Invalid(Exception? cause) => new(
-            $"'{text}' is not a durability level. Use quorum, all, regions:N (1 to 64) or regions:NAME,NAME.", cause);
+            $"'{text}' is not a durability level. Use quorum, all, regions:N (1 to 64), regions:NAME,NAME or "
+            + "geo:LINK.", cause);
     }
 
     /// <inheritdoc/>
     public override string ToString() => Rule switch
     {
-        null => "quorum",
+        null => Link is null ? "quorum" : $"geo:{Link}",
         _ when this == All => "all",
         { DataCopiesMin: 1, Regions.Count: 0 } => $"regions:{Rule.RegionsMin}",
         { DataCopiesMin: 1, RegionsMin: 1, Regions: [var name] }

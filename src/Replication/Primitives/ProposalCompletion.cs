@@ -83,6 +83,9 @@ public enum RejectReason
     /// <summary>The write adds keys or log records, and those have reached the memory quota of a data member. Delete
     /// keys, trim logs, or give the members more memory (ReplicaHostOptions.MemoryLimitBytes).</summary>
     MemoryFull = 17,
+
+    /// <summary>The cluster is not the primary of a linked group. .NET callers get a NotPrimaryException.</summary>
+    NotPrimary = 18,
 }
 
 /// <summary>How a proposal ended.</summary>

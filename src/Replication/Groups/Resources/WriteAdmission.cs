@@ -27,6 +27,8 @@ internal sealed class WriteAdmission(
     /// <summary>Gets the most payload bytes in flight that still fit the quota when they are applied.</summary>
     public long PendingBytesMax { get; private set; } = long.MaxValue;
 
+    public IWriteGuard? Guard { get; init; }
+
     /// <summary>Reads the current limits; called before a run of <see cref="Check"/> calls.</summary>
     public void Update(Membership membership, IReadOnlyList<PeerStatus> peers)
     {
@@ -46,7 +48,8 @@ internal sealed class WriteAdmission(
     }
 
     public RejectReason Check(ReadOnlyMemory<byte> payload) =>
-        _isDiskFull || _isMemoryFull ? CheckAtLimit(payload) : RejectReason.None;
+        Guard?.MayAppend(payload, turn.Now) == false ? RejectReason.NotPrimary
+        : _isDiskFull || _isMemoryFull ? CheckAtLimit(payload) : RejectReason.None;
 
     private RejectReason CheckAtLimit(ReadOnlyMemory<byte> payload)
     {

@@ -31,6 +31,10 @@ internal abstract class GroupClient
     /// <summary>Pauses between two attempts. May end early.</summary>
     public virtual Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) => Task.CompletedTask;
 
+    /// <summary>Waits for a signal or a timeout. May end early, so a simulation can poll instead.</summary>
+    public virtual Task WaitAsync(Task signal, TimeSpan timeout, CancellationToken cancellationToken) =>
+        DelayAsync(TimeSpan.FromMilliseconds(Math.Min(timeout.TotalMilliseconds + 1, 10)), cancellationToken);
+
     /// <summary>Throws if the host is faulted or stopped.</summary>
     public abstract void ThrowIfStopped();
 

@@ -45,6 +45,13 @@ internal sealed class HostedGroupClient : GroupClient
     public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         Task.Delay(delay, cancellationToken);
 
+    public override async Task WaitAsync(Task signal, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        await signal.WaitAsync(timeout + TimeSpan.FromMilliseconds(1), cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
     public override void ThrowIfStopped()
     {
         if (Refusal is { } refusal)

@@ -38,7 +38,7 @@ internal sealed class StoreDuties : IGroupDuties
         Instant deadline = Gate.Run(group, turn, leads);
         if (Machine.PublishedHead is { } head)
         {
-            deadline = Instant.Min(deadline, _leases.Run(group, head, turn.Now, leads));
+            deadline = Instant.Min(deadline, _leases.Run(group, head, turn.Now, leads && head.IsPrimary));
             deadline = leads ? Instant.Min(deadline, _retention.Run(group, turn, head, Machine.LogTime)) : deadline;
         }
 

@@ -62,7 +62,8 @@ internal readonly struct ChangeRecord
     }
 
     public static KeyValueItem ReadPrevious(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> state) => KeyValueItem.Of(
-        key, state[PreviousHeaderBytes..], new LogIndex(LittleEndian.At(state.Span, 4)), KeyRevisions.Read(state.Span));
+        key, state[PreviousHeaderBytes..], new LogIndex(LittleEndian.At(state.Span, 4)), KeyRevisions.Read(state.Span),
+        LittleEndian.At(state.Span, 5));
 
     public KeyValueChange ToChange(in HistoryMark mark, LogIndex index, long origin, bool includePrevious)
     {
@@ -70,12 +71,13 @@ internal readonly struct ChangeRecord
         KeyRevisions revisions = new(
             previous?.CreateRevision ?? mark.Revision, mark.Revision, (previous?.ChangeCount ?? 0) + 1,
             BinaryPrimitives.ReadInt64LittleEndian(_bytes.Span[12..]));
+        long term = BinaryPrimitives.ReadInt64LittleEndian(_bytes.Span[20..]);
         return new KeyValueChange
         {
             IsDelete = _valueBytes < 0,
             Item = _valueBytes < 0
                 ? new KeyValueItem { Key = Key, ModRevision = mark.Revision }
-                : KeyValueItem.Of(Key, _bytes.Slice(HeaderBytes + _keyBytes, _valueBytes), index, revisions),
+                : KeyValueItem.Of(Key, _bytes.Slice(HeaderBytes + _keyBytes, _valueBytes), index, revisions, term),
             Previous = includePrevious ? previous : null,
             Timestamp = mark.Timestamp,
             Origin = origin,

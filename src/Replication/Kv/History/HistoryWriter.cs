@@ -68,6 +68,15 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         Invariant.Check(head.EndOffset == _writing.Offset, "a revision has its announced length");
     }
 
+    /// <summary>Starts over at the head's revision, which may be lower than before.</summary>
+    public void Restart(in ApplyContext context)
+    {
+        // The record moves the start past the offset of every open watch.
+        Append(context, [], 0);
+        Discard(new HistoryMark(head.Revision, context.Timestamp, head.EndOffset));
+        (head.OldestRevision, head.Holds) = (head.Revision, []);
+    }
+
     public StoreError Compact(long revision)
     {
         StoreError error = CheckRetained(revision);
@@ -134,7 +143,8 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
             last = new HistoryReader(state, head, new HistoryCache(maxIndexBytes: 0)).FindLast(isOld);
         }
 
-        Discard(last);
+        // The history of a prefix has gaps.
+        Discard(last with { Revision = Math.Max(last.Revision, head.OldestRevision - 1) });
     }
 
     private void Discard(in HistoryMark through)

@@ -1,18 +1,16 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Geo.State;
 using Replication.Primitives;
-using Replication.Storage.Engine;
 
 namespace Replication.Kv.History;
 
 /// <summary>The replicated state of a store with revisions, apart from its rows.</summary>
 /// <remarks>The state machine changes its own instance and publishes shallow copies, which never change. Arrays are
 /// replaced rather than written, except that <see cref="Tail"/> is appended to.</remarks>
-internal sealed record StoreHead : IEngineMetadata
+internal sealed record StoreHead : GroupHead
 {
-    public long Revision { get; set; }
-
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
 
@@ -26,11 +24,6 @@ internal sealed record StoreHead : IEngineMetadata
 
     /// <summary>Gets or sets the buffer of the last, incomplete chunk.</summary>
     public byte[] Tail { get; set; } = [];
-
-    public HistoryEpoch[] Epochs { get; set; } = [];
-
-    /// <summary>Gets or sets the cluster incarnation in which the current epoch began.</summary>
-    public long Incarnation { get; set; }
 
     public StoreLimits Limits { get; set; }
 
@@ -51,8 +44,6 @@ internal sealed record StoreHead : IEngineMetadata
     /// <summary>Gets or sets the last log index whose tentative outcome may have been discarded.</summary>
     public long TentativeFloor { get; set; }
 
-    public long HistoryId => Epochs[^1].HistoryId;
-
     /// <summary>Gets the oldest revision from which a new reader may read changes.</summary>
     public long OldestChange => Math.Max(OldestRevision, Start.Revision + 1);
 
@@ -67,7 +58,7 @@ internal sealed record StoreHead : IEngineMetadata
     {
         StrictReader reader = new(bytes);
         Queue<long> fields = new(NumberList.Read(ref reader));
-        return new StoreHead
+        StoreHead head = new()
         {
             Revision = Next(),
             OldestRevision = Next(),
@@ -87,10 +78,13 @@ internal sealed record StoreHead : IEngineMetadata
             Tail = reader.ReadBytesArray(),
         };
 
+        head.ReadLinks(ref reader);
+        return head;
+
         long Next() => fields.Dequeue();
     }
 
-    public byte[] Encode()
+    public override byte[] Encode()
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
@@ -104,34 +98,9 @@ internal sealed record StoreHead : IEngineMetadata
             [.. Epochs.SelectMany(each => new[] { each.HistoryId, each.AfterRevision, each.AfterTimestamp.Value })]);
         NumberList.Write(ref writer, [.. Holds.SelectMany(each => new[] { each.Id, each.Revision, each.Until })]);
         writer.Write(Tail.AsSpan(0, TailBytes));
+        WriteLinks(ref writer);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
-    }
-
-    /// <summary>Tells whether this state includes a position. A history id of 0 means the current one.</summary>
-    /// <returns>None if it does, FutureRevision if a later state may, otherwise why no state will.</returns>
-    public StoreError Check(in StorePosition position)
-    {
-        long id = position.HistoryId;
-        if (id == 0 || id == HistoryId)
-        {
-            return position.Revision <= Revision ? StoreError.None : StoreError.FutureRevision;
-        }
-
-        for (int i = 1; i < Epochs.Length; i++)
-        {
-            // A recovered node may have committed entries that the lost majority replaced. The replacements can have
-            // the same revisions, but have later timestamps.
-            if (Epochs[i - 1].HistoryId == id && position.Revision <= Epochs[i].AfterRevision
-                && position.Timestamp <= Epochs[i].AfterTimestamp)
-            {
-                return StoreError.None;
-            }
-        }
-
-        return HistoryIds.LineageOf(id) != HistoryIds.LineageOf(HistoryId) ? StoreError.TokenForeign
-            : position.Epoch > HistoryIds.EpochOf(HistoryId) ? StoreError.FutureRevision
-            : StoreError.SessionLost;
     }
 
     /// <summary>Gets the id of the history in which a revision was written.</summary>
@@ -149,9 +118,6 @@ internal sealed record StoreHead : IEngineMetadata
 
 /// <summary>A revision, its log time, and the offset in the history stream at which its record ends.</summary>
 internal readonly record struct HistoryMark(long Revision, HybridTimestamp Timestamp, long Offset);
-
-/// <summary>A history, and the point at which it branched from the one before.</summary>
-internal readonly record struct HistoryEpoch(long HistoryId, long AfterRevision, HybridTimestamp AfterTimestamp);
 
 /// <summary>Keeps the changes after a revision until a log time, in Unix milliseconds.</summary>
 internal readonly record struct HistoryHold(long Id, long Revision, long Until);

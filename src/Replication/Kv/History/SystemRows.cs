@@ -21,6 +21,15 @@ internal enum SystemTable : byte
 
     /// <summary>By log index.</summary>
     TentativeOutcomes = 4,
+
+    /// <summary>By lease id and user key, for a staged snapshot. The first field is the lease's term.</summary>
+    StagedLeases = 5,
+
+    /// <summary>The parts of a link command, by number.</summary>
+    Parts = 6,
+
+    /// <summary>By report and row.</summary>
+    Divergence = 7,
 }
 
 /// <summary>A row's key is its table, a big-endian number, and an optional suffix. Its fields take the place of the

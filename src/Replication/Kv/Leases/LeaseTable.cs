@@ -14,12 +14,22 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     /// <summary>The step of the lease clock. At least this much real time passes between two steps.</summary>
     public const int TickMilliseconds = 5000;
 
+    private const int IdBits = 44;
     private const int RowBytes = 320;
     private const int TimerBytes = 128;
 
     public LeaseRow? Find(long id) => engine.Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : null;
 
     public long TermOf(long id) => id == 0 ? 0 : Find(id).GetValueOrDefault().Term;
+
+    /// <summary>Skips the ids that an abandoned history may have issued.</summary>
+    public void BeginEpoch() => head.LastLeaseId = (long)(HistoryIds.EpochOf(head.HistoryId) - 1) << IdBits;
+
+    public bool HasKeys(long id)
+    {
+        using EngineSnapshot state = engine.CaptureApplied();
+        return state.Rows(SystemTable.LeasedKeys, id, id + 1).Any();
+    }
 
     public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index)
     {

@@ -1,5 +1,6 @@
 using MessagePack;
 using Replication.Codecs;
+using Replication.Geo.State;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 
@@ -33,6 +34,7 @@ internal static class CommandCosts
     /// <summary>Tells whether a command may read the disk or take long. History needs the values it replaces.</summary>
     public static bool ReadsDisk(ReadOnlyMemory<byte> command, IKeyValueEngine engine, bool keepsHistory) =>
         (StoreCommand.TryRead(command, out StoreCommand header) && header.MayTakeLong)
+        || (LinkCommand.IsOne(command.Span) && LinkCommand.MayBlock(command.Span))
         || (engine.HasValuesOnDiskOnly && Any(command, (engine, keepsHistory), static (operation, state) =>
             (ReadsValue(operation.Kind)
                 || (state.keepsHistory && operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Delete))
@@ -45,6 +47,7 @@ internal static class CommandCosts
         operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Append;
 
     private static bool AddsRows(ReadOnlyMemory<byte> command) =>
+        LinkCommand.IsOne(command.Span) ? LinkCommand.AddsData(command.Span) :
         StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
             || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction
                 && transaction.Operations.Any(operation => operation.Ttl is not null || operation.LeaseId != 0)));

@@ -2,6 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Primitives;
@@ -38,6 +39,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             DecodeMetadata = engine is IRevisionEngine ? StoreHead.Decode : null,
         };
         RevisionEngine = engine as IRevisionEngine;
+        Guard = RevisionEngine is null ? null : new PrimaryGuard(RevisionEngine, StoreCommand.NeedsPrimary);
         if (RevisionEngine is { CheckpointMetadata.IsEmpty: false })
         {
             _revisions = new(RevisionEngine, StoreHead.Decode(RevisionEngine.CheckpointMetadata), Timers);
@@ -50,6 +52,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <summary>Gets the engine if it supports revisions.</summary>
     public IRevisionEngine? RevisionEngine { get; }
+
+    /// <summary>Gets the guard for the group; null if the engine cannot have links.</summary>
+    public PrimaryGuard? Guard { get; }
 
     public LeaseTimers Timers { get; } = new();
 
@@ -82,12 +87,14 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool HasReclaimableSpace => _engine.HasReclaimableSpace;
 
     /// <inheritdoc/>
-    public ICommandMerger Merger => PublishedHead is null ? PutMerger.Instance : field ??= new PutMerger(RevisionEngine);
+    public ICommandMerger Merger =>
+        PublishedHead is null ? PutMerger.Instance : field ??= new PutMerger(RevisionEngine);
 
     // What is malformed is answered as such, by every release alike.
     /// <inheritdoc/>
     public bool CanApply(ReadOnlyMemory<byte> command) =>
         command.IsEmpty || command.Span[0] is 0 or > MessagePackCode.MaxFixInt or KeyValueFormat.Version
+        || (RevisionEngine is not null && LinkCommand.IsOne(command.Span))
         || (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown);
 
     /// <inheritdoc/>
@@ -180,6 +187,18 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     private void ApplyWithRevisions(
         RevisionMachine revisions, in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
+        if (LinkCommand.IsOne(command.Span))
+        {
+            revisions.Links.Execute(context, command, result);
+            return;
+        }
+
+        if (!revisions.Head.IsPrimary && StoreCommand.NeedsPrimary(command))
+        {
+            StoreResult.Write(result, StoreError.NotPrimary);
+            return;
+        }
+
         if (StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
         {
             if (!revisions.Admit(context, header.After, result))

@@ -1,6 +1,9 @@
 using System.Buffers;
+using Replication.Geo;
+using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Kv.Links;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
 using Replication.StateMachines;
@@ -14,9 +17,6 @@ namespace Replication.Kv.Machine;
 internal sealed class RevisionMachine
 {
     public const long MaxHoldMilliseconds = 24 * 3600 * 1000;
-
-    // Lease ids of a new epoch skip those that the abandoned history may have issued.
-    private const int LeaseIdBits = 44;
 
     private readonly IRevisionEngine _engine;
     private readonly HistoryWriter _history;
@@ -32,6 +32,7 @@ internal sealed class RevisionMachine
         _history = new HistoryWriter(engine, head, _leases);
         _transactions = new TransactionRunner(engine, head, _leases);
         Writer = new RevisionWriter(engine, head, _history, _leases);
+        Links = new StoreLinkMachine(engine, head, _history, _leases, Writer);
 
         timers.Notify(default);
         using EngineSnapshot state = engine.CaptureApplied();
@@ -44,6 +45,8 @@ internal sealed class RevisionMachine
     public StoreHead Head { get; }
 
     public RevisionWriter Writer { get; }
+
+    public LinkMachine Links { get; }
 
     /// <summary>Turns revisions on if the command says so; otherwise returns null.</summary>
     public static RevisionMachine? TryEnable(
@@ -155,7 +158,9 @@ internal sealed class RevisionMachine
                 return WithAvailableRevision(_history.Hold(id, revision, duration, context.Timestamp));
             case (StoreCommandKind.Retain, [> 0 and long maxAge, .. var rest]) when LimitsOf(rest) is { } limits:
                 Head.Limits = limits;
-                _history.Trim(context.Timestamp, maxAge);
+
+                // A fenced store keeps its history for the divergence report.
+                _history.Trim(context.Timestamp, Head.Geo.Role == GeoRole.Fenced ? long.MaxValue : maxAge);
                 break;
             case (StoreCommandKind.Begin, [long random, long incarnation, ..]):
                 BeginEpoch(random, incarnation);
@@ -172,13 +177,14 @@ internal sealed class RevisionMachine
 
     private void BeginEpoch(long random, long incarnation)
     {
-        if (incarnation > Head.Incarnation)
+        // A recovered standby still holds a prefix of its source's history.
+        if (incarnation > Head.Incarnation && Head.IsPrimary)
         {
-            Head.Incarnation = incarnation;
-            Head.LastLeaseId = ((Head.LastLeaseId >> LeaseIdBits) + 1) << LeaseIdBits;
-            Head.Epochs =
-                [.. Head.Epochs, new(HistoryIds.Next(Head.HistoryId, random), Head.Revision, _previousTimestamp)];
+            Head.BeginEpoch(random, _previousTimestamp);
+            _leases.BeginEpoch();
         }
+
+        Head.Incarnation = Math.Max(Head.Incarnation, incarnation);
     }
 
     private void Expire(in ApplyContext context, long[] pairs)

@@ -67,6 +67,12 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
 
     public bool MayTakeLong => HasRanges || Kind >= StoreCommandKind.Revoke;
 
+    /// <summary>Tells whether a command of any format changes keys or leases on behalf of this cluster.</summary>
+    public static bool NeedsPrimary(ReadOnlyMemory<byte> command) => command.Span is [KeyValueFormat.Version, ..]
+        || (TryRead(command, out StoreCommand header) && header.Kind is StoreCommandKind.Batch
+            or StoreCommandKind.MergedPuts or StoreCommandKind.Transaction or StoreCommandKind.Grant
+            or StoreCommandKind.KeepAlive or StoreCommandKind.Revoke or StoreCommandKind.Expire);
+
     public static StoreCommand Of(StoreCommandKind kind, params ReadOnlySpan<long> numbers)
     {
         ArrayBufferWriter<byte> body = new();

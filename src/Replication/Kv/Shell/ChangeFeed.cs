@@ -18,23 +18,26 @@ internal sealed class ChangeFeed(LocalReplica replica)
         cancellationToken.ThrowIfCancellationRequested();
         if (query.FromRevision == 0)
         {
-            await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            await replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
         }
 
         StoreHead reached = await replica.ReachAsync(
             new StorePosition(0, query.HistoryId, Math.Max(0, query.FromRevision - 1), default),
             () => $"revision {query.FromRevision}", cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
+        replica.RequireCopied(reached, query.Range);
         long after = query.FromRevision == 0 ? reached.Revision : query.FromRevision - 1;
         return after + 1 >= reached.OldestChange
-            ? ReadHistory(after, (history, _) => history.FindLast(mark => mark.Revision <= after))
+            ? ReadHistory(
+                new HistoryMark(after, default, reached.EndOffset),
+                (history, _) => history.FindLast(mark => mark.Revision <= after) with { Revision = after })
             : throw StoreErrors.Of(replica.Name, StoreError.Compacted, reached.OldestChange, $"revision {after + 1}");
     }
 
     /// <summary>Reads the next batch, and returns it with its end.</summary>
     public (ChangeBatch Batch, HistoryMark End) Read(
         HistoryMark position, ChangeQuery query, RecentChanges? shared = null) =>
-        ReadHistory(position.Revision, (history, head) =>
+        ReadHistory(position, (history, head) =>
         {
             IReadOnlyList<KeyValueChange> changes =
                 shared?.Read(history, head, ref position, query) ?? history.ReadChanges(ref position, query);
@@ -43,7 +46,7 @@ internal sealed class ChangeFeed(LocalReplica replica)
 
     /// <summary>Indexes the keys of about the next <paramref name="bytes"/> of history.</summary>
     public (ChangeIndex Keys, HistoryMark End) ReadKeys(HistoryMark position, int bytes) =>
-        ReadHistory(position.Revision, (history, head) =>
+        ReadHistory(position, (history, head) =>
         {
             ChangeIndex keys = history.BuildIndex(position.Offset, Math.Min(head.EndOffset, position.Offset + bytes));
             return (keys, history.FindLast(mark => mark.Offset <= keys.EndOffset));
@@ -57,14 +60,14 @@ internal sealed class ChangeFeed(LocalReplica replica)
         Node = replica.Node,
     };
 
-    private T ReadHistory<T>(long after, Func<HistoryReader, StoreHead, T> read) =>
+    private T ReadHistory<T>(HistoryMark after, Func<HistoryReader, StoreHead, T> read) =>
         replica.Read((replica, after, read), static (snapshot, call) =>
         {
             var state = (EngineSnapshot)snapshot;
             var head = (StoreHead)state.Metadata!;
-            return call.after >= head.Start.Revision
+            return call.after.Revision >= head.Start.Revision && call.after.Offset >= head.Start.Offset
                 ? call.read(new HistoryReader(state, head, call.replica.Cache), head)
                 : throw StoreErrors.Of(
-                    call.replica.Name, StoreError.Compacted, head.OldestChange, $"revision {call.after + 1}");
+                    call.replica.Name, StoreError.Compacted, head.OldestChange, $"revision {call.after.Revision + 1}");
         });
 }

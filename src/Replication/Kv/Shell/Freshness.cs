@@ -14,7 +14,8 @@ internal sealed class Freshness(LocalReplica replica)
     private bool _isRefreshing;
 
     /// <summary>Gets the bound for a state captured after this call, allowing for a slow clock.</summary>
-    public TimeSpan? Staleness => Volatile.Read(ref _provenAt) is not Unknown and long at
+    public TimeSpan? Staleness => !replica.IsPrimary ? replica.Links!.Staleness
+        : Volatile.Read(ref _provenAt) is not Unknown and long at
         ? (replica.Group.Now - new Instant(at)) / (1 - replica.Environment.ClockDrift)
         : null;
 

@@ -59,7 +59,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         }
 
         Interlocked.MemoryBarrier();
-        if (replica.Head.Revision > position.Revision)
+        if (IsBehind(position, replica.Head))
         {
             Signal();
         }
@@ -75,6 +75,10 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
             return _end is null ? waiter.Position : throw HostErrors.For(_end);
         }
     }
+
+    // A new snapshot on a standby can lower the revision, and an oversized revision adds no bytes.
+    private static bool IsBehind(in HistoryMark position, StoreHead head) =>
+        position.Offset < head.EndOffset || (position.Offset == head.EndOffset && position.Revision < head.Revision);
 
     private Waiter[] Waiters()
     {
@@ -92,20 +96,20 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         {
             handled = Volatile.Read(ref _signals);
             Waiter[] waiters = Waiters();
-            CatchUp([.. waiters], replica.Head!.Revision);
+            CatchUp([.. waiters], replica.Head!);
             await Task.Delay(waiters.Length / WatchersPerPauseMillisecond).ConfigureAwait(false);
         }
         while (Interlocked.Add(ref _signals, -handled) > 0);
     }
 
-    private void CatchUp(List<Waiter> behind, long revision)
+    private void CatchUp(List<Waiter> behind, StoreHead head)
     {
-        Predicate<Waiter> isDone = waiter => waiter.Task.IsCompleted || waiter.Position.Revision >= revision;
+        Predicate<Waiter> isDone = waiter => waiter.Task.IsCompleted || !IsBehind(waiter.Position, head);
         try
         {
             for (behind.RemoveAll(isDone); behind.Count > 0; behind.RemoveAll(isDone))
             {
-                HistoryMark from = behind.MinBy(waiter => waiter.Position.Revision)!.Position;
+                HistoryMark from = behind.MinBy(waiter => (waiter.Position.Offset, waiter.Position.Revision))!.Position;
                 (ChangeIndex keys, HistoryMark end) = feed.ReadKeys(from, PassBytes);
                 lock (_gate)
                 {

@@ -1,4 +1,6 @@
+using System.Text;
 using Replication.Errors;
+using Replication.Geo.Shell;
 using Replication.Groups.Shell;
 using Replication.Kv.Duties;
 using Replication.Kv.History;
@@ -34,8 +36,13 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     /// <summary>Gets the published head; null until this node has applied the entry that turns revisions on.</summary>
     public StoreHead? Head => duties?.Machine.PublishedHead;
 
-    /// <summary>Gets the timestamp of the last published command.</summary>
-    public HybridTimestamp LogTime => duties?.Machine.LogTime ?? default;
+    /// <summary>Gets or sets the store's links; null if it cannot have any.</summary>
+    public LinkedGroup? Links { get; set; }
+
+    /// <summary>Gets the timestamp through which the published state has every change.</summary>
+    public HybridTimestamp LogTime => Head?.ClockAt(duties!.Machine.LogTime) ?? default;
+
+    public bool IsPrimary => Head?.IsPrimary != false;
 
     public HistoryCache Cache => field ??= new HistoryCache(Math.Min(256 << 20, Environment.MemoryLimitBytes / 32));
 
@@ -63,7 +70,35 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     }
 
     /// <summary>Waits until this node has applied every write acknowledged so far.</summary>
+    /// <remarks>On a standby, that means acknowledged by the primary.</remarks>
     public async ValueTask CatchUpAsync(CancellationToken cancellationToken)
+    {
+        await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
+        if (Head is { IsPrimary: false })
+        {
+            await Links!.CatchUpWithPrimaryAsync(default, cancellationToken).ConfigureAwait(false);
+        }
+        else if (Head is { } head)
+        {
+            Links?.RequirePrimary(head);
+        }
+    }
+
+    /// <summary>Refuses keys that a standby does not copy, which would otherwise look absent.</summary>
+    public void RequireCopied(StoreHead head, KeyRange? range = null)
+    {
+        if (head.Geo.Source is { } link && (!head.HasData || range?.IsWithin(KeyRange.Prefix(link.Prefix)) == false))
+        {
+            string state = head.HasData
+                ? $"copies only the prefix '{Encoding.UTF8.GetString(link.Prefix)}'"
+                : "is still copying its first snapshot";
+            throw new KeyValueStoreException(
+                StoreError.NotReplicated, $"Store '{Name}': this standby {state}. Read from {link.Peer} instead.");
+        }
+    }
+
+    /// <summary>Waits until this node has applied everything that its own cluster has committed so far.</summary>
+    public async ValueTask CatchUpLocallyAsync(CancellationToken cancellationToken)
     {
         group.ThrowIfUnreadable();
         await group.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
@@ -74,7 +109,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     {
         if (Head is null && duties is not null)
         {
-            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
             for (int i = 0; i < GateWaits && Head is null && duties.Gate.IsWilling && !_hasWaited; i++)
             {
                 await group.DelayAsync(GateDelay, cancellationToken).ConfigureAwait(false);
@@ -84,7 +119,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
             _hasWaited = true;
             if (Head is null)
             {
-                await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
             }
         }
 
@@ -96,6 +131,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
         StorePosition position, Func<string> subject, CancellationToken cancellationToken)
     {
         StoreHead head = await RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        RequireCopied(head);
         if (head.Check(position) == StoreError.FutureRevision)
         {
             await CatchUpAsync(cancellationToken).ConfigureAwait(false);

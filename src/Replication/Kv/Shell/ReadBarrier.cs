@@ -68,8 +68,8 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
                 (failure, _hasFailed) = (error, true);
                 await replica.Group.LeaveStepAsync();
             }
-            catch (KeyValueStoreException error) when (
-                error.Error == StoreError.RevisionsUnavailable && level.Fallback is not null)
+            catch (ReplicationException error) when (level.Fallback is not null
+                && error is NotPrimaryException or KeyValueStoreException { Error: StoreError.RevisionsUnavailable })
             {
                 await replica.Group.LeaveStepAsync();
                 continue;
@@ -117,8 +117,14 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
             case ReadLevel.Snapshot:
                 return await WaitForSnapshotAsync(level, cancellationToken).ConfigureAwait(false);
             default:
-                return ReadGrant.Of(await replica.Group.ReadIndexForManyAsync(
-                    level.Level == ReadLevel.LeaseLinearizable, cancellationToken).ConfigureAwait(false));
+                ReadPosition position = await replica.Group.ReadIndexForManyAsync(
+                    level.Level == ReadLevel.LeaseLinearizable, cancellationToken).ConfigureAwait(false);
+                if (replica.Head is { } current)
+                {
+                    replica.Links?.RequirePrimary(current);
+                }
+
+                return ReadGrant.Of(position);
         }
     }
 
@@ -140,7 +146,7 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
         // The last timestamp of an idle store would select an old state of other stores.
         if (replica.Group.UtcUnixMilliseconds - replica.LogTime.UnixMilliseconds > level.MaxStaleness.TotalMilliseconds)
         {
-            await writer.TickAsync(default, cancellationToken).ConfigureAwait(false);
+            await writer.TickAsync(replica.LogTime.Next(0), cancellationToken).ConfigureAwait(false);
         }
 
         TimeSpan? staleness = _freshness.Within(level.MaxStaleness);
@@ -161,7 +167,8 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
         }
 
         TimeSpan? staleness = _freshness.Staleness;
-        string message = $"Store '{replica.Name}': node {replica.Node} cannot reach a majority, and its staleness is "
+        string message = $"Store '{replica.Name}': node {replica.Node} cannot reach "
+            + $"{(replica.IsPrimary ? "a majority" : "the primary's position")}, and its staleness is "
             + (staleness is { } known ? $"up to {(long)known.TotalMilliseconds + 1} ms" : "unknown")
             + $"; the read allows {(long)level.MaxStaleness.TotalMilliseconds} ms. Read at another node, or add a "
             + "fallback level.";

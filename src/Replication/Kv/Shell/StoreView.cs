@@ -13,6 +13,7 @@ internal readonly struct StoreView
     private readonly ReadGrant _grant;
     private readonly StorePosition _position;
     private readonly PastState? _past;
+    private readonly StoreHead? _standby;
 
     public StoreView(LocalReplica replica, IKeyValueSnapshot snapshot, in ReadGrant grant)
     {
@@ -22,7 +23,13 @@ internal readonly struct StoreView
             return;
         }
 
-        _position = new StorePosition(replica.StoreId, head.HistoryId, head.Revision, state.Timestamp);
+        if (grant.Level <= ReadLevel.LeaseLinearizable)
+        {
+            replica.Links?.RequirePrimary(head);
+        }
+
+        _standby = head.IsPrimary ? null : head;
+        _position = new StorePosition(replica.StoreId, head.HistoryId, head.Revision, head.ClockAt(state.Timestamp));
         if (grant.Revision > 0 || grant.Timestamp != default)
         {
             HistoryReader history = new(state, head, replica.Cache);
@@ -38,6 +45,11 @@ internal readonly struct StoreView
 
     public KeyValueReadResult Get(ReadOnlyMemory<byte> key)
     {
+        if (_standby is not null)
+        {
+            _replica.RequireCopied(_standby, KeyRange.Key(key));
+        }
+
         KeyValueItem? found = _past is not null ? _past.Get(key)
             : _snapshot.TryGet(key.Span, out KeyValueRecord record) ? KeyValueItem.Of(record) : null;
         KeyValueItem item = found.GetValueOrDefault();
@@ -93,6 +105,11 @@ internal readonly struct StoreView
     public IEnumerable<KeyValueItem> Scan(RangeQuery query, CancellationToken cancellationToken)
     {
         KeyRange range = query.Range;
+        if (_standby is not null)
+        {
+            _replica.RequireCopied(_standby, range);
+        }
+
         return _past is not null ? _past.Scan(query, cancellationToken)
             : _snapshot is EngineSnapshot state
                 ? state.Versions(KeySpace.User, range.From, range.To, query.Reverse).Select(version =>
@@ -114,6 +131,9 @@ internal readonly struct StoreView
         Func<HistoryMark, bool> isIncluded =
             revision > 0 ? mark => mark.Revision <= revision : mark => mark.Timestamp <= timestamp;
         HistoryMark at = history.FindLast(isIncluded);
+
+        // The history of a prefix has gaps.
+        at = at with { Revision = Math.Max(at.Revision, revision) };
         return isIncluded(at) && at.Revision >= head.OldestRevision ? at : throw StoreErrors.Of(
             store, StoreError.Compacted, head.OldestRevision,
             revision > 0 ? $"revision {revision}" : $"the state at timestamp {timestamp.Value}");

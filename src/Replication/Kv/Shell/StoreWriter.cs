@@ -40,7 +40,7 @@ internal sealed class StoreWriter(LocalReplica replica)
             await ProposeAsync(command, options, cancellationToken).ConfigureAwait(false), options.Durability);
 
     public KeyValueWriteResult BatchResultOf(in ProposalCompletion completion, WriteDurability durability) =>
-        KeyValueChecks.ResultOf(completion, replica.Name, replica.StoreId) with
+        KeyValueChecks.ResultOf(RequirePrimary(completion), replica.Name, replica.StoreId) with
         {
             Node = replica.Node,
             Durability = durability,
@@ -69,6 +69,17 @@ internal sealed class StoreWriter(LocalReplica replica)
     /// <summary>Commits an entry later than a timestamp, and waits until this node has applied it.</summary>
     public async ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken)
     {
+        if (!replica.IsPrimary)
+        {
+            await replica.Links!.CatchUpWithPrimaryAsync(after, cancellationToken).ConfigureAwait(false);
+            if (replica.LogTime < after)
+            {
+                throw StoreErrors.Of(replica.Name, StoreError.FutureTimestamp, 0, $"timestamp {after.Value}");
+            }
+
+            return;
+        }
+
         try
         {
             StoreCommand tick = StoreCommand.Of(StoreCommandKind.Tick) with { After = new() { Timestamp = after } };
@@ -118,10 +129,24 @@ internal sealed class StoreWriter(LocalReplica replica)
                 : command with { After = needed with { Timestamp = token.Timestamp } };
         }
 
-        return await SendAsync(command.ToPayload(envelope)).ConfigureAwait(false);
+        ProposalCompletion sent = await SendAsync(command.ToPayload(envelope)).ConfigureAwait(false);
+        return RequirePrimary(sent);
 
         ValueTask<ProposalCompletion> SendAsync(byte[] payload) => replica.Group.ProposeAsync(
             payload, options.Durability.Rule, static (in completion) => completion, cancellationToken);
+    }
+
+    // The leader rejects a write by its role, or the state machine does if the role changed meanwhile.
+    private ref readonly ProposalCompletion RequirePrimary(in ProposalCompletion completion)
+    {
+        if (completion.Reason == RejectReason.NotPrimary || (completion.Outcome == WriteOutcome.Committed
+            && CommandResult.Read(completion) is { Body.Span: [(byte)KeyValueStatus.Refused, ..] } result
+            && StoreResult.Read(result).Error == StoreError.NotPrimary))
+        {
+            throw replica.Links!.Refusal();
+        }
+
+        return ref completion;
     }
 
     // Returns null if the command is not known to have run; the completion then says why.

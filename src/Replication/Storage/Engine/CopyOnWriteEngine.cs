@@ -48,7 +48,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private VersionTree _tree;
     private ValueLedger _ledger;
     private MutationWriter _writes;
-    private VersionTree _systemTree;
+    private MutationWriter _stagedWrites;
     private MutationWriter _systemWrites;
     private VersionWindow _window;
     private EntryTimelineWriter _timeline;
@@ -104,7 +104,10 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         get
         {
             _writes.Finish();
-            return _writes.LiveKeyBytes + (_writes.LiveKeys * IndexBytesPerKey);
+
+            // The quota leaves room for a second index, as during the installation of a snapshot.
+            return Math.Max(BytesOf(_writes), BytesOf(_stagedWrites));
+            static long BytesOf(MutationWriter keys) => keys.LiveKeyBytes + (keys.LiveKeys * IndexBytesPerKey);
         }
     }
 
@@ -182,7 +185,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     public KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key)
     {
         _writes.Finish();
-        return (space == KeySpace.User ? _tree : _systemTree).Find(key) is { IsTombstone: false } live ? live : null;
+        return WriterOf(space).Tree.Find(key) is { IsTombstone: false } live ? live : null;
     }
 
     public ReadOnlyMemory<byte> BorrowValue(KeyVersion version) =>
@@ -191,17 +194,19 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions)
     {
-        (space == KeySpace.User ? _writes : _systemWrites).WriteNow(new(_id, _timestamp), mutation, revisions);
+        WriterOf(space).WriteNow(new(_id, _timestamp), mutation, revisions);
         _valueBytesSincePublish += mutation.Value.Length;
         _mutationsSincePublish++;
     }
 
     public void Prefetch(ReadOnlySpan<KeyValueMutation> mutations) => _writes.Fetch(mutations);
 
+    public void SwapStaging() => (_writes, _stagedWrites, _tree) = (_stagedWrites, _writes, _stagedWrites.Tree);
+
     public EngineSnapshot CaptureApplied()
     {
         _writes.Finish();
-        return CaptureRoots(_tree.Root, _systemTree.Root);
+        return CaptureRoots(static tree => tree.Root);
     }
 
     /// <inheritdoc/>
@@ -259,7 +264,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
                 return new EngineSnapshot(
                     state.Root, state.Id, state.Timestamp, _values, state.AddressGate, state.VersionGate)
                 {
-                    SystemRoot = state.SystemRoot,
+                    OtherRoots = state.OtherRoots,
                     Metadata = state.Metadata,
                 };
             }
@@ -282,7 +287,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
                 (LogId id, HybridTimestamp at) = state.Timeline.At(timestamp);
                 return new EngineSnapshot(state.Root, id, at, _values, state.AddressGate, state.VersionGate)
                 {
-                    SystemRoot = state.SystemRoot,
+                    OtherRoots = state.OtherRoots,
                 };
             }
         }
@@ -294,7 +299,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         Publish();
 
         _ledger.Pool.Freeze(_id.Index);
-        return CaptureRoots(_tree.Freeze(), _systemTree.Freeze());
+        return CaptureRoots(static tree => tree.Freeze());
     }
 
     /// <inheritdoc/>
@@ -322,7 +327,9 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
             Sequence = _checkpoint.Sequence + 1,
             Id = id,
             Timestamp = _timestamp,
-            LiveKeys = _writes.LiveKeys + _systemWrites.LiveKeys,
+            LiveKeys = _writes.LiveKeys + _systemWrites.LiveKeys + _stagedWrites.LiveKeys,
+            Format = Metadata?.Format ?? _checkpoint.Format,
+            IsSwapped = _writes.Space != KeySpace.User,
             Metadata = Metadata?.Encode() ?? _checkpoint.Metadata,
             Attachment = attachment.ToArray(),
         };
@@ -395,35 +402,37 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     [MemberNotNull(
         nameof(_tree), nameof(_ledger), nameof(_writes), nameof(_window), nameof(_timeline), nameof(_checkpoint))]
-    [MemberNotNull(nameof(_systemTree), nameof(_systemWrites))]
+    [MemberNotNull(nameof(_stagedWrites), nameof(_systemWrites))]
     private void TakeUp(Checkpoint checkpoint, ValueLogRestore restored, DiskSpace space)
     {
         _checkpoint = checkpoint;
         _id = checkpoint.Id;
         _timestamp = checkpoint.Timestamp;
-        (_tree, _systemTree) = (restored.Tree, restored.SystemTree);
+        (int user, int staging) = checkpoint.IsSwapped ? (2, 0) : (0, 2);
+        _tree = restored.Trees[user];
         _ledger = new ValueLedger(_options, SegmentBytes, restored.Landed, _readBack) { Space = space };
         (_liveBytesAtCheckpoint, _lastBatchBytes) = (_ledger.LiveBytes, 0);
-        _window = new VersionWindow(_options.VersionWindow, checkpoint.Timestamp, _tree, _ledger)
-        {
-            SystemTree = _systemTree,
-        };
-        _writes = new(_tree, _ledger, _window, restored.LiveKeys - restored.SystemRows, restored.LiveKeyBytes)
-        {
-            LargestValueBytes = restored.LargestValueBytes,
-        };
-        _systemWrites = new(_systemTree, _ledger, _window, restored.SystemRows, 0) { Space = KeySpace.System };
+        _window = new(_options.VersionWindow, checkpoint.Timestamp, _tree, _ledger) { Trees = restored.Trees };
+        MutationWriter[] writers = restored.CreateWriters(_ledger, _window);
+        (_writes, _systemWrites, _stagedWrites) = (writers[user], writers[1], writers[staging]);
         _timeline = new EntryTimelineWriter();
         _timeline.Append(_id, _timestamp);
     }
 
-    private EngineSnapshot CaptureRoots(TreeNode root, TreeNode systemRoot)
+    private EngineSnapshot CaptureRoots(Func<VersionTree, TreeNode> rootOf)
     {
         // Only the owner shuts gates, and never the newest.
         SnapshotGate gate = _truncation.Gate;
         Invariant.Check(gate.TryEnter(), "the newest gate is open");
-        return new(root, _id, _timestamp, _values, gate, null) { SystemRoot = systemRoot, Metadata = Metadata };
+        return new(rootOf(_tree), _id, _timestamp, _values, gate, versionGate: null)
+        {
+            OtherRoots = (rootOf(_systemWrites.Tree), rootOf(_stagedWrites.Tree)),
+            Metadata = Metadata,
+        };
     }
+
+    private MutationWriter WriterOf(KeySpace space) =>
+        space == KeySpace.User ? _writes : space == KeySpace.System ? _systemWrites : _stagedWrites;
 
     private void CheckIdle()
     {
@@ -475,7 +484,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private PublishedState NewState() => new()
     {
         Root = _tree.Seal(),
-        SystemRoot = _systemTree.Seal(),
+        OtherRoots = (_systemWrites.Tree.Seal(), _stagedWrites.Tree.Seal()),
         Metadata = Metadata,
         Id = _id,
         Timestamp = _timestamp,

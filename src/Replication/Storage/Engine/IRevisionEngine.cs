@@ -42,11 +42,17 @@ internal interface IRevisionEngine : IKeyValueEngine
 
     /// <summary>Opens the applied state for reading. Dispose it before the next write.</summary>
     EngineSnapshot CaptureApplied();
+
+    /// <summary>Exchanges the user keys and the staged keys.</summary>
+    void SwapStaging();
 }
 
 /// <summary>State of the engine's owner. It does not change once the engine has it.</summary>
 internal interface IEngineMetadata
 {
+    /// <summary>Gets the format to write: 2, or 3 if the staging key space may be in use.</summary>
+    int Format { get; }
+
     byte[] Encode();
 }
 
@@ -54,4 +60,8 @@ internal enum KeySpace : byte
 {
     User,
     System,
+
+    /// <summary>A snapshot that is being copied. On disk, this and <see cref="User"/> trade places at each swap.
+    /// </summary>
+    Staging,
 }

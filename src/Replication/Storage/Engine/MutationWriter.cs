@@ -28,6 +28,8 @@ internal sealed class MutationWriter(
 
     public KeySpace Space { get; init; }
 
+    public VersionTree Tree => tree;
+
     public int LargestValueBytes { get; set; }
 
     /// <summary>Gets how many keys there are, as of the last <see cref="Finish"/>.</summary>

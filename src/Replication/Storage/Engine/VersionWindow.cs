@@ -33,8 +33,8 @@ internal sealed class VersionWindow
         PruneFloor = begin;
     }
 
-    /// <summary>Gets the tree of the system key space, which shares the node pool of the other.</summary>
-    public required VersionTree SystemTree { private get; init; }
+    /// <summary>Gets the trees of all key spaces, which share one node pool.</summary>
+    public required VersionTree[] Trees { private get; init; }
 
     /// <summary>Gets the earliest moment that a new snapshot may ask for.</summary>
     public HybridTimestamp Floor { get; private set; }
@@ -143,7 +143,7 @@ internal sealed class VersionWindow
 
         if (version.IsTombstone && !version.IsSuperseded)
         {
-            (version.Space == KeySpace.User ? _tree : SystemTree).Remove(version.Key);
+            Trees[(int)version.Space].Remove(version.Key);
             _ledger.Kill(version);
         }
     }

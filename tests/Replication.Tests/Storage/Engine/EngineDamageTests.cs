@@ -39,7 +39,7 @@ public sealed class EngineDamageTests
         using (IFile file = disk.Open(path, FileOpenMode.Existing))
         {
             file.Read(0, bytes);
-            BinaryPrimitives.WriteUInt32LittleEndian(bytes, CheckpointForm.RevisionsVersion + 1);
+            BinaryPrimitives.WriteUInt32LittleEndian(bytes, CheckpointForm.LinksVersion + 1);
             uint sum = ~Crc32C.Append(Crc32C.Append(~0u, bytes.AsSpan(0, 4)), bytes.AsSpan(8));
             BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(4), sum);
             file.Write(0, bytes);
@@ -47,7 +47,7 @@ public sealed class EngineDamageTests
 
         string message = Assert.Throws<DataDirectoryException>(() => Open(disk)).Message;
 
-        Assert.StartsWith($"{path} has format version 3; this release reads versions up to 2.", message,
+        Assert.StartsWith($"{path} has format version 4; this release reads versions up to 3.", message,
             StringComparison.Ordinal);
     }
 

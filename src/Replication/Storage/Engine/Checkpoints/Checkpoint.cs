@@ -36,6 +36,11 @@ internal sealed record Checkpoint
 
     /// <summary>Gets the encoded <see cref="IEngineMetadata"/>; empty in format 1.</summary>
     public ReadOnlyMemory<byte> Metadata { get; init; }
+
+    public int Format { get; init; } = 1;
+
+    /// <summary>Gets whether the records of the user and staging key spaces have traded places.</summary>
+    public bool IsSwapped { get; init; }
 }
 
 /// <summary>A part of the value log.</summary>

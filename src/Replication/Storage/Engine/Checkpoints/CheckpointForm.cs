@@ -7,7 +7,7 @@ using Replication.Storage.Records;
 namespace Replication.Storage.Engine.Checkpoints;
 
 /// <summary>The bytes of a checkpoint file: format version (4 bytes), CRC-32C of the other bytes (4), fixed fields,
-/// void ranges, attachment, and in format 2 the metadata.</summary>
+/// void ranges, attachment, from format 2 the metadata, and in format 3 the swap flag (1).</summary>
 internal static class CheckpointForm
 {
     /// <summary>The format of the file and of the records in the value log.</summary>
@@ -16,6 +16,9 @@ internal static class CheckpointForm
     /// <summary>The format of a store with revisions.</summary>
     public const uint RevisionsVersion = 2;
 
+    /// <summary>The format of a group with links.</summary>
+    public const uint LinksVersion = 3;
+
     private const int SumOffset = 4;
     private const int BodyOffset = 8;
     private const int FixedBytes = BodyOffset + (7 * sizeof(long)) + (2 * sizeof(int));
@@ -23,8 +26,9 @@ internal static class CheckpointForm
     public static byte[] Write(Checkpoint checkpoint)
     {
         byte[] file = new byte[FixedBytes + (checkpoint.Voids.Count * 2 * sizeof(long)) + checkpoint.Attachment.Length
-            + checkpoint.Metadata.Length];
-        BinaryPrimitives.WriteUInt32LittleEndian(file, checkpoint.Metadata.IsEmpty ? FormatVersion : RevisionsVersion);
+            + checkpoint.Metadata.Length + (checkpoint.Format == LinksVersion ? 1 : 0)];
+        file[^1] = checkpoint.IsSwapped ? (byte)1 : (byte)0;
+        BinaryPrimitives.WriteInt32LittleEndian(file, checkpoint.Format);
         long[] numbers =
         [
             checkpoint.Sequence, checkpoint.Id.Term.Value, checkpoint.Id.Index.Value, checkpoint.Timestamp.Value,
@@ -66,10 +70,10 @@ internal static class CheckpointForm
         }
 
         uint format = BinaryPrimitives.ReadUInt32LittleEndian(file);
-        if (format is not (FormatVersion or RevisionsVersion))
+        if (format is < FormatVersion or > LinksVersion)
         {
             throw new DataDirectoryException(
-                $"{path} has format version {format}; this release reads versions up to {RevisionsVersion}. Use the "
+                $"{path} has format version {format}; this release reads versions up to {LinksVersion}. Use the "
                 + "release that wrote it, or a later one.");
         }
 
@@ -103,7 +107,9 @@ internal static class CheckpointForm
         {
             Voids = ranges,
             Attachment = rest[..attachment].ToArray(),
-            Metadata = rest[attachment..].ToArray(),
+            Metadata = rest[attachment..^(format == LinksVersion ? 1 : 0)].ToArray(),
+            Format = (int)format,
+            IsSwapped = format == LinksVersion && rest[^1] != 0,
         };
     }
 

@@ -49,6 +49,7 @@ internal sealed class StateInstallation(
             EndAddress = long.MaxValue,
             Attachment = attachment.ToArray(),
             Metadata = Metadata?.Encode(),
+            Format = Metadata?.Format ?? 1,
         };
         State = new ValueLogRestore(draft, directory);
         (FirstAddress, long end, long last) = values.Write(records, State);

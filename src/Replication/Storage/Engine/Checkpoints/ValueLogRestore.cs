@@ -23,19 +23,16 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
     /// <summary>Gets the keys with their values.</summary>
     public VersionTree Tree { get; } = new();
 
-    /// <summary>Gets the rows of the system key space.</summary>
-    public VersionTree SystemTree => field ??= new() { Nodes = Tree.Nodes };
+    /// <summary>Gets the tree of each key space.</summary>
+    public VersionTree[] Trees => field ??= [Tree, new() { Nodes = Tree.Nodes }, new() { Nodes = Tree.Nodes }];
 
-    /// <summary>Gets how many of <see cref="LiveKeys"/> are system rows.</summary>
-    public long SystemRows { get; private set; }
+    /// <summary>Gets the number and total length of the keys in each key space.</summary>
+    public (long Keys, long Bytes)[] Sizes { get; } = new (long, long)[3];
 
     public int LargestValueBytes { get; private set; }
 
     /// <summary>Gets how many keys there are.</summary>
     public long LiveKeys { get; private set; }
-
-    /// <summary>Gets the total length of the user keys.</summary>
-    public long LiveKeyBytes { get; private set; }
 
     /// <summary>Gets whether the log holds records that the checkpoint doesn't.</summary>
     public bool HasRecordsBeyond { get; private set; }
@@ -104,6 +101,16 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
                 + StorageCorruptedException.WhatToDo);
         }
     }
+
+    /// <summary>Creates the writer of each key space.</summary>
+    public MutationWriter[] CreateWriters(ValueLedger ledger, VersionWindow window) =>
+    [
+        .. Sizes.Select((size, at) => new MutationWriter(Trees[at], ledger, window, size.Keys, size.Bytes)
+        {
+            Space = (KeySpace)at,
+            LargestValueBytes = LargestValueBytes,
+        }),
+    ];
 
     /// <summary>Takes in what was visited last.</summary>
     public void TakeRest()
@@ -194,13 +201,13 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
         return slot;
     }
 
-    private VersionTree TreeOf(KeySpace space) => space == KeySpace.User ? Tree : SystemTree;
+    private VersionTree TreeOf(KeySpace space) => Trees[(int)space];
 
     private void Count(KeySpace space, int keyBytes, int change)
     {
         LiveKeys += change;
-        SystemRows += space == KeySpace.System ? change : 0;
-        LiveKeyBytes += space == KeySpace.User ? change * keyBytes : 0;
+        Sizes[(int)space].Keys += change;
+        Sizes[(int)space].Bytes += change * keyBytes;
     }
 
     private void Remove(KeySpace space, ReadOnlySpan<byte> key)

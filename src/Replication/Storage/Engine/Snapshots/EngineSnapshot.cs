@@ -40,7 +40,7 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
     /// <inheritdoc/>
     public HybridTimestamp Timestamp { get; }
 
-    public required TreeNode SystemRoot { private get; init; }
+    public required (TreeNode System, TreeNode Staging) OtherRoots { private get; init; }
 
     public IEngineMetadata? Metadata { get; init; }
 
@@ -67,7 +67,7 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
     /// <summary>Reads a key that this snapshot found, from disk if needed.</summary>
     public KeyValueRecord RecordOf(KeyVersion version)
     {
-        bool isKept = _versionGate is not null && version.Space == KeySpace.User;
+        bool isKept = _versionGate is not null && version.Space != KeySpace.System;
         _values.TryRead(version, out KeyValueRecord record, isKept);
         return record;
     }
@@ -105,7 +105,8 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
         }
     }
 
-    private TreeNode RootOf(KeySpace space) => space == KeySpace.User ? _root : SystemRoot;
+    private TreeNode RootOf(KeySpace space) =>
+        space == KeySpace.User ? _root : space == KeySpace.System ? OtherRoots.System : OtherRoots.Staging;
 
     private TreeCursor CursorBefore(ReadOnlySpan<byte> from)
     {

@@ -10,7 +10,7 @@ internal sealed class PublishedState
     /// <summary>Gets the tree.</summary>
     public required TreeNode Root { get; init; }
 
-    public required TreeNode SystemRoot { get; init; }
+    public required (TreeNode System, TreeNode Staging) OtherRoots { get; init; }
 
     public required IEngineMetadata? Metadata { get; init; }
 

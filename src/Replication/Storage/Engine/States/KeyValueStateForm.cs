@@ -17,11 +17,12 @@ internal enum KeyValueStateKind
 /// version, kind, timestamp), then the keys in order (lengths of key and value, version, timestamp, key, value), then a
 /// length of zero.</summary>
 /// <remarks>Numbers are little-endian. The snapshot file checks the bytes. Format 2 has the metadata (length,
-/// bytes) after the header, revisions before each key, and the system rows as a second list of keys.</remarks>
+/// bytes) after the header, revisions before each key, and the system rows as a second list of keys. Format 3 adds the
+/// staged keys as a third.</remarks>
 internal static class KeyValueStateForm
 {
     public const int Version = 1;
-    public const int RevisionsVersion = 2;
+    public const int LinksVersion = 3;
     public const int HeaderBytes = 24;
     public const int RecordHeadBytes = 24;
 
@@ -39,8 +40,9 @@ internal static class KeyValueStateForm
     {
         Span<byte> head = stackalloc byte[HeaderBytes];
         byte[]? metadata = (state as EngineSnapshot)?.Metadata?.Encode();
+        int version = (state as EngineSnapshot)?.Metadata?.Format ?? Version;
         Mark.CopyTo(head);
-        BinaryPrimitives.WriteInt32LittleEndian(head[8..], metadata is null ? Version : RevisionsVersion);
+        BinaryPrimitives.WriteInt32LittleEndian(head[8..], version);
         BinaryPrimitives.WriteInt32LittleEndian(head[12..], (int)kind);
         BinaryPrimitives.WriteInt64LittleEndian(head[16..], state.Timestamp.Value);
         destination.Write(head);
@@ -54,7 +56,7 @@ internal static class KeyValueStateForm
         destination.Write(head[..sizeof(int)]);
         destination.Write(metadata);
         var spaces = (EngineSnapshot)state;
-        foreach (KeySpace space in Enum.GetValues<KeySpace>())
+        foreach (KeySpace space in Enum.GetValues<KeySpace>()[..version])
         {
             WriteRecords(destination, spaces.Versions(space, default, default).Select(spaces.RecordOf), true);
         }

@@ -12,6 +12,7 @@ internal sealed class KeyValueStateReader
     private readonly Stream _source;
     private readonly string _path;
     private readonly LogId _id;
+    private readonly KeySpace[] _spaces;
     private long _offset;
 
     /// <summary>Reads the header.</summary>
@@ -34,11 +35,11 @@ internal sealed class KeyValueStateReader
         }
 
         int version = BinaryPrimitives.ReadInt32LittleEndian(header[8..]);
-        if (version is not (KeyValueStateForm.Version or KeyValueStateForm.RevisionsVersion))
+        if (version is < KeyValueStateForm.Version or > KeyValueStateForm.LinksVersion)
         {
             throw new NewerFormatException(
                 $"{path} holds a state of format {version}; this release supports formats up to "
-                + $"{KeyValueStateForm.RevisionsVersion}. Upgrade this node.");
+                + $"{KeyValueStateForm.LinksVersion}. Upgrade this node.");
         }
 
         var found = (KeyValueStateKind)BinaryPrimitives.ReadInt32LittleEndian(header[12..]);
@@ -48,7 +49,8 @@ internal sealed class KeyValueStateReader
         }
 
         Timestamp = new HybridTimestamp(BinaryPrimitives.ReadInt64LittleEndian(header[16..]));
-        if (version == KeyValueStateForm.RevisionsVersion)
+        _spaces = Enum.GetValues<KeySpace>()[..version];
+        if (version > KeyValueStateForm.Version)
         {
             Fill(header[..sizeof(int)]);
             Metadata = BinaryPrimitives.ReadInt32LittleEndian(header) is > 0 and <= KeyValueStateForm.PartBytesMax
@@ -65,9 +67,7 @@ internal sealed class KeyValueStateReader
 
     /// <summary>Reads the keys, up to the end of the file; the bytes of each are valid until the next one.</summary>
     /// <exception cref="StorageCorruptedException">What is next can't be.</exception>
-    public IEnumerable<KeyValueRecord> Records() => Metadata is null
-        ? Records(KeySpace.User, isLast: true)
-        : Records(KeySpace.User, isLast: false).Concat(Records(KeySpace.System, isLast: true));
+    public IEnumerable<KeyValueRecord> Records() => _spaces.SelectMany(space => Records(space, space == _spaces[^1]));
 
     private IEnumerable<KeyValueRecord> Records(KeySpace space, bool isLast)
     {

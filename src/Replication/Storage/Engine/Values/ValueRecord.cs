@@ -6,7 +6,7 @@ using Replication.Storage.Engine.Tree;
 namespace Replication.Storage.Engine.Values;
 
 /// <summary>The form of a version in the value log: kind (1 byte), length of the key (4), index (8), timestamp (8),
-/// the key, the value. Format 2 adds two flags to the kind: system key space, and revisions (32) before the key.
+/// the key, the value. Format 2 adds bits to the kind: revisions (32) before the key, and the key space.
 /// </summary>
 /// <remarks>Little-endian. The record log frames and checks it. The format version stands in the checkpoint.</remarks>
 /// <param name="IsTombstone">Whether the key was deleted.</param>
@@ -24,7 +24,7 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
     private const byte Put = 1;
     private const byte Tombstone = 2;
     private const byte HasRevisions = 4;
-    private const byte InSystemSpace = 8;
+    private const int SpaceShift = 3;
 
     public KeySpace Space { get; init; }
 
@@ -64,7 +64,8 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
     public static bool TryRead(ReadOnlySpan<byte> payload, out ValueRecord record)
     {
         record = default;
-        if (payload.Length < HeaderBytes || (payload[0] & ~(HasRevisions | InSystemSpace)) is not (Put or Tombstone)
+        if (payload.Length < HeaderBytes || (payload[0] & (Put | Tombstone)) is not (Put or Tombstone)
+            || (KeySpace)(payload[0] >> SpaceShift) > KeySpace.Staging
             || ((payload[0] & HasRevisions) != 0 && payload.Length < HeaderBytes + KeyRevisions.Bytes))
         {
             return false;
@@ -77,7 +78,7 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
             new HybridTimestamp(BinaryPrimitives.ReadInt64LittleEndian(payload[13..])));
         record = record with
         {
-            Space = (payload[0] & InSystemSpace) != 0 ? KeySpace.System : KeySpace.User,
+            Space = (KeySpace)(payload[0] >> SpaceShift),
             Revisions = (payload[0] & HasRevisions) != 0 ? KeyRevisions.Read(payload[HeaderBytes..]) : default,
         };
         long keyEnd = record.KeyAt + (long)record.KeyBytes;
@@ -98,7 +99,7 @@ internal readonly record struct ValueRecord(bool IsTombstone, int KeyBytes, LogI
 
     private int WriteHead(ReadOnlySpan<byte> key, Span<byte> destination)
     {
-        destination[0] = (byte)((IsTombstone ? Tombstone : Put) | (Space == KeySpace.System ? InSystemSpace : 0));
+        destination[0] = (byte)((IsTombstone ? Tombstone : Put) | ((int)Space << SpaceShift));
         if (!Revisions.IsEmpty)
         {
             destination[0] |= HasRevisions;

@@ -1,4 +1,4 @@
-namespace Replication.Log.Shell;
+namespace Replication.Groups.Shell;
 
 /// <summary>Wakes whoever waits for new applied state. Nobody waits most of the time: then raising it costs one
 /// exchange.</summary>

@@ -1,0 +1,16 @@
+using Microsoft.Extensions.Logging;
+
+namespace Replication.Diagnostics;
+
+/// <summary>Log events of links between clusters, 5000 to 5099.</summary>
+internal static partial class LinkEvents
+{
+    [LoggerMessage(5001, LogLevel.Information, "Group {GroupName}: this cluster's role is {Role} in epoch {Epoch}.")]
+    public static partial void GeoRoleIs(this ILogger logger, string groupName, string role, long epoch);
+
+    [LoggerMessage(5002, LogLevel.Warning, "Group {GroupName}: a link operation failed. {Reason}")]
+    public static partial void LinkFails(this ILogger logger, string groupName, string reason);
+
+    [LoggerMessage(5003, LogLevel.Information, "Group {GroupName}: link {Link} is copying a snapshot.")]
+    public static partial void LinkSeeds(this ILogger logger, string groupName, string link);
+}

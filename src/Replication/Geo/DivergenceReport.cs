@@ -1,0 +1,23 @@
+using Replication.Primitives;
+
+namespace Replication.Geo;
+
+/// <summary>The writes that a former primary committed and its successor never received.</summary>
+/// <param name="Id">The report's number in its cluster.</param>
+/// <param name="Link">The link over which the cluster failed back.</param>
+/// <param name="FirstRevision">The first lost revision or log position.</param>
+/// <param name="LastRevision">The last one.</param>
+/// <param name="Changes">How many changes the report lists.</param>
+/// <param name="IsComplete">Whether it lists every change. If the history had been compacted, it lists only the final
+/// state of each affected key.</param>
+public sealed record DivergenceReport(
+    long Id, string Link, long FirstRevision, long LastRevision, long Changes, bool IsComplete);
+
+/// <summary>A change in a <see cref="DivergenceReport"/>.</summary>
+/// <param name="Revision">Its revision or log position; 0 for a delete in an incomplete report.</param>
+/// <param name="Timestamp">Its log time; 0 if unknown.</param>
+/// <param name="Key">The key; empty for a log.</param>
+/// <param name="Value">The value or record.</param>
+/// <param name="IsDelete">Whether the key was deleted.</param>
+public readonly record struct DivergentChange(
+    long Revision, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsDelete);

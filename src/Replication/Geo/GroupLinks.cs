@@ -1,0 +1,91 @@
+using System.Runtime.CompilerServices;
+using Replication.Errors;
+using Replication.Geo.State;
+
+namespace Replication.Geo;
+
+/// <summary>Manages the links of one store or log in one cluster, embedded or remote. Thread-safe.</summary>
+/// <remarks>Methods throw <see cref="LinkException"/>, or <see cref="QuorumUnavailableException"/> if this cluster has
+/// no majority. Each can be repeated after a failure or a cancellation.</remarks>
+public sealed class GroupLinks
+{
+    private readonly Func<ReadOnlyMemory<byte>, CancellationToken, ValueTask<ReadOnlyMemory<byte>>> _call;
+
+    internal GroupLinks(Func<ReadOnlyMemory<byte>, CancellationToken, ValueTask<ReadOnlyMemory<byte>>> call) =>
+        _call = call;
+
+    /// <summary>Makes this cluster's empty group a standby. It then copies the source in the background.</summary>
+    public Task CreateAsync(LinkDefinition link, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(link);
+        LinkChecks.Validate(link);
+        return CallAsync(new(LinkCall.Create, link.Name) { Definition = link }, cancellationToken);
+    }
+
+    /// <summary>Gets one node's view. It needs neither a majority nor the other cluster.</summary>
+    public async Task<GeoStatus> GetStatusAsync(CancellationToken cancellationToken = default) =>
+        (await CallAsync(new(LinkCall.Status, ""), cancellationToken).ConfigureAwait(false)).Status!;
+
+    /// <summary>Stops copying and automatic failover. Call it on either cluster.</summary>
+    public Task PauseAsync(string link, CancellationToken cancellationToken = default) =>
+        CallAsync(new(LinkCall.Pause, link), cancellationToken);
+
+    /// <summary>Continues a paused link. Call it on either cluster.</summary>
+    public Task ResumeAsync(string link, CancellationToken cancellationToken = default) =>
+        CallAsync(new(LinkCall.Resume, link), cancellationToken);
+
+    /// <summary>Makes this standby the primary without losing a write, and reverses the link. Does nothing on a
+    /// primary.</summary>
+    public async Task<Promotion> SwitchoverAsync(string link, CancellationToken cancellationToken = default) =>
+        (await CallAsync(new(LinkCall.Switchover, link), cancellationToken).ConfigureAwait(false)).Promotion!;
+
+    /// <summary>Makes this cluster the primary without the other one. Writes that it has not received are lost, and
+    /// appear in the other cluster's divergence report at failback. Does nothing on a primary.</summary>
+    public async Task<Promotion> FailoverAsync(string link, CancellationToken cancellationToken = default) =>
+        (await CallAsync(new(LinkCall.Failover, link), cancellationToken).ConfigureAwait(false)).Promotion!;
+
+    /// <summary>Makes this former primary a standby, and waits until it is one. Its lost writes are saved in a report
+    /// and then discarded. The failback continues if the wait is canceled.</summary>
+    /// <returns>The report; null if nothing was lost.</returns>
+    public async Task<DivergenceReport?> FailbackAsync(string link, CancellationToken cancellationToken = default)
+    {
+        LinkMessage reply;
+        do
+        {
+            reply = await CallAsync(new(LinkCall.Failback, link), cancellationToken).ConfigureAwait(false);
+        }
+        while (!reply.IsDone);
+        return reply.Report;
+    }
+
+    /// <summary>Lists the changes of one of this cluster's <see cref="GeoStatus.Reports"/>.</summary>
+    public async IAsyncEnumerable<DivergentChange> ReadDivergenceAsync(
+        long reportId, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        LinkMessage request = new(LinkCall.ReadReport, "") { Number = reportId };
+        while (await CallAsync(request, cancellationToken).ConfigureAwait(false) is { IsDone: false } page)
+        {
+            foreach (ShippedChange change in ShippedChange.Decode(page.Payload)!)
+            {
+                yield return new(change.Revision, change.Timestamp, change.Key, change.Value, change.IsDelete);
+            }
+
+            request = request with { Row = request.Row + 1 };
+        }
+    }
+
+    /// <summary>Permanently deletes a divergence report.</summary>
+    public Task DeleteDivergenceAsync(long reportId, CancellationToken cancellationToken = default) =>
+        CallAsync(new(LinkCall.DeleteReport, "") { Number = reportId }, cancellationToken);
+
+    /// <summary>Removes a link from this cluster. A standby keeps its data and becomes an independent, writable group,
+    /// and also removes the link from the primary if it can reach it.</summary>
+    public Task DeleteAsync(string link, CancellationToken cancellationToken = default) =>
+        CallAsync(new(LinkCall.Delete, link), cancellationToken);
+
+    private async Task<LinkMessage> CallAsync(LinkMessage request, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(request.Link, "link");
+        return LinkMessage.DecodeReply(await _call(request.Encode(), cancellationToken).ConfigureAwait(false));
+    }
+}

@@ -1,0 +1,24 @@
+namespace Replication.Geo;
+
+/// <summary>An active-passive link. It copies a store or log to the group of the same name in another cluster.
+/// </summary>
+/// <param name="Name">1 to 64 letters, digits, '-', '_' or '.'; unique among the links of the source's group.</param>
+/// <param name="Source">The cluster that is the primary at first.</param>
+public sealed record LinkDefinition(string Name, ClusterAddress Source)
+{
+    /// <summary>Gets where the source reaches the standby. The default is the standby's member addresses.</summary>
+    public ClusterAddress? Target { get; init; }
+
+    /// <summary>Gets the prefix of the keys to copy; empty for all. A partial standby cannot be promoted.</summary>
+    public ReadOnlyMemory<byte> Prefix { get; init; }
+
+    /// <summary>Gets the arbiter for automatic failover; null for none.</summary>
+    public LinkArbiter? Arbiter { get; init; }
+}
+
+/// <summary>A store in a third cluster, in which the primary holds a lease. The primary stops before the lease ends,
+/// and the standby promotes itself afterwards.</summary>
+/// <param name="Cluster">The third cluster.</param>
+/// <param name="Store">The store. Each link uses two keys below <c>replication/arbiter/</c>.</param>
+/// <param name="LeaseDuration">From 1 s to 1 hour. An outage of the arbiter this long stops writes.</param>
+public sealed record LinkArbiter(ClusterAddress Cluster, string Store, TimeSpan LeaseDuration);

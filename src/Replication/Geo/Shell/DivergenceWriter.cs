@@ -1,0 +1,63 @@
+using Replication.Geo.State;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Saves the changes after a cut as the rows of one divergence report.</summary>
+internal sealed class DivergenceWriter(LinkedReplica replica, CopyPipeline pipeline, long id)
+{
+    private readonly List<ShippedChange> _row = [];
+    private long _rows;
+    private long _bytes;
+
+    public async Task<DivergenceReport> WriteAsync(Link link, long cut)
+    {
+        // An interrupted attempt may have left rows.
+        await pipeline.SendAsync(pipeline.Command(LinkStep.DeleteReport) with { Number = id }).ConfigureAwait(false);
+        using EngineSnapshot state = replica.Capture();
+        long last = ((GroupHead)state.Metadata!).Revision;
+        bool isComplete = replica.Data.ReadChanges(state, cut, [], maxBytes: 1) is not null;
+        long count = 0;
+        foreach (var change in isComplete ? Changes(state, cut, last) : replica.Data.ReadDifferences(state, cut))
+        {
+            if (_bytes + change.Bytes > replica.BatchBytes)
+            {
+                await FlushAsync().ConfigureAwait(false);
+            }
+
+            _row.Add(change);
+            _bytes += change.Bytes;
+            count++;
+        }
+
+        await FlushAsync().ConfigureAwait(false);
+        return new DivergenceReport(id, link.Name, cut + 1, last, count, isComplete);
+    }
+
+    private IEnumerable<ShippedChange> Changes(EngineSnapshot state, long after, long last)
+    {
+        while (after < last)
+        {
+            (List<ShippedChange> changes, after, _) =
+                replica.Data.ReadChanges(state, after, [], replica.BatchBytes)!.Value;
+            foreach (ShippedChange change in changes)
+            {
+                yield return change;
+            }
+        }
+    }
+
+    private async Task FlushAsync()
+    {
+        if (_row.Count > 0)
+        {
+            await pipeline.SendAsync(pipeline.Command(LinkStep.AddReportRow) with
+            {
+                Number = LinkMachine.ReportRowOf(id, _rows++),
+                Payload = ShippedChange.Encode(_row),
+            }).ConfigureAwait(false);
+            _row.Clear();
+            _bytes = 0;
+        }
+    }
+}

@@ -1,0 +1,48 @@
+using Microsoft.Extensions.Logging;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Carries link messages to a group in another cluster, preferably to its leader.</summary>
+/// <remarks>Every request may be repeated. A call fails with a <see cref="ReplicationException"/> if no node responds
+/// within a few seconds; a server responds within about one. A stream has a message at least every second, and fails
+/// if it stalls. Messages can be as large as a revision.</remarks>
+internal interface ILinkTransport
+{
+    ValueTask<ReadOnlyMemory<byte>> CallAsync(
+        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken);
+
+    IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
+        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken);
+}
+
+/// <summary>Who sent a link message, as the transport has authenticated it.</summary>
+/// <param name="IsOperator">Whether it may do everything: an operator, a member, or anyone without TLS.</param>
+/// <param name="Cluster">The cluster whose node it is; null if it is no node.</param>
+internal readonly record struct LinkCaller(bool IsOperator, Guid? Cluster = null);
+
+/// <summary>What links need from their node.</summary>
+/// <param name="ClusterId">This cluster.</param>
+/// <param name="Transport">Reaches other clusters; null if the node cannot.</param>
+/// <param name="Entropy">Random bits, different for each node and start.</param>
+/// <param name="Logger">The log.</param>
+internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport, long Entropy, ILogger Logger)
+{
+    /// <summary>The first peer protocol version whose nodes can apply link commands.</summary>
+    public const int ProtocolVersion = 4;
+
+    public Func<NodeId, int> ProtocolVersionOf { get; init; } = _ => ProtocolVersion;
+
+    /// <summary>Gets what starts a background loop outside the current step.</summary>
+    public Func<Func<Task>, Task> Spawn { get; init; } = Task.Run;
+
+    public KeyValueLimits Limits { get; init; } = new();
+
+    public double ClockDrift { get; init; } = 0.1;
+
+    public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
+    public TimeSpan ReadTimeout { get; init; } = TimeSpan.FromSeconds(5);
+}

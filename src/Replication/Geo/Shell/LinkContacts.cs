@@ -1,0 +1,116 @@
+using System.Collections.Concurrent;
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Talks to the other ends of a group's links, and remembers what they said. Thread-safe.</summary>
+internal sealed class LinkContacts(LinkedReplica replica)
+{
+    private readonly ConcurrentDictionary<long, Contact> _contacts = new(concurrencyLevel: 1, capacity: 0);
+
+    public RecoveryPoint RecoveryPoint { get; } = new(replica);
+
+    private ILinkTransport Transport => replica.Environment.Transport ?? throw new LinkException(
+        LinkError.Incompatible, "This node's transport cannot reach other clusters. Links need the gRPC transport.");
+
+    public PeerState OwnState(Link link) => replica.Read((state, head) =>
+        new PeerState(head.Geo.Role, head.Geo.Epoch, LinkedReplica.PositionOf(state, head))
+        {
+            Ships = LinkRules.Ships(head.Geo, link),
+            IsCurrent = LinkRules.Ships(head.Geo, link)
+                && (!head.IsPrimary || replica.Guard.HasLease(head.Geo, replica.Group.Now)),
+            Needs = head.Progress.Seed?.At.Revision
+                ?? (head is { Geo.Role: GeoRole.Standby, HasData: true } ? head.Revision : null),
+            Primary = head.Geo.Source?.Peer,
+            Rpo = RecoveryPoint.Age,
+            IsPaused = link.IsPaused,
+        });
+
+    /// <summary>Calls a cluster, with or without a link to it.</summary>
+    public async ValueTask<LinkMessage> CallAsync(
+        ClusterAddress cluster, string group, LinkMessage request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return LinkMessage.DecodeReply(await Transport
+                .CallAsync(cluster, group, Addressed(request, cluster), cancellationToken).ConfigureAwait(false));
+        }
+        catch (ReplicationException error) when (error is not LinkException)
+        {
+            throw new LinkException(LinkError.Unavailable, $"Cannot reach '{group}' at {cluster}: {error.Message}");
+        }
+    }
+
+    /// <summary>Calls the other end of a link, and acts on the state in its reply.</summary>
+    public async ValueTask<LinkMessage> CallAsync(Link link, LinkMessage request, CancellationToken cancellationToken)
+    {
+        Instant sentAt = replica.Group.Now;
+        LinkMessage reply = await CallAsync(link.Peer, replica.Group.Name, Signed(request, link), cancellationToken)
+            .ConfigureAwait(false);
+        if (reply.Sender is { } peer)
+        {
+            _contacts[link.Id] = new Contact(sentAt, peer, peer.Rpo, sentAt);
+            await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
+            if (peer.IsCurrent && peer.Epoch >= replica.State.Epoch)
+            {
+                RecoveryPoint.Add(sentAt, peer.Position.Point);
+            }
+        }
+
+        return reply;
+    }
+
+    public async ValueTask<PeerState> ProbeAsync(Link link, CancellationToken cancellationToken, long timestamp = 0) =>
+        (await CallAsync(link, new(LinkCall.Probe, link.Name) { Number = timestamp }, cancellationToken)
+            .ConfigureAwait(false)).Sender!;
+
+    public IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
+        Link link, LinkMessage request, CancellationToken cancellationToken) => Transport.StreamAsync(
+        link.Peer, replica.Group.Name, Addressed(Signed(request, link), link.Peer), cancellationToken);
+
+    /// <summary>Acts on the state in a request. Its recovery point is ignored, because its age is unknown.</summary>
+    public ValueTask ReceivedAsync(Link link, PeerState peer, CancellationToken cancellationToken)
+    {
+        Contact? last = _contacts.GetValueOrDefault(link.Id);
+        _contacts[link.Id] = new Contact(replica.Group.Now, peer, last?.Rpo, last?.RpoAt ?? default);
+        return ObserveAsync(link, peer, cancellationToken);
+    }
+
+    public LinkStatus StatusOf(Link link, GroupHead head)
+    {
+        Contact? last = _contacts.GetValueOrDefault(link.Id);
+        bool isSource = link.Name == head.Geo.SourceName;
+        long? lag = head.Geo.Role == GeoRole.Standby
+            ? (isSource && head.HasData ? last?.Peer.Position.Revision - head.Revision : null)
+            : head.Revision - last?.Peer.Needs;
+        return new LinkStatus(link.Name, link.Peer)
+        {
+            PeerRole = last?.Peer.Role,
+            Prefix = link.Prefix,
+            Arbiter = link.Arbiter,
+            IsPaused = isSource ? link.IsPaused : last?.Peer.IsPaused == true,
+            Lag = lag < 0 ? 0 : lag,
+            Rpo = isSource ? RecoveryPoint.Age : last?.Rpo + replica.Since(last?.RpoAt ?? default),
+            SinceContact = replica.Group.Now - last?.At,
+        };
+    }
+
+    private ValueTask ObserveAsync(Link link, PeerState peer, CancellationToken cancellationToken) =>
+        replica.ChangeAsync(
+            state =>
+                state.Find(link.Name)?.Id == link.Id ? LinkRules.Observe(state, replica.Position, link, peer) : null,
+            cancellationToken);
+
+    private LinkMessage Signed(LinkMessage request, Link link) =>
+        request with { LinkId = link.Id, Sender = OwnState(link) };
+
+    private byte[] Addressed(LinkMessage request, ClusterAddress cluster) => (request with
+    {
+        From = replica.Environment.ClusterId,
+        To = cluster.ClusterId == Guid.Empty ? null : cluster.ClusterId,
+    }).Encode();
+
+    private sealed record Contact(Instant At, PeerState Peer, TimeSpan? Rpo, Instant RpoAt);
+}

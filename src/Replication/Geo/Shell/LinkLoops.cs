@@ -1,0 +1,142 @@
+using System.Collections.Concurrent;
+using Replication.Diagnostics;
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>The background work of a linked group on one node: probing, copying, and the arbiter's lease.</summary>
+internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, ArbiterLease arbiter, RoleChanges roles)
+{
+    private const int RenewalsPerLease = 5;
+
+    private static readonly TimeSpan Fast = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan Retry = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan Slow = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+
+    private readonly ConcurrentDictionary<(long Link, Job Job), string> _errors = new(1, 0);
+    private (GeoRole, long) _logged;
+    private Instant _warnAt;
+
+    private enum Job
+    {
+        Probe,
+        Copy,
+        Arbiter,
+    }
+
+    public string? ProbeErrorOf(Link link) => _errors.GetValueOrDefault((link.Id, Job.Probe));
+
+    public string? ErrorOf(Link link) => _errors.GetValueOrDefault((link.Id, Job.Arbiter))
+        ?? ProbeErrorOf(link)
+        ?? (link.Name == replica.State.SourceName && replica.IsLeader && !link.IsPaused
+            ? _errors.GetValueOrDefault((link.Id, Job.Copy))
+            : null);
+
+    public Task RunAsync(CancellationToken stop) =>
+        Task.WhenAll(RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop), RepeatAsync(ArbitrateAsync, stop));
+
+    // Runs a job again after the delay that it returns, or as soon as the state changes.
+    private async Task RepeatAsync(Func<GeoState, CancellationToken, Task<TimeSpan>> job, CancellationToken stop)
+    {
+        try
+        {
+            while (true)
+            {
+                stop.ThrowIfCancellationRequested();
+                replica.Group.ThrowIfStopped();
+                Task changed = replica.StateChanged.Next();
+                GeoState state = replica.State;
+                TimeSpan delay = await job(state, stop).ConfigureAwait(false);
+                Instant next = replica.Group.Now + delay;
+                while (replica.State.Version == state.Version && next - replica.Group.Now is { Ticks: > 0 } left)
+                {
+                    await replica.Group.WaitAsync(changed, left, stop).ConfigureAwait(false);
+                    changed = replica.StateChanged.Next();
+                }
+            }
+        }
+        catch (Exception error) when (
+            error is OperationCanceledException or ObjectDisposedException or ReplicationException)
+        {
+            // Jobs catch their own failures, so the group has stopped.
+        }
+    }
+
+    private async Task<TimeSpan> ProbeAsync(GeoState state, CancellationToken stop)
+    {
+        if (_logged != (state.Role, state.Epoch))
+        {
+            _logged = (state.Role, state.Epoch);
+            replica.Environment.Logger.GeoRoleIs(replica.Group.Name, state.Role.ToString(), state.Epoch);
+        }
+
+        // An edge can neither replace the primary nor always be dialed.
+        IEnumerable<Link> links = state.Source is { } source ? [source] : state.Links.Where(link => link.IsWhole);
+        bool[] reached = await Task.WhenAll(links.Select(link => TryAsync(link, Job.Probe, async () =>
+        {
+            PeerState peer = await contacts.ProbeAsync(link, stop).ConfigureAwait(false);
+            if (replica.IsLeader)
+            {
+                await roles.FinishSwitchoverAsync(link, peer, stop).ConfigureAwait(false);
+            }
+        }, stop))).ConfigureAwait(false);
+        return state.Role == GeoRole.Standby && reached is [true] && replica.IsLeader ? Retry : Slow;
+    }
+
+    private async Task<TimeSpan> CopyAsync(GeoState state, CancellationToken stop)
+    {
+        LinkPuller puller = new(replica, contacts, () => _errors.TryRemove((state.Source?.Id ?? 0, Job.Copy), out _));
+        return !puller.HasWork ? (state.Role == GeoRole.Primary ? Slow : Fast)
+            : await TryAsync(state.Source, Job.Copy, () => puller.RunRoundAsync(stop), stop).ConfigureAwait(false)
+                ? TimeSpan.Zero
+                : Retry;
+    }
+
+    private async Task<TimeSpan> ArbitrateAsync(GeoState state, CancellationToken stop)
+    {
+        if (state.ArbitratedLink is not { Arbiter.LeaseDuration: var duration } link)
+        {
+            return WarningInterval;
+        }
+
+        bool isReached = await TryAsync(link, Job.Arbiter, async () =>
+        {
+            if (state.Role == GeoRole.Primary)
+            {
+                await arbiter.RenewAsync(state, link, stop).ConfigureAwait(false);
+            }
+            else if (state.Role == GeoRole.Standby && !link.IsPaused && replica.Head!.HasData && replica.IsLeader
+                && (await replica.CatchUpAsync(stop).ConfigureAwait(false)).Version == state.Version)
+            {
+                await roles.TryPromoteAsync(state, link, ArbiterStep.TakeOver, stop).ConfigureAwait(false);
+            }
+        }, stop).ConfigureAwait(false);
+        return isReached ? duration / RenewalsPerLease : Fast;
+    }
+
+    private async Task<bool> TryAsync(Link? link, Job job, Func<Task> work, CancellationToken stop)
+    {
+        try
+        {
+            await work().ConfigureAwait(false);
+            _errors.TryRemove((link?.Id ?? 0, job), out _);
+            return true;
+        }
+        catch (Exception error) when (!stop.IsCancellationRequested)
+        {
+            // A link resumes after any failure, and its status shows the last one.
+            replica.Group.ThrowIfStopped();
+            _errors[(link?.Id ?? 0, job)] = error.Message;
+            if (replica.Group.Now >= _warnAt)
+            {
+                _warnAt = replica.Group.Now + WarningInterval;
+                replica.Environment.Logger.LinkFails(replica.Group.Name, error.Message);
+            }
+
+            return false;
+        }
+    }
+}

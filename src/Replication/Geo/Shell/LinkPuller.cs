@@ -1,0 +1,194 @@
+using Replication.Diagnostics;
+using Replication.Geo.State;
+using Replication.Storage.Engine;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>The standby's side of a link, on its leader. Each round continues from the replicated progress.</summary>
+internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, Action progressed)
+{
+    /// <summary>Gets whether a round would do anything.</summary>
+    public bool HasWork => replica.IsLeader && (Copies(replica.State) || HasLeftovers);
+
+    private bool HasStaged => replica.Read((state, _) => state.Versions(KeySpace.Staging, default, default).Any());
+
+    private bool HasLeftovers => replica.Head!.Progress.Seed is null && HasStaged;
+
+    public async Task RunRoundAsync(CancellationToken cancellationToken)
+    {
+        await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        GroupHead head = replica.Head!;
+        CopyPipeline pipeline = new(replica, head);
+        if (head.Progress.Seed is null)
+        {
+            await ClearStagedAsync(pipeline, cancellationToken).ConfigureAwait(false);
+        }
+
+        if (!Copies(head.Geo) || head.Geo.Source is not { } link)
+        {
+            return;
+        }
+
+        PeerState source = await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            if (IsCurrent(head))
+            {
+                await CopyAsync(head, link, source, pipeline, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (LinkException) when (!IsCurrent(head))
+        {
+            // A pause, a promotion or an election ended the round.
+        }
+    }
+
+    private static bool Copies(GeoState state) =>
+        state is { Source.IsPaused: false } and ({ Role: GeoRole.Standby } or { IsFailingBack: true });
+
+    private bool IsCurrent(GroupHead head) => replica.State.Version == head.Geo.Version && replica.IsLeader;
+
+    private async Task CopyAsync(
+        GroupHead head, Link link, PeerState source, CopyPipeline pipeline, CancellationToken cancellationToken)
+    {
+        LinkPosition cursor = new(head.Epochs, head.Revision, head.Progress.Closed);
+        bool hasDiverged = head.HasData && LinkRules.CommonRevision(cursor, source.Position.Epochs) < head.Revision;
+        if (!source.Ships)
+        {
+            await FollowPrimaryAsync(head.Geo, link, source, cancellationToken).ConfigureAwait(false);
+        }
+        else if (head.Geo.IsFailingBack && !hasDiverged)
+        {
+            await replica.TrySetAsync(LinkRules.Rejoin(head.Geo, null), cancellationToken).ConfigureAwait(false);
+        }
+        else if (hasDiverged && link.IsWhole && !head.Geo.IsFailingBack)
+        {
+            // This may be the only copy of those writes, so an operator decides.
+            await replica.TrySetAsync(LinkRules.Fence(head.Geo, link, head.Geo.Epoch), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        else if (hasDiverged || head.Progress is not { IsSeeded: true, Seed: null }
+            || !await TryFollowAsync(head, link, cursor, pipeline, cancellationToken).ConfigureAwait(false))
+        {
+            await StageAsync(link, pipeline, cancellationToken).ConfigureAwait(false);
+            await SwitchAsync(head, link, pipeline, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    // Returns false if the source no longer has the cursor.
+    private async Task<bool> TryFollowAsync(
+        GroupHead head, Link link, LinkPosition cursor, CopyPipeline pipeline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            LinkMessage request = new(LinkCall.StreamChanges, link.Name) { Position = cursor };
+            await foreach (var bytes in contacts.StreamAsync(link, request, cancellationToken).ConfigureAwait(false))
+            {
+                if (!IsCurrent(head))
+                {
+                    break;
+                }
+
+                LinkMessage batch = LinkMessage.DecodeReply(bytes);
+                if (batch.Position is { } through)
+                {
+                    await pipeline.SendAsync(
+                        pipeline.Command(LinkStep.Apply) with { Position = through, Payload = batch.Payload },
+                        pipeline.Progress with { Closed = through.Closed }).ConfigureAwait(false);
+                }
+                else
+                {
+                    await pipeline.DrainAsync().ConfigureAwait(false);
+                }
+
+                if (batch.Position is null || replica.Head!.Progress.Stamp != head.Progress.Stamp)
+                {
+                    progressed();
+                }
+            }
+
+            return true;
+        }
+        catch (LinkException error) when (error.Error == LinkError.Compacted)
+        {
+            return false;
+        }
+    }
+
+    private async Task StageAsync(Link link, CopyPipeline pipeline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            replica.Environment.Logger.LinkSeeds(replica.Group.Name, link.Name);
+            LinkMessage request = new(LinkCall.StreamSnapshot, link.Name) { Seed = pipeline.Progress.Seed };
+            await foreach (var bytes in contacts.StreamAsync(link, request, cancellationToken).ConfigureAwait(false))
+            {
+                LinkMessage page = LinkMessage.DecodeReply(bytes);
+                await pipeline.SendAsync(
+                    pipeline.Command(LinkStep.Stage) with { Payload = page.Payload },
+                    pipeline.Progress with { Seed = page.Seed }).ConfigureAwait(false);
+            }
+
+            await pipeline.DrainAsync().ConfigureAwait(false);
+        }
+        catch (LinkException error) when (error.Error == LinkError.Compacted)
+        {
+            await pipeline.SendAsync(pipeline.Command(LinkStep.ClearStaged), pipeline.Progress with { Seed = null })
+                .ConfigureAwait(false);
+            await pipeline.DrainAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    private async Task SwitchAsync(
+        GroupHead head, Link link, CopyPipeline pipeline, CancellationToken cancellationToken)
+    {
+        if (pipeline.Progress.Seed is not { Next: null, At: var at })
+        {
+            return;
+        }
+
+        await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        LinkPosition own = replica.Position;
+        long cut = LinkRules.CommonRevision(own, at.Epochs);
+        GeoState? state = null;
+        if (head.HasData && link.IsWhole && cut < own.Revision)
+        {
+            // The report's rows precede the switch in the chain, so they are durable before anything is discarded.
+            state = LinkRules.Rejoin(head.Geo, await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1)
+                .WriteAsync(link, cut).ConfigureAwait(false));
+        }
+
+        await pipeline.SendAsync(
+            pipeline.Command(LinkStep.Switch) with { Position = at, State = state },
+            new CopyProgress(0, at.Closed, IsSeeded: true)).ConfigureAwait(false);
+        await pipeline.DrainAsync().ConfigureAwait(false);
+    }
+
+    private async Task ClearStagedAsync(CopyPipeline pipeline, CancellationToken cancellationToken)
+    {
+        while (HasStaged)
+        {
+            await pipeline.SendAsync(pipeline.Command(LinkStep.ClearStaged)).ConfigureAwait(false);
+            await pipeline.DrainAsync().ConfigureAwait(false);
+            await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    // When another standby has become the primary, this one moves its link there.
+    private async Task FollowPrimaryAsync(
+        GeoState state, Link link, PeerState source, CancellationToken cancellationToken)
+    {
+        if (source.Primary is not { } primary || primary.ClusterId == replica.Environment.ClusterId)
+        {
+            throw new LinkException(
+                LinkError.WrongState,
+                $"Neither cluster is the primary: {link.Peer} is {source.Role}. Fail over to one.");
+        }
+
+        link = link with { Peer = primary };
+        LinkMessage request = new(LinkCall.Register, link.Name) { End = link.Reversed() };
+        await contacts.CallAsync(primary, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
+        await replica.TrySetAsync(state.With(link), cancellationToken).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,224 @@
+using System.Runtime.CompilerServices;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Kv.History;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Authorizes and dispatches the link messages for one group.</summary>
+/// <remarks>A <see cref="LinkException"/> becomes a reply. Other exceptions concern this node, and the transport may
+/// try another.</remarks>
+internal sealed class LinkServer(
+    LinkedReplica replica, LinkContacts contacts, LinkSetup setup, RoleChanges roles, Func<GeoStatus> status)
+{
+    private static readonly TimeSpan AwaitTime = TimeSpan.FromSeconds(1);
+
+    private readonly LinkShipper _shipper = new(replica);
+
+    public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
+        ReadOnlyMemory<byte> bytes, LinkCaller caller, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await DispatchAsync(Admit(bytes, caller), cancellationToken).ConfigureAwait(false)).Encode();
+        }
+        catch (LinkException error)
+        {
+            return LinkMessage.Of(error).Encode();
+        }
+    }
+
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
+        ReadOnlyMemory<byte> bytes, LinkCaller caller, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        var messages = OpenAsync(bytes, caller, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using var owner = messages.ConfigureAwait(false);
+        for (LinkMessage? next = LinkMessage.Reply; next is { Error: null };)
+        {
+            try
+            {
+                next = await messages.MoveNextAsync().ConfigureAwait(false) ? messages.Current : null;
+            }
+            catch (LinkException error)
+            {
+                next = LinkMessage.Of(error);
+            }
+
+            if (next is not null)
+            {
+                yield return next.Encode();
+            }
+        }
+    }
+
+    private static LinkException Unknown(LinkMessage request) =>
+        new(LinkError.Invalid, $"The link call {request.Call} is unknown or incomplete. Upgrade the older side.");
+
+    private static async Task<LinkMessage> DoneAsync(Task work)
+    {
+        await work.ConfigureAwait(false);
+        return LinkMessage.Reply;
+    }
+
+    private LinkMessage Admit(ReadOnlyMemory<byte> bytes, LinkCaller caller)
+    {
+        replica.Group.ThrowIfUnreadable();
+        LinkMessage request = LinkMessage.Decode(bytes);
+        Guid own = replica.Environment.ClusterId;
+        bool isAllowed = caller.IsOperator || request.Call == LinkCall.Status
+            || (request.Call < LinkCall.Create && request.From is not null && request.From == caller.Cluster);
+        return (request.To ?? own) != own
+            ? throw new LinkException(
+                LinkError.WrongCluster, $"The endpoints belong to cluster {own}, not {request.To}. Check them.")
+            : isAllowed ? request : throw new LinkException(
+                LinkError.Denied,
+                $"{request.Call} needs an operator's certificate for cluster {own}, or a linked node's.");
+    }
+
+    private async Task<LinkMessage> DispatchAsync(LinkMessage request, CancellationToken cancellationToken)
+    {
+        LinkMessage reply = LinkMessage.Reply;
+        switch (request)
+        {
+            case { Call: LinkCall.Status }:
+                return reply with { Status = status() };
+            case { Call: LinkCall.Describe }:
+                return reply with { Profile = replica.Profile };
+            case { Call: LinkCall.Arbitrate, Claim: { Epoch: >= 0 } claim } when claim.Cluster == request.From:
+                ArbiterClaim? owner =
+                    await replica.Data.ArbitrateAsync(request.LinkId, claim, cancellationToken).ConfigureAwait(false);
+                return reply with { Claim = owner };
+            case { Call: LinkCall.AwaitPosition, Awaited: { } position }
+                when await IncludesAsync(request, position, cancellationToken).ConfigureAwait(false):
+                return reply with { IsDone = true };
+            default:
+                await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                return await (request switch
+                {
+                    { From: null } => OperateAsync(request, cancellationToken),
+                    { Call: LinkCall.Register, End: { } end } when end.Peer.ClusterId == request.From =>
+                        setup.RegisterAsync(end, cancellationToken),
+                    _ => ServePeerAsync(request, cancellationToken),
+                }).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<bool> IncludesAsync(
+        LinkMessage request, StorePosition at, CancellationToken cancellationToken) =>
+        replica.State.Find(request.Link)?.Id == request.LinkId
+        && await replica.WaitAsync(() => replica.Includes(at), AwaitTime, cancellationToken).ConfigureAwait(false);
+
+    private async Task<LinkMessage> OperateAsync(LinkMessage request, CancellationToken cancellationToken) =>
+        request.Call switch
+        {
+            LinkCall.Switchover or LinkCall.Failover => LinkMessage.Reply with
+            {
+                Promotion = await (request.Call == LinkCall.Failover
+                    ? roles.FailoverAsync(request.Link, cancellationToken)
+                    : roles.SwitchoverAsync(request.Link, cancellationToken)).ConfigureAwait(false),
+            },
+            LinkCall.Failback => await roles.FailbackAsync(request.Link, cancellationToken).ConfigureAwait(false),
+            LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.Number) : ReadReport(request),
+            _ => await DoneAsync(request switch
+            {
+                { Call: LinkCall.Create, Definition: { } link } => setup.CreateAsync(link, cancellationToken),
+                { Call: LinkCall.Pause or LinkCall.Resume } => setup.PauseAsync(request, cancellationToken),
+                { Call: LinkCall.Delete } => setup.DeleteAsync(request.Link, cancellationToken),
+                { Call: LinkCall.DeleteReport } => DeleteReportAsync(request.Number, cancellationToken),
+                _ => throw Unknown(request),
+            }).ConfigureAwait(false),
+        };
+
+    private async Task<LinkMessage> ServePeerAsync(LinkMessage request, CancellationToken cancellationToken)
+    {
+        Link link = await GreetAsync(request, cancellationToken).ConfigureAwait(false);
+        switch (request.Call)
+        {
+            case LinkCall.Probe when replica.State.Role == GeoRole.Primary:
+                if (request.Sender?.Needs is { } revision)
+                {
+                    await _shipper.AdvanceHoldAsync(link, revision, cancellationToken).ConfigureAwait(false);
+                }
+
+                if (request.Number > replica.LogTime.Value)
+                {
+                    await replica.Data.TickAsync(new(request.Number), cancellationToken).ConfigureAwait(false);
+                }
+
+                break;
+            case LinkCall.Drain when link.IsWhole:
+                // The epoch keeps a delayed request from stopping a later primary.
+                await replica.ChangeAsync(
+                    state => state.Role == GeoRole.Primary && state.Epoch == request.Sender?.Epoch
+                        ? state with { Role = GeoRole.Draining, SourceName = replica.Find(state, link.Name).Name }
+                        : null,
+                    cancellationToken).ConfigureAwait(false);
+                break;
+            case LinkCall.Unregister:
+                await setup.RemoveAsync(link, cancellationToken).ConfigureAwait(false);
+                break;
+            case LinkCall.Pause or LinkCall.Resume:
+                await setup.PauseAsync(request, cancellationToken).ConfigureAwait(false);
+                break;
+            case LinkCall.Probe or LinkCall.AwaitPosition:
+                break;
+            default:
+                throw Unknown(request);
+        }
+
+        return LinkMessage.Reply with { Sender = contacts.OwnState(link) };
+    }
+
+    private async IAsyncEnumerable<LinkMessage> OpenAsync(
+        ReadOnlyMemory<byte> bytes, LinkCaller caller, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        LinkMessage request = Admit(bytes, caller);
+        await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        Link link = await GreetAsync(request, cancellationToken).ConfigureAwait(false);
+        IAsyncEnumerable<LinkMessage> stream = request switch
+        {
+            { Call: LinkCall.StreamChanges, Position: { } at } =>
+                _shipper.StreamChangesAsync(link, at, cancellationToken),
+            { Call: LinkCall.StreamSnapshot } => _shipper.StreamSnapshotAsync(link, request.Seed, cancellationToken),
+            _ => throw Unknown(request),
+        };
+        await foreach (LinkMessage message in stream.ConfigureAwait(false))
+        {
+            yield return message;
+        }
+    }
+
+    private async Task<Link> GreetAsync(LinkMessage request, CancellationToken cancellationToken)
+    {
+        Link link = replica.Find(replica.State, request.Link);
+        if (link.Id != request.LinkId || link.Peer.ClusterId != request.From)
+        {
+            throw new LinkException(
+                LinkError.NotFound,
+                $"Link '{link.Name}' of the other cluster is not this link any more. Delete it here.");
+        }
+
+        if (request.Sender is { } peer)
+        {
+            await contacts.ReceivedAsync(link, peer, cancellationToken).ConfigureAwait(false);
+        }
+
+        return link;
+    }
+
+    private LinkMessage ReadReport(LinkMessage request) => replica.Read((state, head) =>
+        !head.Geo.Reports.Any(report => report.Id == request.Number) ? throw NoReport(request.Number)
+        : state.Row(SystemTable.Divergence, LinkMachine.ReportRowOf(request.Number, request.Row)) is { } row
+            ? LinkMessage.Reply with { Payload = state.RecordOf(row).Value }
+            : LinkMessage.Reply with { IsDone = true });
+
+    private Task DeleteReportAsync(long id, CancellationToken cancellationToken) => replica.ChangeAsync(
+        state => state.Reports.Any(report => report.Id == id)
+            ? state with { Reports = Array.FindAll(state.Reports, report => report.Id != id) }
+            : throw NoReport(id),
+        cancellationToken, LinkStep.DeleteReport, id).AsTask();
+
+    private LinkException NoReport(long id) => new(
+        LinkError.NotFound,
+        $"'{replica.Group.Name}' has no divergence report {id} in this cluster. Ask the cluster that failed back.");
+}

@@ -1,0 +1,122 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>The source's side of a link: streams snapshots and changes, and holds history for the standby.</summary>
+internal sealed class LinkShipper(LinkedReplica replica)
+{
+    private static readonly TimeSpan Heartbeat = TimeSpan.FromMilliseconds(500);
+
+    // Each batch costs the standby a log entry.
+    private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(4);
+    private static readonly TimeSpan MinHoldInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxHoldInterval = TimeSpan.FromHours(1);
+
+    private readonly ConcurrentDictionary<long, (long Revision, Instant At)> _holds = new(1, 0);
+
+    /// <summary>Moves a link's hold along with its standby.</summary>
+    public ValueTask AdvanceHoldAsync(Link link, long revision, CancellationToken cancellationToken)
+    {
+        if (_holds.TryGetValue(link.Id, out var last)
+            && replica.Group.Now < last.At + (last.Revision == revision ? MaxHoldInterval : MinHoldInterval))
+        {
+            return ValueTask.CompletedTask;
+        }
+
+        _holds[link.Id] = (revision, replica.Group.Now);
+        return replica.Data.HoldAsync(link.Id, revision, cancellationToken);
+    }
+
+    /// <summary>Streams changes until the role changes. A message without a position is a heartbeat.</summary>
+    public async IAsyncEnumerable<LinkMessage> StreamChangesAsync(
+        Link link, LinkPosition cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        for (Instant confirmAt = replica.Group.Now + Heartbeat; ;)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            if (replica.Group.Now >= confirmAt)
+            {
+                // A node that is cut off from its cluster ends the stream, and the standby finds another.
+                await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                confirmAt = replica.Group.Now + Heartbeat;
+            }
+
+            HybridTimestamp seen = replica.LogTime;
+            LinkMessage batch = replica.Read((state, head) => ReadBatch(state, head, link, cursor));
+            cursor = batch.Position ?? cursor;
+            yield return batch;
+            if (batch.IsDone)
+            {
+                await replica.Group.DelayAsync(BatchDelay, cancellationToken).ConfigureAwait(false);
+                await replica.WaitAsync(() => replica.LogTime != seen, Heartbeat, cancellationToken)
+                    .ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Streams the rest of a snapshot, or a new one.</summary>
+    public async IAsyncEnumerable<LinkMessage> StreamSnapshotAsync(
+        Link link, SeedProgress? seed, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        seed ??= new SeedProgress(replica.Position, []);
+        await replica.Data.HoldAsync(link.Id, seed.At.Revision, cancellationToken).ConfigureAwait(false);
+        await replica.Group.LeaveStepAsync();
+        while (seed is { Next: { } start, At: var at })
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            (List<ShippedChange> page, byte[]? next) = replica.Read((state, head) =>
+            {
+                Require(head, link, at);
+                return replica.Data.ReadSnapshot(state, at.Revision, link.Prefix, start, replica.BatchBytes);
+            }) ?? throw Gone(at);
+            seed = seed with { Next = next };
+            yield return LinkMessage.Reply with { Seed = seed, Payload = ShippedChange.Encode(page) };
+        }
+    }
+
+    private LinkMessage ReadBatch(EngineSnapshot state, GroupHead head, Link link, LinkPosition cursor)
+    {
+        Require(head, link, cursor);
+        LinkPosition end = LinkedReplica.PositionOf(state, head);
+        if (end.Point == cursor.Point)
+        {
+            return LinkMessage.Reply with { IsDone = true };
+        }
+
+        (List<ShippedChange> changes, long revision, HybridTimestamp timestamp) =
+            replica.Data.ReadChanges(state, cursor.Revision, link.Prefix, replica.BatchBytes) ?? throw Gone(cursor);
+
+        // The next revision may share this one's timestamp.
+        bool isAll = revision == end.Revision;
+        return LinkMessage.Reply with
+        {
+            Position = isAll ? end : end with { Revision = revision, Closed = timestamp.Value - 1 },
+            Payload = ShippedChange.Encode(changes),
+            IsDone = isAll,
+        };
+    }
+
+    private void Require(GroupHead head, Link link, LinkPosition position)
+    {
+        if (head.Geo.Find(link.Name)?.Id != link.Id || !LinkRules.Ships(head.Geo, link))
+        {
+            throw new LinkException(LinkError.WrongState, $"The source no longer ships link '{link.Name}'.");
+        }
+
+        if (head.Check(position.Point) != StoreError.None)
+        {
+            throw Gone(position);
+        }
+    }
+
+    private LinkException Gone(LinkPosition position) => new(
+        LinkError.Compacted,
+        $"The source no longer has the history of '{replica.Group.Name}' after revision {position.Revision}. If this "
+        + "repeats, raise MaxHeldHistoryBytes there or speed up the link.");
+}

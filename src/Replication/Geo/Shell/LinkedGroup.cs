@@ -1,0 +1,147 @@
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>The links of one group on one node: puts their parts together, and serves the group's readers and writers.
+/// Nothing runs until the group has a link.</summary>
+internal sealed class LinkedGroup
+{
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
+
+    private readonly LinkedReplica _replica;
+    private readonly LinkContacts _contacts;
+    private readonly LinkLoops _loops;
+    private readonly CancellationToken _stop;
+    private long _version;
+
+    public LinkedGroup(LinkedReplica replica, CancellationToken stop)
+    {
+        (_replica, _stop) = (replica, stop);
+        _contacts = new LinkContacts(replica);
+        ArbiterLease arbiter = new(replica, _contacts);
+        RoleChanges roles = new(replica, _contacts, arbiter);
+        _loops = new LinkLoops(replica, _contacts, arbiter, roles);
+        Server = new LinkServer(replica, _contacts, new LinkSetup(replica, _contacts, arbiter), roles, () => Status);
+    }
+
+    public LinkServer Server { get; }
+
+    public GroupLinks Operator => new((request, token) => Server.CallAsync(request, new(IsOperator: true), token));
+
+    /// <summary>Gets the background loops, which end with the group or the stop token.</summary>
+    public Task Running { get; private set; } = Task.CompletedTask;
+
+    /// <inheritdoc cref="RecoveryPoint.Age"/>
+    public TimeSpan? Staleness => _contacts.RecoveryPoint.Age;
+
+    public GeoStatus Status => _replica.Head is not { Geo: var state } head
+        ? new(_replica.Environment.ClusterId, GeoRole.Primary, 1, 0, false, [], [])
+        : new(
+            _replica.Environment.ClusterId, state.Role, state.Epoch, head.HasData ? head.Revision : 0,
+            !head.HasData || head.Progress.Seed is not null || state.IsFailingBack,
+            [.. state.Links.Select(link => _contacts.StatusOf(link, head) with { Error = _loops.ErrorOf(link) })],
+            state.Reports);
+
+    /// <summary>Called once when the node has started, and after each publication. Never blocks.</summary>
+    public void Published()
+    {
+        long version = _replica.State.Version;
+        if (version == 0)
+        {
+            return;
+        }
+
+        _replica.Published.Raise();
+        long before = Interlocked.Exchange(ref _version, version);
+        if (before == 0)
+        {
+            Running = _replica.Environment.Spawn(() => _loops.RunAsync(_stop));
+        }
+        else if (before != version)
+        {
+            _replica.StateChanged.Raise();
+        }
+    }
+
+    public NotPrimaryException Refusal() => _replica.Guard.Refusal(_replica.Group.Name);
+
+    /// <summary>Refuses a linearizable read of a state, after its read barrier.</summary>
+    public void RequirePrimary(GroupHead head)
+    {
+        if (head.Geo.Version > 0 && !_replica.Guard.IsActive(head.Geo, _replica.Group.Now))
+        {
+            throw Refusal();
+        }
+    }
+
+    /// <summary>On a standby, waits for every write that the primary has acknowledged so far.</summary>
+    /// <param name="timestamp">A log time that the primary should reach first, or 0.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <exception cref="QuorumUnavailableException">That is not possible now.</exception>
+    public async ValueTask CatchUpWithPrimaryAsync(HybridTimestamp timestamp, CancellationToken cancellationToken)
+    {
+        string? problem = $"its role is {_replica.State.Role}.";
+        try
+        {
+            // A disconnected edge fails at once; the background probes notice when the primary is back.
+            if (_replica.State is { Role: GeoRole.Standby, Source: { } link }
+                && (problem = _loops.ProbeErrorOf(link)) is null
+                && await _contacts.ProbeAsync(link, cancellationToken, timestamp.Value).ConfigureAwait(false)
+                    is { IsCurrent: true } source
+                && await _replica.WaitAsync(
+                    () => _replica.Includes(source.Position.Point),
+                    link.IsPaused ? TimeSpan.Zero : _replica.Environment.ReadTimeout, cancellationToken)
+                    .ConfigureAwait(false))
+            {
+                return;
+            }
+        }
+        catch (LinkException error)
+        {
+            problem = error.Message;
+        }
+
+        throw new QuorumUnavailableException(
+            $"This copy of '{_replica.Group.Name}' cannot catch up with the primary now: "
+            + (problem ?? "the link is paused or behind."), RejectReason.NoQuorum, NodeId.None);
+    }
+
+    /// <summary>Finds the link that a GeoAcked write names.</summary>
+    /// <exception cref="ArgumentException">There is none.</exception>
+    public async ValueTask<Link> FindAsync(string name, CancellationToken cancellationToken) =>
+        _replica.State.Find(name) ?? (await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false)).Find(name)
+        ?? throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
+
+    /// <summary>Waits until the other cluster has committed a position. Returns false if that remains unknown; never
+    /// throws, because the write is already committed here.</summary>
+    public async ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken)
+    {
+        LinkMessage request = new(LinkCall.AwaitPosition, link.Name) { Awaited = position };
+        Instant deadline = _replica.Group.Now + _replica.Environment.WriteTimeout;
+        while (_replica.Group.Now < deadline && _replica.State.Role != GeoRole.Fenced)
+        {
+            try
+            {
+                if ((await _contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false)).IsDone)
+                {
+                    return true;
+                }
+            }
+            catch (LinkException error) when (error.Error == LinkError.Unavailable)
+            {
+                await _replica.Group.DelayAsync(RetryDelay, CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (Exception error) when (
+                error is ReplicationException or OperationCanceledException or ObjectDisposedException)
+            {
+                break;
+            }
+        }
+
+        return false;
+    }
+}

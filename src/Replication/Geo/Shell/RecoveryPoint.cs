@@ -1,0 +1,52 @@
+using Replication.Kv;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Bounds what a standby node lacks, without synchronized clocks. Thread-safe.</summary>
+/// <remarks>The reply to a probe sent at local time s names the primary's position. Once this node has applied that
+/// position, it has every write acknowledged before s.</remarks>
+internal sealed class RecoveryPoint(LinkedReplica replica)
+{
+    private const int MaxPending = 256;
+
+    private readonly Lock _gate = new();
+    private List<(Instant SentAt, StorePosition Position)> _pending = [];
+    private Instant? _provenAt;
+
+    /// <summary>Gets the bound for a state captured after this call; null if unknown or not a standby.</summary>
+    public TimeSpan? Age => replica.State.Role == GeoRole.Standby && ProvenAt is { } at ? replica.Since(at) : null;
+
+    public Instant? ProvenAt
+    {
+        get
+        {
+            lock (_gate)
+            {
+                Settle();
+                return _provenAt;
+            }
+        }
+    }
+
+    public void Add(Instant sentAt, StorePosition position)
+    {
+        lock (_gate)
+        {
+            // Dropping a probe only makes the bound coarser. Those of another history may never be reached.
+            Settle();
+            _pending.RemoveAll(probe => probe.Position.HistoryId != position.HistoryId);
+            _pending = _pending.Count < MaxPending ? _pending : [.. _pending.Where((_, at) => at % 2 == 0)];
+            _pending.Add((sentAt, position));
+        }
+    }
+
+    private void Settle()
+    {
+        while (_pending is [var first, ..] && replica.Includes(first.Position))
+        {
+            _provenAt = Instant.Max(_provenAt ?? first.SentAt, first.SentAt);
+            _pending.RemoveAt(0);
+        }
+    }
+}

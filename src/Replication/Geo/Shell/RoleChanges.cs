@@ -1,0 +1,148 @@
+using Replication.Geo.State;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Shell;
+
+/// <summary>Switchover, failover and failback. Each step is one conditional log entry, so any of them can be repeated,
+/// by the operator or by the background loops.</summary>
+internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, ArbiterLease arbiter)
+{
+    private const int MaxReports = 64;
+
+    private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan FailbackPoll = TimeSpan.FromSeconds(1);
+
+    public async Task<Promotion> SwitchoverAsync(string name, CancellationToken cancellationToken)
+    {
+        Link link = replica.Find(replica.State, name);
+        PeerState source = await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+        if (replica.State.Role != GeoRole.Primary)
+        {
+            RequirePromotable(link);
+            if (replica.State.Role != GeoRole.Standby || link.IsPaused || !source.Ships)
+            {
+                throw WrongState(
+                    $"A switchover needs a running link from a primary to a standby, but this cluster is "
+                    + $"{replica.State.Role}{(link.IsPaused ? " and paused" : "")} and the other is {source.Role}.");
+            }
+
+            // Writes stop only once the standby is close.
+            await ReachAsync(source, cancellationToken).ConfigureAwait(false);
+            LinkMessage drained =
+                await contacts.CallAsync(link, new(LinkCall.Drain, name), cancellationToken).ConfigureAwait(false);
+            await FinishSwitchoverAsync(link, drained.Sender!, cancellationToken).ConfigureAwait(false);
+        }
+
+        return Result(TimeSpan.Zero);
+    }
+
+    /// <summary>Takes over from a source that has stopped for this standby.</summary>
+    public async Task FinishSwitchoverAsync(Link link, PeerState source, CancellationToken cancellationToken)
+    {
+        GeoState state = replica.State;
+        if (source is { Role: GeoRole.Draining, Ships: true } && state.Role == GeoRole.Standby
+            && state.Epoch == source.Epoch)
+        {
+            await ReachAsync(source, cancellationToken).ConfigureAwait(false);
+            await TryPromoteAsync(state, link, ArbiterStep.Inherit, cancellationToken).ConfigureAwait(false);
+            await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    public async Task<Promotion> FailoverAsync(string name, CancellationToken cancellationToken)
+    {
+        GeoState state = replica.State;
+        Link link = replica.Find(state, name);
+        Instant? provenAt = state.Role == GeoRole.Standby ? contacts.RecoveryPoint.ProvenAt : null;
+        if (state.Role != GeoRole.Primary)
+        {
+            RequirePromotable(link);
+            if (!await TryPromoteAsync(state, link, ArbiterStep.TakeOver, cancellationToken).ConfigureAwait(false))
+            {
+                throw WrongState(
+                    "The arbiter refused: the other cluster still holds the lease, or the link was deleted there. Use "
+                    + "a switchover, or wait until the lease has ended.");
+            }
+        }
+
+        return Result(provenAt is { } at ? replica.Since(at) : null);
+    }
+
+    /// <summary>Promotes this cluster unless its state has changed. Returns false if the arbiter refuses.</summary>
+    public async Task<bool> TryPromoteAsync(
+        GeoState state, Link link, ArbiterStep step, CancellationToken cancellationToken)
+    {
+        long epoch = LinkRules.NextEpoch(state);
+        if (link.Arbiter is not null
+            && !arbiter.IsOwn(
+                await arbiter.ClaimAsync(link, step, epoch, cancellationToken).ConfigureAwait(false), epoch))
+        {
+            return false;
+        }
+
+        await replica.TrySetAsync(
+            LinkRules.Promote(state, epoch), cancellationToken, LinkStep.Promote, replica.NextRandom())
+            .ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>Starts a failback, and waits a moment for its end.</summary>
+    public async Task<LinkMessage> FailbackAsync(string name, CancellationToken cancellationToken)
+    {
+        Link link = replica.Find(replica.State, name);
+        PeerState peer = await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
+        await replica.ChangeAsync(
+            state => state switch
+            {
+                { Role: GeoRole.Standby } or { IsFailingBack: true, Source.IsPaused: false } => null,
+                _ when state.Role != GeoRole.Fenced || !peer.Ships => throw WrongState(
+                    $"A failback runs on the cluster that was replaced, but this one is {state.Role} and {link.Peer} "
+                    + $"is {peer.Role}."),
+                { Reports.Length: >= MaxReports } =>
+                    throw WrongState($"This cluster already keeps {MaxReports} divergence reports. Delete one first."),
+                _ => state.With(link with { IsPaused = false }) with { IsFailingBack = true, SourceName = name },
+            },
+            cancellationToken).ConfigureAwait(false);
+        await replica.WaitAsync(() => !replica.State.IsFailingBack, FailbackPoll, cancellationToken)
+            .ConfigureAwait(false);
+        GeoState now = replica.State;
+        return LinkMessage.Reply with
+        {
+            IsDone = now.Role == GeoRole.Standby,
+            Report = Array.Find(now.Reports, report => report.Id == now.FailbackReportId),
+        };
+    }
+
+    private static LinkException WrongState(string message) => new(LinkError.WrongState, message);
+
+    private void RequirePromotable(Link link)
+    {
+        string? problem = !link.IsWhole ? "it holds only a prefix. Promote a standby of the whole store"
+            : !replica.Head!.HasData ? "it is still copying its first snapshot. Wait for that"
+            : replica.State.SourceName is { } source && source != link.Name ? $"it follows link '{source}'. Name that"
+            : null;
+        if (problem is not null)
+        {
+            throw WrongState($"This copy of '{replica.Group.Name}' cannot become the primary: {problem}.");
+        }
+    }
+
+    private async Task ReachAsync(PeerState source, CancellationToken cancellationToken)
+    {
+        if (!await replica.WaitAsync(() => replica.Includes(source.Position.Point), CatchUpTime, cancellationToken)
+            .ConfigureAwait(false))
+        {
+            throw new LinkException(
+                LinkError.Unavailable,
+                $"The standby is at revision {replica.Head!.Revision} and did not reach {source.Position.Revision} in "
+                + (source.Role == GeoRole.Draining
+                    ? "time. Writes have stopped, and the switchover completes by itself when it does."
+                    : "time. Nothing was changed. Retry when the lag is lower."));
+        }
+    }
+
+    private Promotion Result(TimeSpan? rpo) => replica.Head is { IsPrimary: true } head
+        ? new Promotion(head.Geo.Epoch, head.Epochs[^1].AfterRevision, rpo)
+        : throw new LinkException(
+            LinkError.Unavailable, "Another change came first. Check the link's status and retry.");
+}

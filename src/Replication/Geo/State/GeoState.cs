@@ -1,0 +1,78 @@
+using System.Text.Json.Serialization;
+using Replication.Kv;
+using Replication.Primitives;
+
+namespace Replication.Geo.State;
+
+/// <summary>The replicated role and links of a group. It changes only by compare-and-set on its version.</summary>
+/// <param name="Version">Counts the changes; 0 for a group that never had a link.</param>
+/// <param name="Role">The role.</param>
+/// <param name="Epoch">The highest epoch known. A primary that learns of a higher one is fenced.</param>
+/// <param name="Links">The links.</param>
+/// <param name="Reports">The finished divergence reports.</param>
+internal sealed record GeoState(long Version, GeoRole Role, long Epoch, Link[] Links, DivergenceReport[] Reports)
+{
+    public static GeoState None { get; } = new(0, GeoRole.Primary, 1, [], []);
+
+    /// <summary>Gets the name of the link that leads to the primary; null on a primary.</summary>
+    public string? SourceName { get; init; }
+
+    public bool IsFailingBack { get; init; }
+
+    public long LastReportId { get; init; }
+
+    /// <summary>Gets the report of the last failback; 0 if it lost nothing.</summary>
+    public long FailbackReportId { get; init; }
+
+    [JsonIgnore]
+    public Link? Source => SourceName is null ? null : Find(SourceName);
+
+    [JsonIgnore]
+    public Link? ArbitratedLink => Array.Find(Links, static link => link.Arbiter is not null);
+
+    public Link? Find(string name) => Array.Find(Links, link => link.Name == name);
+
+    public GeoState With(Link link) => this with { Links = [.. Without(link).Links, link] };
+
+    public GeoState Without(Link link) => this with { Links = Array.FindAll(Links, each => each.Name != link.Name) };
+}
+
+/// <summary>One end of a link.</summary>
+/// <param name="Name">The name.</param>
+/// <param name="Id">A random number that both ends share.</param>
+/// <param name="Self">This cluster.</param>
+/// <param name="Peer">The other cluster.</param>
+/// <param name="Prefix">The keys that it copies.</param>
+internal sealed record Link(string Name, long Id, ClusterAddress Self, ClusterAddress Peer, byte[] Prefix)
+{
+    public LinkArbiter? Arbiter { get; init; }
+
+    public bool IsPaused { get; init; }
+
+    [JsonIgnore]
+    public bool IsWhole => Prefix.Length == 0;
+
+    public Link Reversed() => this with { Self = Peer, Peer = Self, IsPaused = false };
+}
+
+/// <summary>How far a group has copied its source. Its cursor is its own revision and <paramref name="Closed"/>.
+/// </summary>
+/// <param name="Stamp">Identifies the last batch. Each batch names the stamp that it follows, so it applies once and
+/// in order, whichever leaders sent it.</param>
+/// <param name="Closed">The source's timestamp through which every change is here.</param>
+/// <param name="IsSeeded">Whether the group holds a whole state.</param>
+/// <param name="Seed">The snapshot that it is staging; null if none.</param>
+internal sealed record CopyProgress(long Stamp, long Closed, bool IsSeeded, SeedProgress? Seed = null)
+{
+    public static CopyProgress None { get; } = new(0, 0, false);
+}
+
+/// <summary>A snapshot of the source, and where its next page starts; null after the last page.</summary>
+internal sealed record SeedProgress(LinkPosition At, byte[]? Next = null);
+
+/// <summary>A revision, the history that leads to it, and a timestamp through which it has every change.</summary>
+internal sealed record LinkPosition(HistoryEpoch[] Epochs, long Revision, long Closed)
+{
+    [JsonIgnore]
+    public StorePosition Point => new(0, Epochs[^1].HistoryId, Revision, new HybridTimestamp(Closed));
+}

@@ -1,0 +1,87 @@
+using Replication.Kv;
+
+namespace Replication.Geo.State;
+
+/// <summary>Validates new links.</summary>
+internal static class LinkChecks
+{
+    public const int MaxLinks = 256;
+
+    public static void Validate(LinkDefinition link)
+    {
+        Require(
+            link.Name is { Length: >= 1 and <= 64 }
+            && link.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'),
+            $"The link name '{link.Name}' must have 1 to 64 letters, digits, '-', '_' or '.'.");
+        Require(link.Prefix.Length <= 1024, $"The prefix has {link.Prefix.Length} bytes; the limit is 1024.");
+        Validate(link.Source, "source");
+        Validate(link.Target ?? link.Source, "target");
+        if (link.Arbiter is { } arbiter)
+        {
+            Validate(arbiter.Cluster, "arbiter");
+            Require(arbiter.Store is { Length: >= 1 and <= 128 }, "Name the arbiter's store, in 1 to 128 characters.");
+            Require(link.Prefix.IsEmpty, "A link with a prefix cannot fail over, so it cannot have an arbiter.");
+            Require(
+                arbiter.LeaseDuration is { TotalSeconds: >= 1, TotalHours: <= 1 },
+                $"The arbiter's lease duration is {arbiter.LeaseDuration}; it must be from 1 second to 1 hour.");
+        }
+    }
+
+    public static void Validate(ClusterAddress? cluster, string part) => Require(
+        cluster?.Endpoints is { Count: >= 1 and <= 16 } endpoints
+        && endpoints.All(endpoint => endpoint is { IsAbsoluteUri: true, OriginalString.Length: <= 300 }),
+        $"The {part} needs 1 to 16 absolute addresses, such as https://host:7001.");
+
+    /// <summary>Refuses a target that could not hold or, after a promotion, serve what the source accepts.</summary>
+    public static void RequireCompatible(GroupProfile source, GroupProfile target, string group)
+    {
+        if (source.ClusterId == target.ClusterId)
+        {
+            throw new LinkException(
+                LinkError.WrongCluster,
+                $"The source is this cluster itself, or has the same id ({source.ClusterId}). Link two clusters with "
+                + "different ids.");
+        }
+
+        string? problem = source.Kind != target.Kind
+            ? $"'{group}' is a {source.Kind} in the source and a {target.Kind} here. Link groups of the same kind."
+            : Smaller(nameof(KeyValueLimits.KeyBytesMax), limits => limits.KeyBytesMax)
+                ?? Smaller(nameof(KeyValueLimits.ValueBytesMax), limits => limits.ValueBytesMax)
+                ?? Smaller(nameof(KeyValueLimits.BatchBytesMax), limits => limits.BatchBytesMax)
+                ?? Smaller(nameof(KeyValueLimits.BatchOperationsMax), limits => limits.BatchOperationsMax);
+        if (problem is not null)
+        {
+            throw new LinkException(LinkError.Incompatible, problem);
+        }
+
+        string? Smaller(string name, Func<KeyValueLimits, int> limit) => limit(target.Limits) < limit(source.Limits)
+            ? $"{name} is {limit(target.Limits)} here and {limit(source.Limits)} in the source. Raise it here."
+            : null;
+    }
+
+    /// <summary>Refuses a link that a source cannot add to those it has.</summary>
+    public static void RequireRoom(GeoState source, Link link)
+    {
+        Link[] others = source.Without(link).Links;
+        string? problem = source.Role != GeoRole.Primary
+            ? $"The source is not the primary. Link to {source.Source?.Peer} instead."
+            : source.Find(link.Name) is { } same && same.Peer.ClusterId != link.Peer.ClusterId
+                ? $"The source already has a link '{link.Name}', to {same.Peer}. Choose another name."
+            : others.Length >= MaxLinks ? $"The source already has {MaxLinks} links. Delete one."
+            : link.IsWhole && others.Any(other => other.IsWhole && (other.Arbiter ?? link.Arbiter) is not null)
+                ? "A group with an arbiter can have only one standby without a prefix. Delete the other link."
+            : null;
+        if (problem is not null)
+        {
+            throw new LinkException(LinkError.WrongState, problem);
+        }
+    }
+
+    private static void Require(bool condition, string message)
+    {
+        if (!condition)
+        {
+            throw new LinkException(LinkError.Invalid, message);
+        }
+    }
+}

@@ -1,0 +1,99 @@
+using System.Buffers.Binary;
+using System.Text.Json.Serialization;
+using Replication.Codecs;
+using Replication.Primitives;
+using Replication.StateMachines;
+
+namespace Replication.Geo.State;
+
+/// <summary>What a link command does besides replacing state and progress. The numbers are part of the format.
+/// </summary>
+internal enum LinkStep : byte
+{
+    SetState = 0,
+
+    /// <summary>Fails unless the group is empty.</summary>
+    Attach = 1,
+
+    /// <summary>Starts a new history with the random bits in the number.</summary>
+    Promote = 2,
+
+    /// <summary>Applies changes through a position.</summary>
+    Apply = 3,
+
+    /// <summary>Adds a page to the staged snapshot.</summary>
+    Stage = 4,
+
+    /// <summary>Deletes some staged keys.</summary>
+    ClearStaged = 5,
+
+    /// <summary>Exchanges the data with the staged snapshot of a position.</summary>
+    Switch = 6,
+
+    /// <summary>Stores a numbered part of a payload that is too large for one entry.</summary>
+    Part = 7,
+
+    /// <summary>Stores a numbered row of a divergence report.</summary>
+    AddReportRow = 8,
+
+    /// <summary>Deletes the rows of a numbered report.</summary>
+    DeleteReport = 9,
+}
+
+/// <summary>A command of format 3: the format, the step, the timestamp that the entry must exceed (8 bytes), and this
+/// record as <see cref="LinkJson"/> frames it. The proposer decides; the state machine compares and sets.</summary>
+/// <param name="Step">What it does.</param>
+/// <param name="Version">The <see cref="GeoState.Version"/> that it requires.</param>
+internal sealed record LinkCommand(LinkStep Step, long Version)
+{
+    public const byte Format = 3;
+
+    private const int PrefixBytes = 2 + sizeof(long);
+
+    /// <summary>Gets the <see cref="CopyProgress.Stamp"/> that it requires; null for any.</summary>
+    public long? Stamp { get; init; }
+
+    public GeoState? State { get; init; }
+
+    public CopyProgress? Progress { get; init; }
+
+    public LinkPosition? Position { get; init; }
+
+    public long Number { get; init; }
+
+    /// <summary>Gets how many stored parts come before the payload.</summary>
+    public int Parts { get; init; }
+
+    [JsonIgnore]
+    public ReadOnlyMemory<byte> Payload { get; set; }
+
+    public static bool IsOne(ReadOnlySpan<byte> command) =>
+        command.Length > PrefixBytes && command is [Format, <= (byte)LinkStep.DeleteReport, ..];
+
+    public static bool AddsData(ReadOnlySpan<byte> command) =>
+        (LinkStep)command[1] is LinkStep.Apply or LinkStep.Stage or LinkStep.Part or LinkStep.AddReportRow;
+
+    public static bool MayBlock(ReadOnlySpan<byte> command) => (LinkStep)command[1] != LinkStep.SetState;
+
+    public static HybridTimestamp AfterOf(ReadOnlySpan<byte> command) => new(LittleEndian.At(command[2..], 0));
+
+    /// <summary>Decodes a command for which <see cref="IsOne"/> holds; null if it is malformed.</summary>
+    public static LinkCommand? TryRead(ReadOnlyMemory<byte> bytes)
+    {
+        LinkCommand? command = LinkJson.Unframe(bytes[PrefixBytes..], LinkJson.Default.LinkCommand, out var payload);
+        command?.Payload = payload;
+        return command is { Position: null or { Epochs.Length: > 0 }, State: null or { Links: { }, Reports: { } } }
+            ? command
+            : null;
+    }
+
+    public byte[] ToPayload()
+    {
+        // A standby's log time stays above the source's timestamps, so they keep rising after a promotion. A batch may
+        // end between two revisions that are both stamped Closed + 1.
+        Span<byte> after = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(after, Position?.Closed + 1 ?? 0);
+        return LinkJson.Frame(
+            [.. CommandEnvelope.Plain, Format, (byte)Step, .. after], this, LinkJson.Default.LinkCommand, Payload.Span);
+    }
+}

@@ -1,0 +1,139 @@
+using System.Buffers;
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Geo.State;
+
+/// <summary>Executes link commands for a state machine, which supplies what depends on its kind of data.</summary>
+/// <remarks>The result of a command is one byte: 1 if it took effect, 0 if it changed nothing.</remarks>
+internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
+{
+    private const int KeysPerClear = 16_384;
+
+    protected IRevisionEngine Engine => engine;
+
+    protected abstract bool IsEmpty { get; }
+
+    public static long ReportRowOf(long report, long row) => (report << 32) + row;
+
+    /// <summary>Executes a command within the entry that the engine has begun.</summary>
+    public void Execute(in ApplyContext context, ReadOnlyMemory<byte> bytes, IBufferWriter<byte> result)
+    {
+        if (LinkCommand.TryRead(bytes) is not { } command || command.Version != head.Geo.Version
+            || (command.Stamp ?? head.Progress.Stamp) != head.Progress.Stamp || !Execute(context, command))
+        {
+            result.Write([(byte)0]);
+            return;
+        }
+
+        if (command.State is { } state)
+        {
+            if (head.IsPrimary != (state.Role == GeoRole.Primary))
+            {
+                head.Progress = new CopyProgress(0, context.Timestamp.Value, IsSeeded: true);
+            }
+
+            head.Geo = state with { Version = command.Version + 1 };
+        }
+
+        head.Progress = command.Progress ?? head.Progress;
+        result.Write([(byte)1]);
+    }
+
+    /// <summary>Applies changes and advances to a position. Returns false, without effect, if they are invalid.
+    /// </summary>
+    protected abstract bool Apply(in ApplyContext context, List<ShippedChange> changes, LinkPosition through);
+
+    /// <summary>Writes a page to the staging key space. Returns false, without effect, if it is invalid.</summary>
+    protected abstract bool Stage(in ApplyContext context, List<ShippedChange> page);
+
+    /// <summary>Adjusts everything else after the staged keys have become the data.</summary>
+    protected abstract void Switched(in ApplyContext context, LinkPosition position);
+
+    protected abstract void Promoted(in ApplyContext context);
+
+    protected void DeleteRows(SystemTable table, long from = 0, long before = long.MaxValue) =>
+        Delete(KeySpace.System, state => state.Rows(table, from, before));
+
+    /// <summary>Lists keys of the applied state, so that the caller can write while it goes through them.</summary>
+    protected KeyVersion[] Select(Func<EngineSnapshot, IEnumerable<KeyVersion>> query)
+    {
+        using EngineSnapshot state = engine.CaptureApplied();
+        return [.. query(state)];
+    }
+
+    private bool Execute(in ApplyContext context, LinkCommand command)
+    {
+        switch (command)
+        {
+            case { Step: LinkStep.SetState or LinkStep.Attach }:
+                return command.Step == LinkStep.SetState || IsEmpty;
+            case { Step: LinkStep.Promote } when !head.IsPrimary:
+                // A standby has only committed changes, so revisions alone tell which positions it includes.
+                head.BeginEpoch(command.Number, new HybridTimestamp(long.MaxValue));
+                Promoted(context);
+                return true;
+            case { Step: LinkStep.ClearStaged }:
+                Delete(
+                    KeySpace.Staging, state => state.Versions(KeySpace.Staging, default, default).Take(KeysPerClear));
+                DeleteRows(SystemTable.StagedLeases);
+                return true;
+            case { Step: LinkStep.DeleteReport, Number: long report }:
+                DeleteRows(SystemTable.Divergence, ReportRowOf(report, 0), ReportRowOf(report + 1, 0));
+                return true;
+            default:
+                return !head.IsPrimary && Copy(context, command);
+        }
+    }
+
+    private bool Copy(in ApplyContext context, LinkCommand command)
+    {
+        switch (command)
+        {
+            case { Step: LinkStep.Apply, Position: { } through } when through.Revision >= head.Revision
+                && ShippedChange.Decode(TakePayload(command)) is { } changes && Apply(context, changes, through):
+                (head.Revision, head.Epochs) = (through.Revision, through.Epochs);
+                return true;
+            case { Step: LinkStep.Stage }:
+                return ShippedChange.Decode(TakePayload(command)) is { } page && Stage(context, page);
+            case { Step: LinkStep.Switch, Position: { } position }:
+                engine.SwapStaging();
+                (head.Revision, head.Epochs) = (position.Revision, position.Epochs);
+                Switched(context, position);
+                return true;
+            case { Step: LinkStep.Part or LinkStep.AddReportRow }:
+                SystemTable table = command.Step == LinkStep.Part ? SystemTable.Parts : SystemTable.Divergence;
+                engine.PutRow(SystemRows.KeyOf(table, command.Number), default, TakePayload(command));
+                return true;
+            default:
+                return false;
+        }
+    }
+
+    private ReadOnlyMemory<byte> TakePayload(LinkCommand command)
+    {
+        if (command.Parts == 0)
+        {
+            return command.Payload;
+        }
+
+        KeyVersion[] parts = Select(state => state.Rows(SystemTable.Parts, 0, command.Parts));
+        ArrayBufferWriter<byte> whole = new(parts.Sum(part => part.ValueBytes) + command.Payload.Length + 1);
+        Array.ForEach(parts, part => whole.Write(engine.BorrowValue(part).Span));
+        whole.Write(command.Payload.Span);
+        DeleteRows(SystemTable.Parts);
+        return whole.WrittenMemory;
+    }
+
+    private void Delete(KeySpace space, Func<EngineSnapshot, IEnumerable<KeyVersion>> query)
+    {
+        foreach (KeyVersion version in Select(query))
+        {
+            engine.Write(space, new KeyValueMutation(version.Key, default, IsDelete: true), default);
+        }
+    }
+}

@@ -1,0 +1,73 @@
+using System.Buffers;
+using MessagePack;
+using Replication.Codecs;
+using Replication.Kv.Leases;
+using Replication.Primitives;
+
+namespace Replication.Geo.State;
+
+/// <summary>A change, a key of a snapshot or a log record, as links and divergence reports carry it.</summary>
+internal readonly record struct ShippedChange(
+    long Revision, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsDelete)
+{
+    public long CreateRevision { get; init; }
+
+    public long ChangeCount { get; init; }
+
+    public long Lease { get; init; }
+
+    /// <summary>Gets the lease's time to live in milliseconds, negated if it is the key's own lease.</summary>
+    public long LeaseTerm { get; init; }
+
+    /// <summary>Gets an upper bound of the encoded size.</summary>
+    public int Bytes => Key.Length + Value.Length + 65;
+
+    /// <summary>Writes the fields of each change in MessagePack, without any framing.</summary>
+    public static ReadOnlyMemory<byte> Encode(IReadOnlyList<ShippedChange> changes)
+    {
+        ArrayBufferWriter<byte> buffer = new(changes.Sum(change => change.Bytes) + 1);
+        MessagePackWriter writer = new(buffer);
+        foreach (ShippedChange change in changes)
+        {
+            writer.Write(change.Revision);
+            writer.Write(change.Timestamp.Value);
+            writer.Write(change.Key.Span);
+            writer.Write(change.Value.Span);
+            writer.Write(change.IsDelete);
+            writer.Write(change.CreateRevision);
+            writer.Write(change.ChangeCount);
+            writer.Write(change.Lease);
+            writer.Write(change.LeaseTerm);
+        }
+
+        writer.Flush();
+        return buffer.WrittenMemory;
+    }
+
+    /// <summary>Reads changes; null if they are malformed.</summary>
+    public static List<ShippedChange>? Decode(ReadOnlyMemory<byte> bytes)
+    {
+        try
+        {
+            List<ShippedChange> changes = [];
+            for (StrictReader reader = new(bytes); !reader.End;)
+            {
+                changes.Add(new ShippedChange(
+                    reader.ReadInt64(), new(reader.ReadInt64()), reader.ReadBytesMemory(), reader.ReadBytesMemory(),
+                    reader.ReadBoolean())
+                {
+                    CreateRevision = reader.ReadInt64(),
+                    ChangeCount = reader.ReadInt64(),
+                    Lease = reader.ReadInRange(0, long.MaxValue - 1),
+                    LeaseTerm = reader.ReadInRange(-LeaseRow.MaxTtl, LeaseRow.MaxTtl),
+                });
+            }
+
+            return changes;
+        }
+        catch (MessagePackSerializationException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,57 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
+using Replication.Diagnostics;
+using Replication.Geo;
+using Replication.Geo.Shell;
+
+namespace Replication.Hosting;
+
+/// <summary>Starts, measures and stops the links of a host's groups.</summary>
+internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerable<HostedGroup>> groups)
+    : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stop = new();
+
+    public CancellationToken Stopping => _stop.Token;
+
+    public LinkEnvironment NewEnvironment() =>
+        new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
+        {
+            ProtocolVersionOf = parts.Transport.ProtocolVersionOf,
+            Limits = parts.Options.KeyValue,
+            ClockDrift = parts.Options.ClockDriftMax,
+            WriteTimeout = parts.Options.WriteTimeout,
+            ReadTimeout = parts.Options.ReadTimeout,
+        };
+
+    public void Start()
+    {
+        parts.Metrics.Observe(
+            MetricNames.LinkLag, "{revision}", "How far a standby was behind at the last contact.",
+            () => Measure(link => link.Lag));
+        parts.Metrics.Observe(
+            MetricNames.LinkRpo, "s", "The standby has every write acknowledged this long ago.",
+            () => Measure(link => link.Rpo?.TotalSeconds));
+        foreach (HostedGroup group in groups())
+        {
+            group.Links?.Published();
+        }
+    }
+
+    /// <summary>Waits for the loops. Their groups have stopped, so none is waiting for a commit.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync().ConfigureAwait(false);
+        await Task.WhenAll(groups().Select(group => group.Links?.Running ?? Task.CompletedTask))
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    // An unknown value is left out, because any number could understate it.
+    private IEnumerable<Measurement<T>> Measure<T>(Func<LinkStatus, T?> read)
+        where T : struct =>
+        from hosted in groups()
+        from link in hosted.Links?.Status.Links ?? []
+        where read(link) is not null
+        select new Measurement<T>(
+            read(link)!.Value, new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Name));
+}

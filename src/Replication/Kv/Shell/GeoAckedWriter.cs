@@ -1,0 +1,51 @@
+using System.Text;
+using Replication.Geo.State;
+using Replication.Kv.Machine;
+using Replication.Primitives;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>Commits a write here, and acknowledges it once a linked cluster has committed it too.</summary>
+internal sealed class GeoAckedWriter(LocalReplica replica, StoreWriter writer)
+{
+    public async ValueTask<TransactionResult> CommitAsync(
+        StoreCommand command, KeyValueTransaction transaction, CommitOptions options,
+        CancellationToken cancellationToken)
+    {
+        IEnumerable<KeyRange> written = transaction.Operations
+            .Where(operation => operation.Kind is not (TxnOperationKind.Get or TxnOperationKind.GetRange))
+            .Select(operation => operation.Query?.Range ?? KeyRange.Key(operation.Key));
+        Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
+        TransactionResult result = await writer.CommitAsync(command, options, cancellationToken).ConfigureAwait(false);
+        return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
+            ? result
+            : result with { Outcome = WriteOutcome.Indeterminate, Succeeded = false, Results = [] };
+    }
+
+    public async ValueTask<KeyValueWriteResult> CommitAsync(
+        StoreCommand command, KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken)
+    {
+        IEnumerable<KeyRange> written = batch.Operations
+            .Where(operation => operation.Kind is >= KeyValueOperationKind.Put and <= KeyValueOperationKind.Append)
+            .Select(operation => KeyRange.Key(operation.Key));
+        Link link = await FindAsync(options, [.. written], cancellationToken).ConfigureAwait(false);
+        var result = await writer.CommitBatchAsync(command, options, cancellationToken).ConfigureAwait(false);
+        return await ConfirmAsync(link, result.Position, cancellationToken).ConfigureAwait(false)
+            ? result
+            : result with { Outcome = WriteOutcome.Indeterminate, Operations = [] };
+    }
+
+    private async ValueTask<Link> FindAsync(
+        CommitOptions options, KeyRange[] written, CancellationToken cancellationToken)
+    {
+        Link link = await (replica.Links ?? throw replica.NoRevisions())
+            .FindAsync(options.Durability.Link!, cancellationToken).ConfigureAwait(false);
+        return written.All(range => range.IsWithin(KeyRange.Prefix(link.Prefix))) ? link : throw new ArgumentException(
+            $"Link '{link.Name}' copies only the prefix '{Encoding.UTF8.GetString(link.Prefix)}', so it cannot "
+            + "acknowledge a write to other keys. Nothing was written.");
+    }
+
+    // A write without a position was not committed, and keeps its outcome.
+    private ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken) =>
+        position == default ? new(true) : replica.Links!.ConfirmAsync(link, position, cancellationToken);
+}

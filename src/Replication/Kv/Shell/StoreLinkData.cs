@@ -1,0 +1,133 @@
+using Replication.Errors;
+using Replication.Geo;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
+using Replication.Kv.Machine;
+using Replication.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Kv.Shell;
+
+/// <summary>Reads a store for its links.</summary>
+internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, StoreWriter writer) : ILinkedData
+{
+    private const int WindowKeys = 2048;
+
+    public GroupKind Kind => GroupKind.KeyValueStore;
+
+    public async ValueTask PrepareAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (KeyValueStoreException error)
+        {
+            throw new LinkException(LinkError.Incompatible, error.Message);
+        }
+    }
+
+    public bool IsEmpty(EngineSnapshot state) => !state.Versions(KeySpace.User, default, default).Any();
+
+    public (List<ShippedChange> Changes, long Revision, HybridTimestamp Timestamp)? ReadChanges(
+        EngineSnapshot state, long after, byte[] prefix, int maxBytes)
+    {
+        if (Seek(state, after) is not var (history, at))
+        {
+            return null;
+        }
+
+        List<KeyValueChange> changes =
+            history.ReadChanges(ref at, new(KeyRange.Prefix(prefix)) { MaxBytes = maxBytes });
+        return (changes.ConvertAll(each => Ship(each.Item, each.Timestamp, each.IsDelete)), at.Revision, at.Timestamp);
+    }
+
+    public (List<ShippedChange> Page, byte[]? Next)? ReadSnapshot(
+        EngineSnapshot state, long revision, byte[] prefix, byte[] start, int maxBytes)
+    {
+        if (Seek(state, revision) is not var (history, at))
+        {
+            return null;
+        }
+
+        KeyRange range = KeyRange.Prefix(prefix);
+        RangeQuery query = new(range.Contains(start) ? range with { From = start } : range) { Limit = WindowKeys };
+        List<ShippedChange> page = [];
+        foreach (KeyValueItem item in new PastState(state, history, at).Scan(query, CancellationToken.None))
+        {
+            if (maxBytes <= 0)
+            {
+                return (page, item.Key.ToArray());
+            }
+
+            // A key that has not changed since still has its lease.
+            long term = item is { LeaseId: not 0, LeaseTerm: 0 }
+                ? LeaseRow.Of(state.Row(SystemTable.Leases, item.LeaseId)!).Term
+                : item.LeaseTerm;
+            page.Add(Ship(item with { LeaseTerm = term }));
+            maxBytes -= page[^1].Bytes;
+        }
+
+        return (page, null);
+    }
+
+    public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) => Enumerable.Concat(
+        state.Versions(KeySpace.User, default, default).Where(key => key.Revisions.Mod > after)
+            .Select(key => Ship(KeyValueItem.Of(state.RecordOf(key)), key.Timestamp)),
+        state.Versions(KeySpace.Staging, default, default)
+            .Where(key => key.Revisions.Create <= after && state.Find(KeySpace.User, key.Key) is null)
+            .Select(key => new ShippedChange { Key = key.Key, IsDelete = true }));
+
+    public async ValueTask HoldAsync(long id, long? revision, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (revision is null || revision >= replica.Head!.OldestRevision)
+            {
+                TimeSpan duration =
+                    TimeSpan.FromMilliseconds(revision is null ? 0 : RevisionMachine.MaxHoldMilliseconds);
+                await store.HoldHistoryAsync(id, revision ?? 0, duration, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (ReplicationException error) when (error is KeyValueStoreException or WriteFailedException)
+        {
+            // Without the hold, the standby may have to copy a new snapshot.
+        }
+    }
+
+    public async ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await writer.TickAsync(after, cancellationToken).ConfigureAwait(false);
+        }
+        catch (KeyValueStoreException)
+        {
+            // The standby sees that its timestamp was not reached.
+        }
+    }
+
+    public ValueTask<ArbiterClaim?> ArbitrateAsync(
+        long link, ArbiterClaim claim, CancellationToken cancellationToken) =>
+        StoreArbiter.DecideAsync(store, link, claim, cancellationToken);
+
+    private static ShippedChange Ship(
+        in KeyValueItem item, HybridTimestamp timestamp = default, bool isDelete = false) =>
+        new(item.ModRevision, timestamp, item.Key, item.Value, isDelete)
+        {
+            CreateRevision = item.CreateRevision,
+            ChangeCount = item.ChangeCount,
+            Lease = item.LeaseId,
+            LeaseTerm = item.LeaseTerm,
+        };
+
+    private (HistoryReader, HistoryMark)? Seek(EngineSnapshot state, long revision)
+    {
+        var head = (StoreHead)state.Metadata!;
+        HistoryReader history = new(state, head, replica.Cache);
+        return revision < head.Start.Revision ? null : (history, history.FindLast(mark => mark.Revision <= revision));
+    }
+}
