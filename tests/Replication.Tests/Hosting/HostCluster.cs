@@ -17,6 +17,8 @@ internal sealed class HostCluster : IAsyncDisposable
     private readonly Dictionary<int, ReplicaHost> _hosts = [];
     private readonly Dictionary<int, InMemoryFileSystem> _disks = [];
 
+    public Guid Id { get; init; } = ClusterId;
+
     public InMemoryNetwork Network { get; } = new();
 
     public Action<ReplicaHostOptions> Configure { get; init; } = _ => { };
@@ -29,17 +31,18 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public static async Task<HostCluster> StartAsync(
         Action<ReplicaHostOptions>? configure = null, Action<ReplicaHostDefinition>? define = null,
-        TimeProvider? time = null, IReadOnlyList<ClusterMember>? founders = null)
+        TimeProvider? time = null, IReadOnlyList<ClusterMember>? founders = null, Guid? id = null)
     {
         HostCluster cluster = new()
         {
             Configure = configure ?? (_ => { }), Define = define ?? (_ => { }), Time = time ?? TimeProvider.System,
+            Id = id ?? ClusterId,
         };
         IReadOnlyList<ClusterMember> members = founders ?? [.. Enumerable.Range(1, 3).Select(Member)];
         foreach (ClusterMember member in members)
         {
             InMemoryFileSystem disk = new();
-            DataDirectory.Initialize(disk, ClusterId, member.NodeId, members, Guid.NewGuid());
+            DataDirectory.Initialize(disk, cluster.Id, member.NodeId, members, Guid.NewGuid());
             cluster._disks.Add(member.NodeId.Value, disk);
             await cluster.StartNodeAsync(member.NodeId.Value);
         }
@@ -54,7 +57,7 @@ internal sealed class HostCluster : IAsyncDisposable
     {
         InMemoryFileSystem disk = new();
         ClusterMember[] known = [.. _hosts.Keys.Append(id).Select(Member)];
-        DataDirectory.InitializeToJoin(disk, ClusterId, new NodeId(id), known, Guid.NewGuid());
+        DataDirectory.InitializeToJoin(disk, Id, new NodeId(id), known, Guid.NewGuid());
         _disks.Add(id, disk);
         return await StartNodeAsync(id);
     }
@@ -64,7 +67,7 @@ internal sealed class HostCluster : IAsyncDisposable
         // Patient enough that a busy machine, on which a thread waits its turn, brings no needless election.
         ReplicaHostOptions options = new()
         {
-            ClusterId = ClusterId,
+            ClusterId = Id,
             NodeId = new NodeId(id),
             HeartbeatInterval = TimeSpan.FromMilliseconds(100),
             ElectionTimeoutMin = TimeSpan.FromSeconds(1),
@@ -74,7 +77,7 @@ internal sealed class HostCluster : IAsyncDisposable
         ReplicaHostDefinition definition = new()
         {
             Options = options,
-            Directory = DataDirectory.Open(disk ?? _disks[id], ClusterId, new NodeId(id)),
+            Directory = DataDirectory.Open(disk ?? _disks[id], Id, new NodeId(id)),
             Records = new SegmentRecordLogFactory(),
             Transport = Network.CreateTransport(new NodeId(id)),
             TimeProvider = Time,

@@ -1,0 +1,129 @@
+using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
+using Replication.Errors;
+using Replication.Geo;
+using Replication.Geo.Shell;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Raft.Primitives;
+using Replication.Tests.Hosting;
+
+namespace Replication.Tests.Geo;
+
+/// <summary>Several clusters of real hosts in memory, with a link network that tests can cut.</summary>
+internal sealed class Sites : IAsyncDisposable
+{
+    private readonly ConcurrentDictionary<string, Site> _sites = new();
+
+    public async Task<Site> AddAsync(string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null)
+    {
+        HostCluster cluster = await HostCluster.StartAsync(
+            configure, definition => definition.LinkTransport = new Network(this, name),
+            founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid());
+        await cluster.LeaderAsync();
+        return _sites[name] = new Site(name, cluster);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (Site site in _sites.Values)
+        {
+            await site.Cluster.DisposeAsync();
+        }
+    }
+
+    private sealed class Network(Sites sites, string from) : ILinkTransport
+    {
+        public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
+            ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
+        {
+            await Task.Yield();
+            ReadOnlyMemory<byte> reply = await Reach(cluster, group).CallAsync(request, Caller, cancellationToken);
+            Reach(cluster, group);
+            return reply;
+        }
+
+        public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
+            ClusterAddress cluster, string group, ReadOnlyMemory<byte> request,
+            [EnumeratorCancellation] CancellationToken cancellationToken)
+        {
+            await foreach (var message in Reach(cluster, group).StreamAsync(request, Caller, cancellationToken))
+            {
+                await sites._sites[from].OnMessage(message);
+                Reach(cluster, group);
+                yield return message;
+            }
+        }
+
+        private LinkCaller Caller => new(IsOperator: false, sites._sites[from].Cluster.Id);
+
+        private LinkServer Reach(ClusterAddress cluster, string group) =>
+            sites._sites.GetValueOrDefault(cluster.Endpoints[0].Host) is { IsCutOff: false } to
+            && !sites._sites[from].IsCutOff && to.HostOf(group)?.FindLinks(group) is { } links
+                ? links.Server
+                : throw new ReplicationException($"{from} cannot reach {cluster}.");
+    }
+}
+
+internal sealed class Site(string name, HostCluster cluster)
+{
+    public const string Link = "dr";
+
+    public HostCluster Cluster => cluster;
+
+    public ClusterAddress Address => new([new Uri($"http://{name}")]);
+
+    public bool IsCutOff { get; set; }
+
+    /// <summary>Gets or sets what runs before this site receives a message of a stream.</summary>
+    public Func<ReadOnlyMemory<byte>, Task> OnMessage { get; set; } = _ => Task.CompletedTask;
+
+    public ReplicaHost Host => HostOf(HostCluster.Store)!;
+
+    public KeyValueStore Store => Host.KeyValueStore(HostCluster.Store);
+
+    public GroupLinks Links => Host.Links(HostCluster.Store);
+
+    public GeoStatus Status => Host.FindLinks(HostCluster.Store)!.Status;
+
+    /// <summary>Gets the leader of a group, or any host.</summary>
+    public ReplicaHost? HostOf(string group) => cluster.Hosts.ToArray().Where(host => host.Groups.Contains(group))
+        .MaxBy(host => host.Status(group).Raft.Role == RaftRole.Leader);
+
+    public LinkDefinition From(Site source, string link = Link) => new(link, source.Address) { Target = Address };
+
+    public async Task FollowAsync(Site source, LinkDefinition? link = null)
+    {
+        await Links.CreateAsync(link ?? From(source));
+        await CatchUpAsync(source);
+    }
+
+    public Task CatchUpAsync(Site source) => UntilAsync(status =>
+        status is { Role: GeoRole.Standby, IsSeeding: false, Links: [{ Rpo: not null, Error: null }, ..] }
+        && status.Revision == source.Status.Revision && status.Epoch == source.Status.Epoch);
+
+    public async Task UntilAsync(Func<GeoStatus, bool> condition)
+    {
+        using CancellationTokenSource patience = new(HostCluster.Patience);
+        while (!condition(Status))
+        {
+            Assert.False(
+                patience.IsCancellationRequested, $"{Status}\n{string.Join('\n', Status.Links)}\n{Host.Fault}");
+            await Task.Delay(10);
+        }
+    }
+
+    public async Task RestartAsync()
+    {
+        ReplicaHost host = Host;
+        await cluster.StopNodeAsync(host);
+        await cluster.StartNodeAsync(host.NodeId.Value);
+        await (await cluster.LeaderAsync()).ReadBarrierAsync(HostCluster.Store);
+    }
+
+    /// <summary>Lists the keys with everything that a link must preserve.</summary>
+    public async Task<string[]> DumpAsync(string prefix = "") =>
+        await Store.EnumerateAsync(prefix, ReadConsistency.ConsistentPrefix).Select(item =>
+            $"{HostCluster.Text(item.Key)} {System.IO.Hashing.XxHash3.HashToUInt64(item.Value.Span)} "
+            + $"{item.CreateRevision} {item.ModRevision} {item.ChangeCount} {item.LeaseId}").ToArrayAsync();
+}
