@@ -32,15 +32,18 @@ public sealed partial class FolderLayerTests
         ["Replication.Kv"] =
         [
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",
-            "Replication.WriteFailedException",
+            "Replication.WriteFailedException", "Replication.Geo",
         ],
+
+        // Links use the positions and system rows of stores. Stores and logs plug their data into links.
+        ["Replication.Geo"] = [.. Groups, "Replication.Kv"],
         ["Replication.Coordination"] = ["Replication"],
         ["Replication.Log"] =
             [.. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel"],
         ["Replication.Hosting"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
-            "Replication.IReplicatedLog",
+            "Replication.IReplicatedLog", "Replication.Geo",
         ],
 
         // The root namespace holds the entry points for applications, and may use every folder.
