@@ -47,6 +47,7 @@ internal static class Tool
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             BootstrapCommand.Create(), .. NodeCommands.Create(),
+            BackupCommands.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

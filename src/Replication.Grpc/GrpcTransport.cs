@@ -156,6 +156,7 @@ public sealed class GrpcTransport : ITransport
     {
         services
             .Add(new HealthService(_health, () => _host!.IsReadyAsync(), _time))
+            .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, _options.UsesTls))
             .Add(new KeyValueService(_keyValue, _time, _logger))
             .Add(new HistoryService(_keyValue.Calls, _time, _logger))
             .Add(new LeaseService(_keyValue.Calls))

@@ -1,5 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Backup;
+using Replication.Backup.Creating;
 using Replication.Errors;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Remote;
@@ -139,6 +141,17 @@ public sealed class ReplicationClient : IDisposable
             ?? throw new ArgumentException($"{endpoint} is not one of the client's Endpoints.", nameof(endpoint));
         return RemoteStatus.GetAsync(node, new(_callTimeout, cancellationToken));
     }
+
+    /// <summary>Adds a backup to a location while the cluster serves. Over TLS, only operators may.</summary>
+    /// <param name="storage">The location.</param>
+    /// <param name="options">What to back up; by default all groups, in full.</param>
+    /// <param name="cancellationToken">Cancels the backup and removes its files.</param>
+    /// <returns>The backup. It includes every write acknowledged before the call.</returns>
+    /// <exception cref="Errors.ReplicationException">No backup was made; see <see cref="BackupException"/>.</exception>
+    public Task<BackupInfo> BackupAsync(
+        IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default) =>
+        BackupWriter.CreateAsync(
+            new RemoteBackupSource(this, _endpoints), storage, options ?? new(), _time, cancellationToken);
 
     /// <summary>Founds a cluster from <c>AddReplicationNode</c> nodes that are waiting for it. Every member must
     /// respond within <see cref="ReplicationClientOptions.CallTimeout"/>.</summary>

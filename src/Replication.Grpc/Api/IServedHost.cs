@@ -1,3 +1,4 @@
+using Replication.Backup.Creating;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Kv;
@@ -19,6 +20,8 @@ internal interface IServedHost
     Exception? Fault { get; }
 
     TimeSpan Uptime { get; }
+
+    IBackupSource? Backups => null;
 
     /// <summary>Finds a store; null if this host has none of that name.</summary>
     IServedStore? FindStore(string group);

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Replication.Backup.Creating;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
@@ -28,6 +29,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     public Exception? Fault => host.Fault;
 
     public TimeSpan Uptime => host.Uptime;
+
+    public IBackupSource Backups => host.BackupSource;
 
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 

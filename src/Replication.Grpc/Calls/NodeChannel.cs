@@ -54,6 +54,8 @@ internal sealed class NodeChannel : IDisposable
 
     public MembershipClient Membership { get; }
 
+    public Api.V1.Backups.BackupsClient Backups => new(_channel);
+
     public HealthClient Health { get; }
 
     public Api.V1.Bootstrap.BootstrapClient Bootstrap => new(_channel);

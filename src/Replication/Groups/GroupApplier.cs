@@ -367,11 +367,14 @@ internal sealed class GroupApplier
         }
     }
 
-    private byte[] Attachment(Membership membership)
+    private byte[] Attachment(Membership membership) => Attachment(membership, AppliedTimestamp);
+
+    /// <summary>Encodes what a checkpoint stores beside the state.</summary>
+    public static byte[] Attachment(Membership membership, HybridTimestamp timestamp)
     {
         byte[] head = new byte[AttachmentHeadBytes];
         head[0] = AttachmentVersion;
-        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(1), AppliedTimestamp.Value);
+        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(1), timestamp.Value);
         return [.. head, .. MembershipCodec.Write(membership)];
     }
 

@@ -12,6 +12,7 @@ internal sealed partial class ReplicaGroup
     private static readonly TimeSpan ReclaimDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(1);
     private Instant _reclaimAt;
+    private LogIndex _requestedCheckpoint;
 
     /// <summary>Gets whether entries wait that the budget of the turn did not allow to apply.</summary>
     public bool HasMoreToApply =>
@@ -119,6 +120,13 @@ internal sealed partial class ReplicaGroup
     /// <inheritdoc/>
     public void AfterMachineCalls(Action then) => _applier.Worker.Then(then);
 
+    /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
+    public void RequestCheckpoint()
+    {
+        _requestedCheckpoint = _applier.AppliedId.Index;
+        Executor.MarkReady(this);
+    }
+
     /// <summary>The checkpoint under way is durable.</summary>
     public void CheckpointCompleted()
     {
@@ -158,7 +166,8 @@ internal sealed partial class ReplicaGroup
             _reclaimAt = _turn.Now + ReclaimDelay;
             Checkpoint(Math.Max(0, lateness) % logBytes);
         }
-        else if (CanReclaim && _turn.Now >= _reclaimAt)
+        else if ((CanReclaim && _turn.Now >= _reclaimAt)
+            || (_requestedCheckpoint > _applier.CheckpointId.Index && !_applier.IsMachineBusy))
         {
             _reclaimAt = _turn.Now + ReclaimInterval;
             Checkpoint(CheckpointPhase.HeadStart(Id, Self, logBytes));

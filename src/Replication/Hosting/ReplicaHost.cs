@@ -1,3 +1,5 @@
+using Replication.Backup;
+using Replication.Backup.Creating;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Geo;
@@ -39,6 +41,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         _groups = groups;
         _runtime = runtime;
         _changes = changes;
+        BackupSource = new HostBackupSource(groups, definition.Directory);
         _closed = new Lazy<Task>(CloseAsync);
     }
 
@@ -175,6 +178,18 @@ public sealed class ReplicaHost : IAsyncDisposable
         cancellationToken.ThrowIfCancellationRequested();
         return _changes.RemoveAsync(group).WaitAsync(cancellationToken);
     }
+
+    /// <summary>Adds a backup to a location while the cluster serves.</summary>
+    /// <param name="storage">The location.</param>
+    /// <param name="options">What to back up; by default all groups, in full.</param>
+    /// <param name="cancellationToken">Cancels the backup and removes its files.</param>
+    /// <returns>The backup. It includes every write acknowledged before the call.</returns>
+    /// <exception cref="Errors.ReplicationException">No backup was made; see <see cref="BackupException"/>.</exception>
+    public Task<BackupInfo> BackupAsync(
+        IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default) =>
+        BackupWriter.CreateAsync(BackupSource, storage, options ?? new(), _definition.TimeProvider, cancellationToken);
+
+    internal IBackupSource BackupSource { get; }
 
     /// <summary>Gets what a group is on this node.</summary>
     /// <param name="group">Its name.</param>

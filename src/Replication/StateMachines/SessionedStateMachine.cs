@@ -227,13 +227,16 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         }
     }
 
-    private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment)
+    private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment) => WithSessions(attachment, _sessions);
+
+    /// <summary>Adds a session table to a group's attachment.</summary>
+    public static ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment, ClientSessionTable sessions)
     {
         var buffer = new ArrayBufferWriter<byte>(256 + attachment.Length);
         var writer = new MessagePackWriter(buffer);
         writer.Write(AttachmentFormat);
         writer.Write(attachment.Span);
-        ClientSessionTableCodec.Write(ref writer, _sessions);
+        ClientSessionTableCodec.Write(ref writer, sessions);
         writer.Flush();
         return buffer.WrittenMemory;
     }

@@ -13,7 +13,8 @@ public sealed class ProjectLayerTests
         ["Replication.Grpc"] = ["Replication", "Replication.Raft"],
         ["Replication.Testing"] = ["Replication", "Replication.Raft"],
         ["Replication.AspNetCore"] = ["Replication.Faster", "Replication.Grpc"],
-        ["Replication.Cli"] = ["Replication.Faster", "Replication.Grpc"],
+        ["Replication.Backup.S3"] = ["Replication"],
+        ["Replication.Cli"] = ["Replication.Backup.S3", "Replication.Faster", "Replication.Grpc"],
     };
 
     [Fact]

@@ -10,6 +10,14 @@ internal sealed class TransferCommand(ReplicaGroup group, NodeId target) : Execu
     public override void Deliver(GroupExecutor executor) => group.TransferLeadership(target);
 }
 
+/// <summary>Asks a group for a checkpoint.</summary>
+internal sealed class CheckpointCommand(ReplicaGroup group) : ExecutorItem
+{
+    public override ReplicaGroup? Addressee => group;
+
+    public override void Deliver(GroupExecutor executor) => group.RequestCheckpoint();
+}
+
 /// <summary>Hands all leadership over.</summary>
 internal sealed class HandOverCommand : ExecutorItem
 {

@@ -110,6 +110,9 @@ internal sealed class HostedGroupClient : GroupClient
         return new ValueTask<T>(item.Task.WaitAsync(cancellationToken));
     }
 
+    /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
+    public void RequestCheckpoint() => _inbox.Post(new CheckpointCommand(_group));
+
     private Exception? Refusal => _group.Removal is { } removal ? HostErrors.For(removal) : _refusal();
 
     // A step for each of many calls would send each its own messages. A large one is worth them.

@@ -1,0 +1,149 @@
+using System.Runtime.InteropServices;
+using Amazon;
+using Amazon.Runtime;
+using Amazon.S3;
+using Amazon.S3.Model;
+
+namespace Replication.Backup.S3;
+
+/// <summary>Keeps backups under a prefix of an existing bucket. Thread-safe.</summary>
+public sealed class S3BackupStorage : IBackupStorage, IDisposable
+{
+    private const string Scheme = "s3://";
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(4);
+
+    private readonly AmazonS3Client _client;
+    private readonly string _bucket;
+    private readonly string _prefix;
+
+    /// <summary>Creates the storage for a location such as <c>s3://bucket/prefix</c>.</summary>
+    /// <exception cref="ArgumentException">The location or the options are invalid or incomplete.</exception>
+    public S3BackupStorage(string location, S3BackupOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(location);
+        if (!location.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
+            || location[Scheme.Length..].Split('/') is not [{ Length: > 0 } bucket, .. var folders]
+            || Array.Exists(folders, folder => folder is "." or ".."))
+        {
+            throw new ArgumentException($"The location is '{location}'; s3://BUCKET/PREFIX is expected.");
+        }
+
+        _bucket = bucket;
+        _prefix = string.Concat(folders.Where(folder => folder.Length > 0).Select(folder => folder + "/"));
+        try
+        {
+            _client = Connect(options ?? new());
+        }
+        catch (AmazonClientException error)
+        {
+            throw new ArgumentException($"Cannot use '{location}'. Check the region and endpoint. {error.Message}");
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken = default)
+    {
+        List<string> names = [];
+        ListObjectsV2Request request = new() { BucketName = _bucket, Prefix = _prefix, Delimiter = "/" };
+        ListObjectsV2Response page;
+        do
+        {
+            page = await CallAsync("list", "", token => _client.ListObjectsV2Async(request, token), cancellationToken)
+                .ConfigureAwait(false);
+            names.AddRange(page.S3Objects?.Select(item => item.Key[_prefix.Length..]) ?? []);
+            request.ContinuationToken = page.NextContinuationToken;
+        }
+        while (page.IsTruncated == true);
+
+        return names;
+    }
+
+    /// <inheritdoc/>
+    public Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken = default) =>
+        CallAsync("read", name, async token =>
+        {
+            try
+            {
+                using GetObjectResponse response =
+                    await _client.GetObjectAsync(_bucket, _prefix + name, token).ConfigureAwait(false);
+                byte[] content = new byte[response.ContentLength];
+                await response.ResponseStream.ReadExactlyAsync(content, token).ConfigureAwait(false);
+                return content;
+            }
+            catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
+            {
+                return null;
+            }
+        }, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default)
+    {
+        ArraySegment<byte> bytes = MemoryMarshal.TryGetArray(content, out var array) ? array : content.ToArray();
+        PutObjectRequest request = new()
+        {
+            BucketName = _bucket,
+            Key = _prefix + name,
+            InputStream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false),
+            IfNoneMatch = "*",
+
+            // The signature then covers the whole body, which more compatible services accept than signed chunks.
+            UseChunkEncoding = false,
+        };
+        return CallAsync("create", name, token => _client.PutObjectAsync(request, token), cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public Task DeleteAsync(string name, CancellationToken cancellationToken = default) => CallAsync(
+        "delete", name, token => _client.DeleteObjectAsync(_bucket, _prefix + name, token), cancellationToken);
+
+    /// <summary>Closes the connections.</summary>
+    public void Dispose() => _client.Dispose();
+
+    /// <summary>Returns the location.</summary>
+    public override string ToString() => $"{Scheme}{_bucket}/{_prefix}";
+
+    private static AmazonS3Client Connect(S3BackupOptions options)
+    {
+        // Backups have their own checksums, and not every compatible service knows the SDK's.
+        AmazonS3Config config = new() { ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED };
+        if (options.Endpoint is { } endpoint)
+        {
+            config.ServiceURL = endpoint is { IsAbsoluteUri: true, Scheme: "http" or "https" } ? endpoint.AbsoluteUri
+                : throw new ArgumentException($"The S3 endpoint is '{endpoint}'; an http or https URL is expected.");
+            (config.ForcePathStyle, config.AuthenticationRegion) = (true, options.Region ?? "us-east-1");
+            config.RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED;
+        }
+        else if (options.Region is { } region)
+        {
+            config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
+        }
+
+        return (options.AccessKeyId, options.SecretAccessKey) switch
+        {
+            (null, null) => new(config),
+            ({ Length: > 0 } id, { Length: > 0 } secret) => new(id, secret, config),
+            _ => throw new ArgumentException("Set both AccessKeyId and SecretAccessKey, or neither."),
+        };
+    }
+
+    private async Task<T> CallAsync<T>(
+        string verb, string name, Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        end.CancelAfter(RequestTimeout);
+        try
+        {
+            return await call(end.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is AmazonServiceException or AmazonClientException or HttpRequestException
+            or IOException or TimeoutException or OperationCanceledException)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            string reason = end.IsCancellationRequested ? $"No response within {RequestTimeout}."
+                : error is AmazonS3Exception { ErrorCode: "PreconditionFailed" } ? "The file already exists."
+                : error.Message;
+            throw new BackupException(BackupError.Unavailable, $"Cannot {verb} '{this}{name}': {reason}", error);
+        }
+    }
+}

@@ -1,0 +1,218 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Replication.Backup;
+using Replication.Backup.S3;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Creates, verifies and restores backups.</summary>
+internal static class BackupCommands
+{
+    private const string Where = "a directory, or s3://BUCKET/PREFIX";
+
+    private static readonly Argument<string> Location = CommandLine.Argument("LOCATION", Where, ParseLocation);
+    private static readonly Option<string> To = CommandLine.Option("--to", "LOCATION", Where, ParseLocation);
+
+    private static readonly Option<bool> Incremental =
+        CommandLine.Flag("--incremental", "copy only the changes of stores since the location's newest backup");
+
+    private static readonly Option<TimeSpan?> Hold = CommandLine.Option<TimeSpan?>(
+        "--hold", "DURATION", "keep history this long for the next incremental backup, from 0s to 1d (1d)",
+        text => Quantities.Duration(text));
+
+    private static readonly Option<int?> Number =
+        CommandLine.Number("--backup", "the number of a backup in the location", int.MaxValue);
+
+    private static readonly Option<long?> Revision = CommandLine.Option<long?>(
+        "--revision", "NUMBER", "restore the store to this revision", text => StoreText.Positive(text));
+
+    private static readonly Option<HybridTimestamp?> Timestamp = CommandLine.Option<HybridTimestamp?>(
+        "--timestamp", "TIME", "restore to an ISO 8601 time", text => StoreText.Timestamp(text));
+
+    private static readonly Option<int?> Epoch =
+        CommandLine.Number("--epoch", "the stores' new epoch (default: the backup's plus one)", int.MaxValue);
+
+    private static readonly Option<string> S3Endpoint = CommandLine.Option(
+        "--s3-endpoint", "URL", "an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)", text => text);
+
+    private static readonly Option<string> S3Region =
+        CommandLine.Option("--s3-region", "NAME", "the bucket's region (default: AWS_REGION)", text => text);
+
+    public static Command Create()
+    {
+        Command create = new("create", "Back up a running cluster.") { To, Incremental, Hold };
+        Command verify = new("verify", "Check and list the backups in a location.") { Location, Number };
+        Command restore = new Command("restore", "Restore a backup as the first node of a new cluster.") { Location }
+            .WithSettings("DataDirectory", "ClusterId", "NodeId", "Member").With(Number, Revision, Timestamp, Epoch);
+        restore.Options.Single(option => option.Name == "--member").Description = "this node's id and address";
+        foreach (Command command in new[] { create, restore })
+        {
+            Option groups = command.WithSettings("Groups").Options[^1];
+            groups.Description = "the stores, logs and state machines, comma-separated (default: all)";
+            groups.Aliases.Add("--store");
+            groups.Aliases.Add("--log");
+        }
+
+        return new("backup", "Create, verify or restore backups.")
+        {
+            ClientContext.Define(create.With(S3Endpoint, S3Region), CreateAsync, hasStore: false),
+            verify.With(S3Endpoint, S3Region).Runs(VerifyAsync),
+            restore.With(S3Endpoint, S3Region).WithConfig().WithHiddenSettings().Runs(RestoreAsync),
+        };
+    }
+
+    private static async Task CreateAsync(ClientContext context)
+    {
+        ParseResult parsed = context.Arguments;
+        RequiredSettings.Need(parsed.GetValue(To) is null, To.Name);
+        BackupOptions options = new() { Groups = GroupsOf(parsed), Incremental = parsed.GetValue(Incremental) };
+        options.HoldDuration = parsed.GetValue(Hold) ?? options.HoldDuration;
+        await context.GetGroupsAsync();
+        BackupInfo backup = await RunAsync(parsed, parsed.GetValue(To)!, "Backing up", (storage, stop) =>
+            context.Client.BackupAsync(storage, options, stop));
+        Print(parsed, [backup]);
+        foreach (GroupBackupInfo group in backup.Groups.Where(
+            group => options.HoldDuration > TimeSpan.Zero && group is { IsHistoryHeld: false, Position.Revision: > 0 }))
+        {
+            await Console.Error.WriteLineAsync(DataText.Printable(
+                $"Store '{group.Name}' could not hold its history. The next backup may have to be a full one."));
+        }
+    }
+
+    private static async Task<ExitCode> VerifyAsync(ParseResult parsed)
+    {
+        Print(parsed, await RunAsync(parsed, parsed.GetValue(Location)!, "Verifying", (storage, stop) =>
+            BackupArchive.VerifyAsync(storage, parsed.GetValue(Number), stop)));
+        return ExitCode.Stopped;
+    }
+
+    private static async Task<ExitCode> RestoreAsync(ParseResult parsed)
+    {
+        NodeSettings settings = SettingSources.ReadForClient(parsed);
+        RequiredSettings.Check(settings);
+        if (settings.Ranked(settings.Members.Values) is not [ClusterMember node] || node.NodeId != settings.Host.NodeId)
+        {
+            throw new ArgumentException(
+                $"--member must name only this node, as {settings.Host.NodeId}=HOST:PORT. Restore one node, and add "
+                + "the others with 'replication init --join true' and 'replication members --add'.");
+        }
+
+        RestoreOptions options = new()
+        {
+            Backup = parsed.GetValue(Number),
+            Groups = GroupsOf(parsed),
+            Revision = parsed.GetValue(Revision),
+            Timestamp = parsed.GetValue(Timestamp),
+            Epoch = parsed.GetValue(Epoch),
+        };
+        IReadOnlyList<RestoredGroup> groups = await RunAsync(
+            parsed, parsed.GetValue(Location)!, "Restoring", (storage, stop) => BackupArchive.RestoreAsync(
+                storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
+        PrintRows(parsed, [.. groups.Select(group => RowOf(group.Name, group.Kind, group.Position))]);
+        await Console.Error.WriteLineAsync(
+            $"Restored. Start the node, then add members: replication run --node-id {node.NodeId} --cluster-id "
+            + $"{settings.Host.ClusterId} --data-directory {settings.DataDirectory}");
+        return ExitCode.Stopped;
+    }
+
+    // Unlike a setting, a repeated option adds to the list: "--store a --log b" must not leave a out of a backup.
+    private static string[] GroupsOf(ParseResult parsed) =>
+        [.. parsed.ValuesOf("--groups").SelectMany(text => SettingText.Names(text))];
+
+    private static bool IsS3(string location) => location.StartsWith("s3:", StringComparison.OrdinalIgnoreCase);
+
+    private static string ParseLocation(string text) => IsS3(text) ? text
+        : !text.Contains("://", StringComparison.Ordinal) ? SettingText.Path(text)
+        : Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri is { IsFile: true, Host: "" } ? uri.LocalPath
+        : throw new FormatException($"{Where} is expected");
+
+    private static IBackupStorage Open(ParseResult parsed, string location)
+    {
+        if (!IsS3(location))
+        {
+            return (parsed.GetValue(S3Endpoint) ?? parsed.GetValue(S3Region)) is null
+                ? new DirectoryBackupStorage(location)
+                : throw new ArgumentException($"The S3 options need s3://BUCKET/PREFIX, not '{location}'.");
+        }
+
+        string? url = parsed.GetValue(S3Endpoint) ?? Variable("AWS_ENDPOINT_URL_S3") ?? Variable("AWS_ENDPOINT_URL");
+        return new S3BackupStorage(location, new()
+        {
+            Endpoint = url is null ? null : Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) ? endpoint
+                : throw new ArgumentException($"The S3 endpoint is '{url}'; an http or https URL is expected."),
+            Region = parsed.GetValue(S3Region) ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION"),
+        });
+
+        static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is [_, ..] text ? text : null;
+    }
+
+    private static async Task<T> RunAsync<T>(
+        ParseResult parsed, string location, string activity, Func<IBackupStorage, CancellationToken, Task<T>> work)
+    {
+        IBackupStorage storage = Open(parsed, location);
+        using var connection = storage as IDisposable;
+        using StopSignals signals = new();
+        try
+        {
+            return await Terminal.WithProgressAsync(activity, work(storage, signals.Requested));
+        }
+        catch (OperationCanceledException e) when (signals.Requested.IsCancellationRequested)
+        {
+            throw new NodeException(ExitCode.NotDone, $"{activity} was interrupted by {signals.Name}.", e);
+        }
+        catch (ReplicationException e) when (e is BackupException or NewerFormatException)
+        {
+            ExitCode code = (e as BackupException)?.Error switch
+            {
+                BackupError.Damaged => ExitCode.Corrupted,
+                BackupError.FullBackupRequired => ExitCode.Compacted,
+                BackupError.Unavailable => ExitCode.NotDone,
+                _ => ExitCode.BadSetting,
+            };
+            throw new NodeException(code, e.Message, e);
+        }
+    }
+
+    private static void Print(ParseResult parsed, IReadOnlyList<BackupInfo> backups) =>
+        PrintRows(parsed, [.. backups.SelectMany(backup => backup.Groups, RowOf)]);
+
+    private static JsonObject RowOf(BackupInfo backup, GroupBackupInfo group)
+    {
+        JsonObject row = RowOf(group.Name, group.Kind, group.Position);
+        row.Insert(0, "backup", backup.Number);
+        (row["type"], row["bytes"]) = (group.IsIncremental ? "incremental" : "full", group.Bytes);
+        return row;
+    }
+
+    private static JsonObject RowOf(string name, GroupKind kind, StorePosition position) => new()
+    {
+        ["group"] = name,
+        ["kind"] = kind switch { GroupKind.KeyValueStore => "store", GroupKind.ReplicatedLog => "log", _ => "machine" },
+        ["revision"] = position.HistoryId == 0 ? null : position.Revision,
+        ["epoch"] = position.HistoryId == 0 ? null : position.Epoch,
+        ["time"] = position.Timestamp == default ? null : DateTimeOffset
+            .FromUnixTimeMilliseconds(position.Timestamp.UnixMilliseconds)
+            .ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture),
+    };
+
+    private static void PrintRows(ParseResult parsed, JsonObject[] rows)
+    {
+        if (parsed.GetValue(CommandLine.Json))
+        {
+            Array.ForEach(rows, row => Console.WriteLine(row.ToJsonString()));
+            return;
+        }
+
+        Terminal.WriteTable(
+            [.. rows[0].Select(cell => CultureInfo.InvariantCulture.TextInfo.ToTitleCase(cell.Key))],
+            rows.Select(row => row.Select(cell => cell.Value?.ToString() ?? "-").ToArray()));
+    }
+}

@@ -1,0 +1,61 @@
+using System.Text.Json;
+using Grpc.Core;
+using Replication.Backup;
+using Replication.Backup.Creating;
+using Replication.Backup.Format;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Security;
+using Replication.Grpc.Serving;
+using Replication.Kv.Machine;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serves <c>replication.v1.Backups</c>.</summary>
+internal sealed class BackupService(Func<IBackupSource?> source, ApiErrors errors, Guid clusterId, bool usesTls)
+    : Backups.BackupsBase
+{
+    // An open export keeps old values on the disk, so a client that stops reading must not keep it for ever.
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(5);
+
+    public override async Task Export(
+        ExportGroupRequest request, IServerStreamWriter<ExportGroupResponse> responseStream, ServerCallContext context)
+    {
+        if (usesTls && OperatorCertificate.Authorize(context.GetHttpContext().Connection.ClientCertificate, clusterId)
+            is not (null, { IsNone: true }))
+        {
+            throw new RpcException(new Status(
+                StatusCode.PermissionDenied,
+                $"A backup requires a certificate that names an operator ({OperatorCertificate.NameOf(clusterId)})."));
+        }
+
+        IBackupSource host = source() ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
+        var hold = TimeSpan.FromMilliseconds(Math.Min(request.HoldMs, RevisionMachine.MaxHoldMilliseconds));
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(context.WorkToken());
+        try
+        {
+            GroupState state = await host.ExportAsync(
+                new(request.Group, request.HoldId, hold, request.HistoryId, request.AfterRevision),
+                chunk => SendAsync(new() { Data = ApiConversions.Wrap(chunk) }),
+                end.Token).ConfigureAwait(false);
+            await SendAsync(new() { State = JsonSerializer.Serialize(state, ManifestJson.Default.GroupState) })
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is ReplicationException or ObjectDisposedException)
+        {
+            StatusCode code = (error as BackupException)?.Error switch
+            {
+                BackupError.Invalid => StatusCode.NotFound,
+                BackupError.FullBackupRequired => StatusCode.OutOfRange,
+                _ => StatusCode.Unavailable,
+            };
+            throw new RpcException(new Status(code, error.Message));
+        }
+
+        Task SendAsync(ExportGroupResponse message)
+        {
+            end.CancelAfter(StallTimeout);
+            return responseStream.WriteAsync(message, end.Token);
+        }
+    }
+}

@@ -1,0 +1,67 @@
+using Replication.Backup.Format;
+using Replication.Backup.Restoring;
+using Replication.Errors;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+
+namespace Replication.Backup;
+
+/// <summary>Verifies and restores backups, without a cluster. <c>BackupAsync</c> of a host or client creates them.
+/// </summary>
+public static class BackupArchive
+{
+    /// <summary>Reads every file of a location's backups and compares it with its checksum.</summary>
+    /// <param name="storage">The location.</param>
+    /// <param name="backup">Limits the check to this backup and those that it builds on.</param>
+    /// <param name="cancellationToken">Cancels the check.</param>
+    /// <returns>The verified backups, oldest first.</returns>
+    /// <exception cref="BackupException">There is no such backup, or a file is damaged or missing.</exception>
+    public static async Task<IReadOnlyList<BackupInfo>> VerifyAsync(
+        IBackupStorage storage, int? backup = null, CancellationToken cancellationToken = default)
+    {
+        BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        SortedDictionary<int, BackupInfo> verified = [];
+        int[] wanted = backup is { } one ? [one] : [location.LastNumber, .. location.Complete.OrderDescending()];
+        foreach (int number in wanted.Where(number => !verified.ContainsKey(number)))
+        {
+            foreach (Manifest manifest in await location.ReadChainAsync(number).ConfigureAwait(false))
+            {
+                foreach (DataFile file in manifest.Groups.SelectMany(group => group.Files))
+                {
+                    await location.ReadAsync(file).ConfigureAwait(false);
+                }
+
+                verified[manifest.Number] = manifest.ToInfo();
+            }
+        }
+
+        return [.. verified.Values];
+    }
+
+    /// <summary>Restores a backup as the data directory of a new one-node cluster, which other nodes then join. The
+    /// directory cannot be started until the restore is complete.</summary>
+    /// <param name="storage">The location.</param>
+    /// <param name="directory">An empty directory.</param>
+    /// <param name="clusterId">The new cluster's id. It may be the old one; old nodes are refused either way.</param>
+    /// <param name="node">The node that will run from the directory.</param>
+    /// <param name="options">What to restore; by default all of the newest backup.</param>
+    /// <param name="cancellationToken">Cancels the restore and removes what it wrote.</param>
+    /// <returns>The restored groups.</returns>
+    /// <exception cref="BackupException">A file is damaged or missing, or the options do not fit.</exception>
+    /// <exception cref="DataDirectoryException">The directory is not empty, or the node is invalid.</exception>
+    /// <exception cref="StorageFailedException">The directory cannot be written.</exception>
+    public static async Task<IReadOnlyList<RestoredGroup>> RestoreAsync(
+        IBackupStorage storage, IFileSystem directory, Guid clusterId, ClusterMember node,
+        RestoreOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(directory);
+        ArgumentNullException.ThrowIfNull(node);
+        options ??= new();
+        BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        List<Manifest> chain =
+            await location.ReadChainAsync(options.Backup ?? location.LastNumber).ConfigureAwait(false);
+        RestorePlan[] plans = RestorePlan.Create(chain, options);
+        return await BlockingStream.RunAsync(
+            () => new DirectoryRestore(location, directory, options).Run(clusterId, node, plans)).ConfigureAwait(false);
+    }
+}

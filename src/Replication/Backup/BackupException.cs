@@ -1,0 +1,30 @@
+using Replication.Errors;
+
+namespace Replication.Backup;
+
+/// <summary>A backup could not be created, verified or restored. Existing backups and data are unchanged.</summary>
+public sealed class BackupException(BackupError error, string message, Exception? innerException = null)
+    : ReplicationException(message, innerException)
+{
+    /// <summary>Gets why it failed.</summary>
+    public BackupError Error => error;
+
+    /// <summary>Gets the name of the damaged or missing file; null for other errors.</summary>
+    public string? File { get; internal init; }
+}
+
+/// <summary>Why a backup operation failed.</summary>
+public enum BackupError
+{
+    /// <summary>The cluster or the storage could not be reached, failed, or denied access.</summary>
+    Unavailable = 0,
+
+    /// <summary>The requested backup, group, revision, time or epoch does not fit, or the format is too new.</summary>
+    Invalid = 1,
+
+    /// <summary>A file is damaged or missing.</summary>
+    Damaged = 2,
+
+    /// <summary>A store does not have the changes since the previous backup. Take a full backup.</summary>
+    FullBackupRequired = 3,
+}

@@ -1,0 +1,26 @@
+using Replication.Kv;
+using Replication.Primitives;
+
+namespace Replication.Backup;
+
+/// <summary>A complete backup.</summary>
+/// <param name="Number">Its number within its location, from 1.</param>
+/// <param name="CreatedAt">When it was finished.</param>
+/// <param name="Groups">Its groups, ordered by name.</param>
+public sealed record BackupInfo(int Number, DateTimeOffset CreatedAt, IReadOnlyList<GroupBackupInfo> Groups);
+
+/// <summary>A group in a backup.</summary>
+/// <param name="Name">The group's name.</param>
+/// <param name="Kind">The group's kind.</param>
+/// <param name="Position">The state that it holds. Without revisions, only the timestamp is set.</param>
+/// <param name="IsIncremental">Whether it holds only the changes since the previous backup.</param>
+/// <param name="IsHistoryHeld">Whether the store agreed to hold its history for the next incremental backup.</param>
+/// <param name="Bytes">The size of its files.</param>
+public sealed record GroupBackupInfo(
+    string Name, GroupKind Kind, StorePosition Position, bool IsIncremental, bool IsHistoryHeld, long Bytes);
+
+/// <summary>A group in a restored data directory.</summary>
+/// <param name="Name">The group's name.</param>
+/// <param name="Kind">The group's kind.</param>
+/// <param name="Position">The revision, with the new history id. Without revisions, only the timestamp is set.</param>
+public sealed record RestoredGroup(string Name, GroupKind Kind, StorePosition Position);

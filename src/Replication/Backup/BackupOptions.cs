@@ -1,0 +1,16 @@
+namespace Replication.Backup;
+
+/// <summary>What to back up.</summary>
+public sealed class BackupOptions
+{
+    /// <summary>Gets or sets the group names. Empty, the default, means all groups of the contacted node.</summary>
+    public IReadOnlyList<string> Groups { get; set; } = [];
+
+    /// <summary>Gets or sets whether to copy only the changes of stores that are in the location's newest backup.
+    /// Everything else is copied in full. The default is false.</summary>
+    public bool Incremental { get; set; }
+
+    /// <summary>Gets or sets how long stores hold their history for the next incremental backup, from zero to the
+    /// default of one day.</summary>
+    public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(1);
+}

@@ -1,0 +1,18 @@
+using Replication.Backup.Format;
+
+namespace Replication.Backup.Creating;
+
+/// <summary>A cluster to back up, through a host or a client.</summary>
+internal interface IBackupSource
+{
+    Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken);
+
+    /// <summary>Streams a group, including every write acknowledged before the call.</summary>
+    Task<GroupState> ExportAsync(
+        ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken cancellationToken);
+
+    ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken);
+}
+
+/// <summary>Asks for the changes after a revision, or for the whole state if the history id is 0.</summary>
+internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, long HistoryId, long AfterRevision);

@@ -1,0 +1,52 @@
+using Replication.Backup.Format;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Backup.Creating;
+
+/// <summary>Writes a store's changes since its previous backup, from a snapshot that compaction cannot touch.</summary>
+internal static class StoreExport
+{
+    private static readonly ChangeQuery Page = new(KeyRange.All) { MaxBytes = 64 << 10 };
+
+    public static void WriteChanges(Stream destination, EngineSnapshot? state, ExportRequest request)
+    {
+        long after = request.AfterRevision;
+        if (state?.Metadata is not StoreHead head || head.HistoryId != request.HistoryId || head.Revision < after)
+        {
+            throw new BackupException(
+                BackupError.FullBackupRequired,
+                $"Store '{request.Group}' does not continue the previous backup, which ends at revision {after}. It "
+                + "is another store, a lagging standby, or in a new epoch. Check the location, or take a full backup.");
+        }
+
+        if (after + 1 < head.OldestChange)
+        {
+            throw new BackupException(
+                BackupError.FullBackupRequired,
+                $"The previous backup of store '{request.Group}' ends at revision {after}, but its history now starts "
+                + $"at {head.OldestChange}. The hold expired, exceeded MaxHeldHistoryBytes or was compacted away. "
+                + "Take a full backup.");
+        }
+
+        HistoryReader history = new(state, head, new HistoryCache(maxIndexBytes: 0));
+        for (HistoryMark at = history.FindLast(mark => mark.Revision <= after); at.Offset < head.EndOffset;)
+        {
+            if (history.ReadChanges(ref at, Page) is [_, ..] changes)
+            {
+                ChangeFrames.Write(destination, changes.ConvertAll(Ship));
+            }
+        }
+
+        ChangeFrames.Write(destination, []);
+    }
+
+    private static ShippedChange Ship(KeyValueChange change) =>
+        new(change.Item.ModRevision, change.Timestamp, change.Item.Key, change.Item.Value, change.IsDelete)
+        {
+            Lease = change.Item.LeaseId,
+            LeaseTerm = change.Item.LeaseTerm,
+        };
+}

@@ -1,0 +1,69 @@
+using Replication.Errors;
+using Replication.Storage.Files;
+
+namespace Replication.Backup;
+
+/// <summary>Keeps backups in a directory. Verifying and restoring need only read access. Thread-safe.</summary>
+/// <param name="path">The directory. The first backup creates it.</param>
+public sealed class DirectoryBackupStorage(string path) : IBackupStorage
+{
+    private readonly string _root = Path.GetFullPath(path);
+
+    /// <inheritdoc/>
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken = default) =>
+        RunAsync("list", "", full => Path.Exists(full) ? new PhysicalFileSystem(full).List("") : [], cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken = default) =>
+        RunAsync("read", name, full => File.Exists(full) ? File.ReadAllBytes(full) : null, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default) =>
+        RunAsync("create", name, full =>
+        {
+            PhysicalFileSystem files = new(_root);
+            string temporary = name + AtomicFile.TemporaryEnding;
+
+            // Only one writer can create the temporary file, so nobody takes the name between the check and the rename.
+            using IFile file = files.Open(temporary, FileOpenMode.New);
+            try
+            {
+                file.Write(0, File.Exists(full) ? throw new IOException("The file already exists.") : content.Span);
+                file.Sync();
+                files.Rename(temporary, name);
+            }
+            catch
+            {
+                files.Delete(temporary);
+                throw;
+            }
+
+            files.SyncDirectory("");
+            return true;
+        }, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task DeleteAsync(string name, CancellationToken cancellationToken = default) =>
+        RunAsync("delete", name, full =>
+        {
+            File.Delete(full);
+            return true;
+        }, cancellationToken);
+
+    /// <summary>Returns the directory's full path.</summary>
+    public override string ToString() => _root;
+
+    private async Task<T> RunAsync<T>(string verb, string name, Func<string, T> work, CancellationToken token)
+    {
+        string full = Path.Combine(_root, FilePath.Check(name));
+        try
+        {
+            return await Task.Run(() => work(full), token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or StorageFailedException)
+        {
+            throw new BackupException(
+                BackupError.Unavailable, $"Cannot {verb} '{full}': {error.GetBaseException().Message}", error);
+        }
+    }
+}

@@ -1,0 +1,33 @@
+using System.Buffers.Binary;
+using Replication.Geo.State;
+using Replication.Kv.History;
+
+namespace Replication.Backup.Format;
+
+/// <summary>The data of an incremental backup: frames of whole revisions, each after its length (4 bytes,
+/// little-endian), and then a length of zero.</summary>
+internal static class ChangeFrames
+{
+    private const int MaxFrameBytes = 4 * StoreLimits.MaxEntryBytes;
+
+    /// <summary>Writes a frame. An empty one ends the data.</summary>
+    public static void Write(Stream destination, List<ShippedChange> changes)
+    {
+        ReadOnlyMemory<byte> frame = ShippedChange.Encode(changes);
+        Span<byte> length = stackalloc byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32LittleEndian(length, frame.Length);
+        destination.Write(length);
+        destination.Write(frame.Span);
+    }
+
+    /// <exception cref="InvalidDataException">The frame is malformed.</exception>
+    public static List<ShippedChange> Read(Stream source)
+    {
+        Span<byte> head = stackalloc byte[sizeof(int)];
+        source.ReadExactly(head);
+        uint length = BinaryPrimitives.ReadUInt32LittleEndian(head);
+        byte[] frame = length <= MaxFrameBytes ? new byte[length] : throw new InvalidDataException();
+        source.ReadExactly(frame);
+        return ShippedChange.Decode(frame) ?? throw new InvalidDataException();
+    }
+}

@@ -1,0 +1,32 @@
+using Replication.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Records;
+
+namespace Replication.Backup;
+
+/// <summary>What to restore. The defaults restore all of the newest backup.</summary>
+public sealed class RestoreOptions
+{
+    /// <summary>Gets or sets the number of the backup; null for the newest.</summary>
+    public int? Backup { get; set; }
+
+    /// <summary>Gets or sets the group names; empty for all.</summary>
+    public IReadOnlyList<string> Groups { get; set; } = [];
+
+    /// <summary>Gets or sets the last revision to restore. Exactly one of the groups must be a store.</summary>
+    public long? Revision { get; set; }
+
+    /// <summary>Gets or sets the log time of the last change to restore, instead of a revision. Groups without
+    /// revisions get their last copy that has no later change.</summary>
+    public HybridTimestamp? Timestamp { get; set; }
+
+    /// <summary>Gets or sets the epoch that stores start in: above the backup's, and at most 60,000. Null means the
+    /// backup's epoch plus one.</summary>
+    public int? Epoch { get; set; }
+
+    /// <summary>Gets or sets the node's custom engine; null for the built-in one.</summary>
+    public IKeyValueEngineFactory? Engines { get; set; }
+
+    /// <summary>Gets or sets the node's custom record log; null for the built-in one or FASTER.</summary>
+    public IRecordLogFactory? Records { get; set; }
+}

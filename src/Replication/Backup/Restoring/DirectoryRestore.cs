@@ -1,0 +1,110 @@
+using Replication.Backup.Format;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
+using Replication.Storage.Wal;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>Builds the data directory of a cluster's only node, as if it had just installed a snapshot of each group.
+/// The identity file is written last: without it, a directory can neither be started nor initialized.</summary>
+internal sealed class DirectoryRestore(BackupLocation location, IFileSystem files, RestoreOptions options)
+{
+    private static readonly DateTimeOffset IncarnationBase = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans)
+    {
+        InMemoryFileSystem draft = new();
+        DataDirectory.Initialize(draft, clusterId, node.NodeId, [node], Guid.NewGuid());
+
+        // The old cluster may have been recovered or restored since the backup, so the next number may be in use.
+        int incarnation = Math.Max(
+            plans.Max(plan => plan.Last.Incarnation) + 1, (int)(DateTimeOffset.UtcNow - IncarnationBase).TotalSeconds);
+        RequireEmpty();
+        using IDisposable locked = files.Lock(DirectoryLayout.Lock);
+        RequireEmpty();
+        try
+        {
+            return Write(IdentityFile.Read(draft) with { Incarnation = incarnation }, plans);
+        }
+        catch
+        {
+            RemoveWritten();
+            throw;
+        }
+    }
+
+    private List<RestoredGroup> Write(IdentityContent identity, RestorePlan[] plans)
+    {
+        Membership members = new(identity.Founders.Select(node => node.InGroup()));
+        GroupRestore restore = new(location, files, options, members, identity.Incarnation);
+        WalBatch batch = new();
+        List<RestoredGroup> restored = [];
+        foreach (RestorePlan plan in plans)
+        {
+            (GroupState state, GroupId id) = (plan.Last, GroupId.FromName(plan.Last.Name));
+            restored.Add(new(state.Name, state.Kind, restore.Run(plan, out LogId last)));
+            batch.SetHardState(id, new HardState(last.Term, NodeId.None));
+            batch.Install(id, last, MembershipCodec.Write(members));
+
+            // A machine without a type name can only come from the host's definition.
+            if (state.Kind != GroupKind.StateMachine || state.MachineType.Length > 0)
+            {
+                GroupCatalog.Write(files, new(id, state.Name, state.Kind) { StateMachineType = state.MachineType });
+            }
+        }
+
+        GroupKindsFile.Write(files, restored.ToDictionary(
+            group => GroupId.FromName(group.Name), group => new RecordedKind(group.Kind, IsCertain: true)));
+
+        // A recorded start keeps the node from waiting for a bootstrap.
+        IdentityFile.Write(files, identity with { Boots = BootHistory.None.With(WriteLog(batch)) });
+        return restored;
+    }
+
+    private Boot WriteLog(WalBatch batch)
+    {
+        using WriteAheadLog log = WriteAheadLog.Open(
+            options.Records ?? new SegmentRecordLogFactory(), files, new() { Directory = DirectoryLayout.Log });
+        log.Append(batch);
+        log.Flush();
+        return log.Fault is { } fault
+            ? throw new StorageFailedException($"The write-ahead log failed: {fault.Message}", fault)
+            : new Boot(log.Report.BootCount, Random.Shared.Next(1, int.MaxValue));
+    }
+
+    private void RequireEmpty()
+    {
+        if (files.List("").FirstOrDefault(name => name != DirectoryLayout.Lock) is { } found)
+        {
+            throw new DataDirectoryException(
+                $"The data directory is not empty: it holds '{found}'. A restore never overwrites data. Choose a new "
+                + "directory, or empty this one if an interrupted restore left it.");
+        }
+    }
+
+    private void RemoveWritten()
+    {
+        try
+        {
+            foreach (string name in (string[])[IdentityFile.Name, GroupKindsFile.Name])
+            {
+                files.Delete(name);
+                files.Delete(name + AtomicFile.TemporaryEnding);
+            }
+
+            // The identity must be gone for good before any data is.
+            files.SyncDirectory("");
+            string[] folders = [DirectoryLayout.Log, DirectoryLayout.Catalog, DirectoryLayout.Groups];
+            Array.ForEach(folders, files.DeleteDirectory);
+        }
+        catch (StorageFailedException)
+        {
+            // The caller gets the first error, and the next restore reports what is left.
+        }
+    }
+}

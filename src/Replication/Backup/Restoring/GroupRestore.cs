@@ -1,0 +1,104 @@
+using Replication.Backup.Format;
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Groups;
+using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Sessions;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Checkpoints;
+using Replication.Storage.Engine.States;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
+using Replication.Storage.Snapshots;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>Writes the checkpoints of restored groups, with new members and without sessions or links.</summary>
+internal sealed class GroupRestore(
+    BackupLocation location, IFileSystem files, RestoreOptions options, Membership members, int incarnation)
+{
+    // Versions and session ids are log indexes. Those that the old cluster issued after the backup must not come back.
+    private const long IndexGap = 1L << 40;
+
+    public StorePosition Run(RestorePlan plan, out LogId last)
+    {
+        GroupState state = plan.Full.State;
+        string folder = DirectoryLayout.StateOf(GroupId.FromName(state.Name));
+        long index = Math.Max(state.Index, plan.Last.Index) + IndexGap;
+        last = new LogId(new Term(plan.Last.Term + 1), new LogIndex(index));
+        using BlockingStream.Reader data = new(location, plan.Full.Files);
+        if (state.Kind == GroupKind.StateMachine)
+        {
+            FilePath.CreateDurableDirectory(files, folder);
+            string path = FilePath.Combine(folder, SnapshotFileFormat.NameOf(last));
+            SnapshotFile.Write(files, path, last, AttachmentAt(state.Position.Timestamp), data.CopyTo);
+            files.SyncDirectory(folder);
+            return state.Position;
+        }
+
+        using IKeyValueEngine engine = (options.Engines ?? new CopyOnWriteEngineFactory())
+            .Open(files, new SegmentRecordLogFactory(), folder, new() { ValueCacheBytesMax = 16 << 20 });
+        if (Install(engine, plan.Full, data, last) is not { } head)
+        {
+            return state.Position;
+        }
+
+        StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt);
+        foreach (GroupCopy increment in plan.Increments.TakeWhile(_ => !replay.IsAtTarget))
+        {
+            try
+            {
+                using BlockingStream.Reader changes = new(location, increment.Files);
+                replay.Apply(changes, increment.State.Revision);
+            }
+            catch (Exception error) when (error is InvalidDataException or EndOfStreamException)
+            {
+                throw location.Damaged(increment.Files[0].Name, "starts a sequence of changes that is malformed");
+            }
+        }
+
+        StorePosition position = replay.Finish() with { StoreId = state.Position.StoreId };
+        last = engine.CheckpointId;
+        return position;
+    }
+
+    private static bool IsStoreRow(KeyValueRecord record) => record.Space == KeySpace.System
+        && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys;
+
+    private StoreHead? Install(IKeyValueEngine engine, GroupCopy copy, Stream data, LogId id)
+    {
+        bool isStore = copy.State.Kind == GroupKind.KeyValueStore;
+        KeyValueStateReader reader =
+            new(data, copy.Files[0].Name, isStore ? KeyValueStateKind.Store : KeyValueStateKind.Log, id);
+        StoreHead? head = !isStore || reader.Metadata is null ? null : StoreHead.Decode(reader.Metadata) with
+        {
+            Incarnation = incarnation,
+            Geo = GeoState.None,
+            Progress = CopyProgress.None,
+            Holds = [],
+            TentativeOutcomes = 0,
+            TentativeFloor = id.Index.Value,
+        };
+        IKeyValueInstallation installation = engine.CaptureInstall();
+        if (head is not null)
+        {
+            (installation as StateInstallation ?? throw new NewerFormatException(
+                $"Store '{copy.State.Name}' has revisions. Restore it with the built-in engine.")).Metadata = head;
+        }
+
+        installation.Run(
+            id, reader.Timestamp, AttachmentAt(reader.Timestamp),
+            reader.Records().Where(record => record.Space == KeySpace.User || (isStore && IsStoreRow(record))));
+        installation.Completed();
+        return head;
+    }
+
+    private ReadOnlyMemory<byte> AttachmentAt(HybridTimestamp timestamp) => SessionedStateMachine.WithSessions(
+        GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
+}

@@ -1,0 +1,159 @@
+using Replication.Backup.Format;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
+using Replication.Kv.Machine;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>Applies incremental backups to a restored store, and starts its new epoch.</summary>
+internal sealed class StoreReplay
+{
+    private const int CheckpointBytes = 16 << 20;
+
+    private readonly IRevisionEngine _engine;
+    private readonly StoreHead _head;
+    private readonly RestoreOptions _options;
+    private readonly Func<HybridTimestamp, ReadOnlyMemory<byte>> _attachmentAt;
+    private readonly LeaseTimers _timers = new();
+    private readonly LeaseTable _leases;
+    private readonly HistoryWriter _history;
+    private readonly RevisionWriter _writer;
+    private LogId _id;
+    private bool _hasIncrements;
+    private bool _isPastTarget;
+
+    public StoreReplay(
+        IRevisionEngine engine, StoreHead head, RestoreOptions options,
+        Func<HybridTimestamp, ReadOnlyMemory<byte>> attachmentAt)
+    {
+        (_engine, _head, _options, _attachmentAt, _id) = (engine, head, options, attachmentAt, engine.CheckpointId);
+        _leases = new LeaseTable(engine, head, _timers);
+        _history = new HistoryWriter(engine, head, _leases);
+        _writer = new RevisionWriter(engine, head, _history, _leases);
+    }
+
+    public bool IsAtTarget => _isPastTarget || _head.Revision == _options.Revision;
+
+    /// <summary>Applies the changes of one backup, which ends at a revision, as far as the options ask.</summary>
+    public void Apply(Stream frames, long through)
+    {
+        _hasIncrements = true;
+        while (!IsAtTarget && ChangeFrames.Read(frames) is [_, ..] changes)
+        {
+            foreach (IGrouping<long, ShippedChange> revision in changes.GroupBy(change => change.Revision))
+            {
+                _isPastTarget |= revision.Key > _options.Revision || revision.First().Timestamp > _options.Timestamp;
+                if (!_isPastTarget)
+                {
+                    Commit([.. revision]);
+                }
+            }
+
+            Publish(withCheckpoint: _engine.UnwrittenBytes > CheckpointBytes);
+        }
+
+        // A standby for a prefix skips revisions.
+        through = Math.Min(through, _options.Revision ?? through);
+        if (_options.Timestamp is null && _head.Revision < through)
+        {
+            _head.Revision = through;
+            _history.Append(BeginEntry(default), [], 0);
+        }
+    }
+
+    /// <summary>Branches the history, restarts the leases and writes the last checkpoint.</summary>
+    public StorePosition Finish()
+    {
+        BeginEntry(default);
+
+        // A backup has only committed changes, so revisions alone tell which old positions it includes.
+        long random = Random.Shared.NextInt64();
+        _head.BeginEpoch(random, new HybridTimestamp(long.MaxValue));
+        while (HistoryIds.EpochOf(_head.HistoryId) < _options.Epoch)
+        {
+            _head.Epochs[^1] = _head.Epochs[^1] with { HistoryId = HistoryIds.Next(_head.HistoryId, random) };
+        }
+
+        _leases.BeginEpoch();
+        foreach (LeaseRow lease in ReadLeases())
+        {
+            // The change feed does not show whether a lease without keys was revoked.
+            if (!_hasIncrements || !RemoveIfUnused(lease.Id))
+            {
+                _leases.Renew(lease, _id.Index);
+            }
+        }
+
+        Publish(withCheckpoint: true);
+        return new StorePosition(0, _head.HistoryId, _head.Revision, _engine.AppliedTimestamp);
+    }
+
+    private void Commit(ShippedChange[] changes)
+    {
+        (long revision, HybridTimestamp timestamp) = (changes[0].Revision, changes[0].Timestamp);
+        ApplyContext context = BeginEntry(timestamp);
+        PendingChange[] pending = Array.ConvertAll(changes, Prepare);
+        _head.Revision = revision > _head.Revision ? revision - 1 : throw new InvalidDataException();
+        _writer.Commit(context with { Timestamp = timestamp }, pending);
+        Array.ForEach(pending, change => RemoveIfUnused(change.Before?.Revisions.Lease ?? 0));
+    }
+
+    private PendingChange Prepare(ShippedChange change)
+    {
+        if (change.Lease != 0 && _leases.Find(change.Lease) is null)
+        {
+            _leases.Grant(change.Lease, Math.Abs(change.LeaseTerm), isKeyTtl: change.LeaseTerm < 0, _id.Index);
+        }
+
+        PendingChange pending = new(change.Key, _engine.Find(KeySpace.User, change.Key.Span));
+        return pending with { Value = change.Value, IsDelete = change.IsDelete, Lease = change.Lease };
+    }
+
+    private bool RemoveIfUnused(long lease)
+    {
+        bool isUnused = lease != 0 && _leases.Find(lease) is not null && !_leases.HasKeys(lease);
+        if (isUnused)
+        {
+            _leases.Remove(lease);
+        }
+
+        return isUnused;
+    }
+
+    private LeaseRow[] ReadLeases()
+    {
+        using EngineSnapshot state = _engine.CaptureApplied();
+        return [.. state.Rows(SystemTable.Leases).Select(LeaseRow.Of)];
+    }
+
+    // Revisions can share a timestamp, but entries cannot.
+    private ApplyContext BeginEntry(HybridTimestamp timestamp)
+    {
+        _id = new LogId(_id.Term, _id.Index.Next());
+        ApplyContext context = new(_id, new(Math.Max(timestamp.Value, _engine.AppliedTimestamp.Value + 1)));
+        _engine.Apply(context, []);
+        _history.BeginEntry();
+        return context;
+    }
+
+    private void Publish(bool withCheckpoint)
+    {
+        // Nothing expires here, but the timers' queue would grow with every change.
+        _timers.Update(default);
+        _engine.Metadata = _head with { };
+        _engine.Publish();
+        if (withCheckpoint)
+        {
+            IBackgroundWork work = _engine.CaptureCheckpoint(_id, _attachmentAt(_engine.AppliedTimestamp));
+            work.Run();
+            work.Completed();
+        }
+    }
+}

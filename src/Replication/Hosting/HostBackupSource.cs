@@ -1,0 +1,170 @@
+using Replication.Backup;
+using Replication.Backup.Creating;
+using Replication.Backup.Format;
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Groups;
+using Replication.Groups.Shell;
+using Replication.Kv.History;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.States;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Snapshots;
+
+namespace Replication.Hosting;
+
+/// <summary>Exports a host's groups. A slow receiver delays neither writes nor checkpoints. Thread-safe.</summary>
+internal sealed class HostBackupSource(HostedGroups groups, DataDirectory directory) : IBackupSource
+{
+    private const int MaxExports = 4;
+    private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(20);
+
+    private int _exports;
+
+    public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
+        Task.FromResult(groups.Names);
+
+    public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
+        groups.Find(store)?.Store?.HoldHistoryAsync(holdId, 0, TimeSpan.Zero, cancellationToken) ?? default;
+
+    public async Task<GroupState> ExportAsync(
+        ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken cancellationToken)
+    {
+        HostedGroup group = groups.Find(request.Group) ?? throw new BackupException(
+            BackupError.Invalid,
+            $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
+        try
+        {
+            if (Interlocked.Increment(ref _exports) > MaxExports)
+            {
+                throw new BackupException(
+                    BackupError.Unavailable, $"This node already runs {MaxExports} backups. Retry later.");
+            }
+
+            group.Client.ThrowIfUnreadable();
+            ReadPosition read =
+                await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            using BlockingStream.Writer output = new(write, cancellationToken);
+            return group.Engine is null
+                ? await ExportMachineAsync(group, request, read, output, cancellationToken).ConfigureAwait(false)
+                : await ExportEngineAsync(group, request, output, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _exports);
+        }
+    }
+
+    // The entry also advances log time, so the backup of an idle store covers the time until now.
+    private static async Task<bool> TryHoldAsync(HostedGroup group, ExportRequest request, CancellationToken token)
+    {
+        try
+        {
+            long revision = group.Duties!.Machine.PublishedHead?.Revision ?? 1;
+            await group.Store!.HoldHistoryAsync(request.HoldId, revision, request.Hold, token).ConfigureAwait(false);
+            await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
+            return request.Hold > TimeSpan.Zero;
+        }
+        catch (ReplicationException)
+        {
+            // A store that cannot be written, or has no revisions, needs its backup all the same.
+            return false;
+        }
+    }
+
+    private async Task<GroupState> ExportEngineAsync(
+        HostedGroup group, ExportRequest request, BlockingStream.Writer output, CancellationToken token)
+    {
+        bool isHeld = group.Store is not null && await TryHoldAsync(group, request, token).ConfigureAwait(false);
+
+        // Not cancellable, because an abandoned snapshot would never be disposed.
+        using IKeyValueSnapshot snapshot =
+            await group.Client.QueryAsync(group.Engine!.CaptureLastingSnapshot, default).ConfigureAwait(false);
+        var head = (snapshot as EngineSnapshot)?.Metadata as GroupHead;
+        if (head is { HasData: false })
+        {
+            throw new BackupException(
+                BackupError.Unavailable, $"Standby '{group.Name}' is still copying its first snapshot. Retry later.");
+        }
+
+        GroupState state = StateOf(group, snapshot.Id, head?.ClockAt(snapshot.Timestamp) ?? snapshot.Timestamp);
+        KeyValueStateKind kind = group.Store is null ? KeyValueStateKind.Log : KeyValueStateKind.Store;
+        await WriteAsync(output, request, snapshot, () => KeyValueStateForm.Write(output, kind, snapshot))
+            .ConfigureAwait(false);
+        return head is StoreHead
+            ? state with { HistoryId = head.HistoryId, Revision = head.Revision, IsHeld = isHeld }
+            : state;
+    }
+
+    // A user's machine never has two snapshots at once, so the backup is read from a fresh checkpoint.
+    private async Task<GroupState> ExportMachineAsync(
+        HostedGroup group, ExportRequest request, ReadPosition read, BlockingStream.Writer output,
+        CancellationToken token)
+    {
+        var client = (HostedGroupClient)group.Client;
+        client.RequestCheckpoint();
+        for (Instant end = client.Now + CheckpointTimeout; client.Now < end;)
+        {
+            await client.DelayAsync(PollInterval, token).ConfigureAwait(false);
+            GroupApplier? checkpoint = await client.QueryAsync(
+                () => group.Machine.CheckpointId.Index < read.AppliedId.Index
+                    ? null
+                    : new GroupApplier(group.Name, group.Machine),
+                token).ConfigureAwait(false);
+            if (checkpoint is not null && TryOpen(group, checkpoint.CheckpointId, out string path) is { } file)
+            {
+                using (file)
+                {
+                    await WriteAsync(output, request, null, () => new SnapshotFileReader(file, path).CopyTo(output))
+                        .ConfigureAwait(false);
+                    return StateOf(group, checkpoint.CheckpointId, checkpoint.AppliedTimestamp);
+                }
+            }
+        }
+
+        throw new BackupException(
+            BackupError.Unavailable,
+            $"Group '{group.Name}' wrote no checkpoint within {CheckpointTimeout}. Check the node's free disk space.");
+    }
+
+    private static Task<bool> WriteAsync(
+        BlockingStream.Writer output, ExportRequest request, IKeyValueSnapshot? snapshot, Action writeState) =>
+        BlockingStream.RunAsync(() =>
+        {
+            if (request.HistoryId == 0)
+            {
+                writeState();
+            }
+            else
+            {
+                StoreExport.WriteChanges(output, snapshot as EngineSnapshot, request);
+            }
+
+            output.Send();
+            return true;
+        });
+
+    // The next checkpoint deletes the file, but an open one stays readable.
+    private IFile? TryOpen(HostedGroup group, LogId checkpoint, out string path)
+    {
+        (string folder, string name) = (DirectoryLayout.StateOf(group.Id), SnapshotFileFormat.NameOf(checkpoint));
+        path = FilePath.Combine(folder, name);
+        try
+        {
+            return directory.Files.Open(path, FileOpenMode.Existing);
+        }
+        catch (StorageFailedException) when (!directory.Files.List(folder).Contains(name))
+        {
+            return null;
+        }
+    }
+
+    private GroupState StateOf(HostedGroup group, LogId id, HybridTimestamp timestamp) => new(
+        group.Name, group.Record.Kind!.Value, group.Record.StateMachineType, directory.Incarnation, id.Term.Value,
+        id.Index.Value, timestamp.Value);
+}
