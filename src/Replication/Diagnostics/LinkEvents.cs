@@ -13,4 +13,7 @@ internal static partial class LinkEvents
 
     [LoggerMessage(5003, LogLevel.Information, "Group {GroupName}: link {Link} is copying a snapshot.")]
     public static partial void LinkSeeds(this ILogger logger, string groupName, string link);
+
+    [LoggerMessage(5020, LogLevel.Error, "Group {GroupName}: {Reason}")]
+    public static partial void LinkAlarm(this ILogger logger, string groupName, string reason);
 }

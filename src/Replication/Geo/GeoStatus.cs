@@ -26,7 +26,11 @@ public enum GeoRole
 /// <param name="Reports">The divergence reports that the cluster keeps.</param>
 public sealed record GeoStatus(
     Guid ClusterId, GeoRole Role, long Epoch, long Revision, bool IsSeeding, IReadOnlyList<LinkStatus> Links,
-    IReadOnlyList<DivergenceReport> Reports);
+    IReadOnlyList<DivergenceReport> Reports)
+{
+    /// <summary>Gets the store's active-active link; null if it has none.</summary>
+    public ActiveActiveStatus? ActiveActive { get; init; }
+}
 
 /// <summary>What one node knows about a link.</summary>
 /// <param name="Name">The link's name.</param>

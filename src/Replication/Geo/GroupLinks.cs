@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Geo.Merging;
 using Replication.Geo.State;
 
 namespace Replication.Geo;
@@ -20,6 +21,37 @@ public sealed class GroupLinks
         ArgumentNullException.ThrowIfNull(link);
         LinkChecks.Validate(link);
         return CallAsync(new(LinkCall.Create, link.Name) { Definition = link }, cancellationToken);
+    }
+
+    /// <summary>Starts an active-active link with another cluster, or joins that cluster's link. The prefixes must be
+    /// empty in each cluster that does not have the link yet.</summary>
+    /// <remarks>Pausing, resuming and deleting such a link act on the cluster where they are called.</remarks>
+    public Task CreateActiveActiveAsync(ActiveActiveLink link, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(link);
+        MeshChecks.Validate(link);
+        return CallAsync(new(LinkCall.CreateMesh, link.Name) { ActiveActive = link }, cancellationToken);
+    }
+
+    /// <summary>Stops exchanging writes with a lost cluster of an active-active link. Call it on each remaining
+    /// cluster. Writes that none of them has received will not arrive.</summary>
+    public Task RemovePeerAsync(string link, Guid clusterId, CancellationToken cancellationToken = default) =>
+        CallAsync(new(LinkCall.RemovePeer, link) { Peer = clusterId }, cancellationToken);
+
+    /// <summary>Lists the conflicts of this cluster's active-active link after an id, oldest first. A cluster keeps
+    /// the newest 1,000, up to 16 MiB.</summary>
+    public async IAsyncEnumerable<MergeConflict> ReadConflictsAsync(
+        long afterId = 0, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        while (await CallAsync(new(LinkCall.ReadConflicts, "") { Number = afterId }, cancellationToken)
+            .ConfigureAwait(false) is { Conflicts: [_, ..] page })
+        {
+            foreach (MergeConflict conflict in page)
+            {
+                afterId = conflict.Id;
+                yield return conflict;
+            }
+        }
     }
 
     /// <summary>Gets one node's view. It needs neither a majority nor the other cluster.</summary>

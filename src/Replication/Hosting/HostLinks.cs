@@ -46,12 +46,12 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    // An unknown value is left out, because any number could understate it.
+    // An unknown value is left out, because any number could understate it. A link with two peers reports the worse.
     private IEnumerable<Measurement<T>> Measure<T>(Func<LinkStatus, T?> read)
         where T : struct =>
         from hosted in groups()
-        from link in hosted.Links?.Status.Links ?? []
-        where read(link) is not null
+        from link in (hosted.Links?.Status.Links ?? []).GroupBy(link => link.Name, read)
+        where link.All(value => value is not null)
         select new Measurement<T>(
-            read(link)!.Value, new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Name));
+            link.Max()!.Value, new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Key));
 }

@@ -21,6 +21,11 @@ public sealed partial class KeyValueStore
         KeyValueChecks.CheckKey(key, _limits, position: -1);
         cancellationToken.ThrowIfCancellationRequested();
         consistency = _barrier.Resolve(consistency);
+        if (consistency.Fallback is not null && MergesKeys)
+        {
+            return GetOrFallBackAsync(key, consistency, cancellationToken);
+        }
+
         if (_barrier.TryGrant(consistency) is { } grant)
         {
             return new ValueTask<KeyValueReadResult>(Get(key, grant));
@@ -130,8 +135,22 @@ public sealed partial class KeyValueStore
     }
 
     private async ValueTask<T> ReadAsync<T>(
-        Func<StoreView, T> read, ReadConsistency consistency, CancellationToken cancellationToken) =>
-        Read(read, await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false));
+        Func<StoreView, T> read, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return Read(read, await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false));
+        }
+        catch (KeyValueStoreException error) when (
+            error.Error == StoreError.NotMergeable && _barrier.Resolve(consistency).Fallback is { } next)
+        {
+            return await ReadAsync(read, next, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private ValueTask<KeyValueReadResult> GetOrFallBackAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        ReadAsync(view => view.Get(key), consistency, cancellationToken);
 
     private async ValueTask<KeyValueReadResult> GetWhenGrantedAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
@@ -158,7 +177,8 @@ public sealed partial class KeyValueStore
     }
 
     private ReadGrant? BeginLeaseRead(ReadConsistency consistency) =>
-        consistency.Level == ReadLevel.LeaseLinearizable && _group.BeginLeaseRead() is var id && id != LogId.Zero
+        consistency.Level == ReadLevel.LeaseLinearizable && (consistency.Fallback is null || !MergesKeys)
+        && _group.BeginLeaseRead() is var id && id != LogId.Zero
             ? new ReadGrant(ReadLevel.LeaseLinearizable, TimeSpan.Zero, id)
             : null;
 

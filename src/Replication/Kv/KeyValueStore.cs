@@ -69,6 +69,10 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <summary>Gets the limits against which arguments are validated.</summary>
     internal KeyValueLimits Limits => _limits;
 
+    /// <summary>Gets whether the store has an active-active link, so that the level served depends on the key.
+    /// </summary>
+    internal bool MergesKeys => _replica.Head?.Geo.Mesh is not null;
+
     /// <summary>Gets the level of reads that name none.</summary>
     internal ReadConsistency DefaultConsistency => _barrier.Resolve(default);
 

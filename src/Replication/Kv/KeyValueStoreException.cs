@@ -75,4 +75,7 @@ public enum StoreError
 
     /// <summary>This standby does not have the keys: it copies another prefix, or is still seeding.</summary>
     NotReplicated = 16,
+
+    /// <summary>An active-active link merges the keys, and does not allow this operation or read level.</summary>
+    NotMergeable = 17,
 }

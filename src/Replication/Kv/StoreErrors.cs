@@ -1,4 +1,5 @@
 using Replication.Kv.History;
+using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.Kv.Transactions;
 using Replication.StateMachines;
@@ -39,6 +40,7 @@ internal static class StoreErrors
             StoreError.TooManyWatchers =>
                 $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
             StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
+            StoreError.NotMergeable => MergeRefusals.Explain((MergeRefusal)number),
             _ => $"{subject} was refused ({error}).",
         };
         bool isRevision = error is StoreError.Compacted or StoreError.FutureRevision or StoreError.SessionNotReady;

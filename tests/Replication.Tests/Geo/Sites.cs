@@ -15,10 +15,11 @@ internal sealed class Sites : IAsyncDisposable
 {
     private readonly ConcurrentDictionary<string, Site> _sites = new();
 
-    public async Task<Site> AddAsync(string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null)
+    public async Task<Site> AddAsync(
+        string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null, TimeProvider? time = null)
     {
         HostCluster cluster = await HostCluster.StartAsync(
-            configure, definition => definition.LinkTransport = new Network(this, name),
+            configure, definition => definition.LinkTransport = new Network(this, name), time,
             founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid());
         await cluster.LeaderAsync();
         return _sites[name] = new Site(name, cluster);

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;
 
@@ -27,6 +28,8 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
         Arbiter,
     }
 
+    public MeshLoops Mesh { get; } = new(replica, contacts);
+
     public string? ProbeErrorOf(Link link) => _errors.GetValueOrDefault((link.Id, Job.Probe));
 
     public string? ErrorOf(Link link) => _errors.GetValueOrDefault((link.Id, Job.Arbiter))
@@ -35,8 +38,9 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
             ? _errors.GetValueOrDefault((link.Id, Job.Copy))
             : null);
 
-    public Task RunAsync(CancellationToken stop) =>
-        Task.WhenAll(RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop), RepeatAsync(ArbitrateAsync, stop));
+    public Task RunAsync(CancellationToken stop) => Task.WhenAll(
+        RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop), RepeatAsync(ArbitrateAsync, stop),
+        RepeatAsync(Mesh.RunAsync, stop));
 
     // Runs a job again after the delay that it returns, or as soon as the state changes.
     private async Task RepeatAsync(Func<GeoState, CancellationToken, Task<TimeSpan>> job, CancellationToken stop)

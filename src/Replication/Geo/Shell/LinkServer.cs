@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
@@ -9,7 +10,8 @@ namespace Replication.Geo.Shell;
 /// <remarks>A <see cref="LinkException"/> becomes a reply. Other exceptions concern this node, and the transport may
 /// try another.</remarks>
 internal sealed class LinkServer(
-    LinkedReplica replica, LinkContacts contacts, LinkSetup setup, RoleChanges roles, Func<GeoStatus> status)
+    LinkedReplica replica, LinkContacts contacts, LinkSetup setup, RoleChanges roles, Func<GeoStatus> status,
+    MeshServer mesh)
 {
     private static readonly TimeSpan AwaitTime = TimeSpan.FromSeconds(1);
 
@@ -95,6 +97,7 @@ internal sealed class LinkServer(
                 await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
                 return await (request switch
                 {
+                    _ when mesh.Handles(request) => mesh.ServeAsync(request, cancellationToken),
                     { From: null } => OperateAsync(request, cancellationToken),
                     { Call: LinkCall.Register, End: { } end } when end.Peer.ClusterId == request.From =>
                         setup.RegisterAsync(end, cancellationToken),

@@ -170,11 +170,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
                     $"The arbiter at {third.Cluster} is an end of the link. Use a third cluster.");
         }
 
-        IReadOnlyList<Uri> endpoints = definition.Target?.Endpoints ??
-        [
-            .. replica.Group.Status.Raft.Membership.Members.Where(member => member.HoldsData).Take(16)
-                .Select(member => new Uri(member.Address)),
-        ];
+        IReadOnlyList<Uri> endpoints = definition.Target?.Endpoints ?? replica.Endpoints;
         return new Link(
             definition.Name, replica.NextRandom(), new ClusterAddress(endpoints, own.ClusterId),
             definition.Source with { ClusterId = source.ClusterId }, definition.Prefix.ToArray())
@@ -191,10 +187,10 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     private GeoState RequireUnused(GeoState state)
     {
         using EngineSnapshot data = replica.Capture();
-        return state.Links is [var other, ..]
+        return (state.Links.FirstOrDefault()?.Name ?? state.Mesh?.Name) is { } other
             ? throw new LinkException(
                 LinkError.WrongState,
-                $"'{Group}' already has link '{other.Name}' here. Create a link on its standby, or delete that one.")
+                $"'{Group}' already has link '{other}' here. Create a link on its standby, or delete that one.")
             : replica.Data.IsEmpty(data) ? state : throw new LinkException(
                 LinkError.NotEmpty,
                 $"'{Group}' is not empty in this cluster, and a link would replace its data. Create the link on the "

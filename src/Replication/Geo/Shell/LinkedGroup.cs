@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Primitives;
@@ -25,7 +26,9 @@ internal sealed class LinkedGroup
         ArbiterLease arbiter = new(replica, _contacts);
         RoleChanges roles = new(replica, _contacts, arbiter);
         _loops = new LinkLoops(replica, _contacts, arbiter, roles);
-        Server = new LinkServer(replica, _contacts, new LinkSetup(replica, _contacts, arbiter), roles, () => Status);
+        Server = new LinkServer(
+            replica, _contacts, new LinkSetup(replica, _contacts, arbiter), roles, () => Status,
+            new MeshServer(replica, new MeshSetup(replica, _contacts, _loops.Mesh)));
     }
 
     public LinkServer Server { get; }
@@ -40,11 +43,11 @@ internal sealed class LinkedGroup
 
     public GeoStatus Status => _replica.Head is not { Geo: var state } head
         ? new(_replica.Environment.ClusterId, GeoRole.Primary, 1, 0, false, [], [])
-        : new(
+        : _loops.Mesh.AddTo(new(
             _replica.Environment.ClusterId, state.Role, state.Epoch, head.HasData ? head.Revision : 0,
             !head.HasData || head.Progress.Seed is not null || state.IsFailingBack,
             [.. state.Links.Select(link => _contacts.StatusOf(link, head) with { Error = _loops.ErrorOf(link) })],
-            state.Reports);
+            state.Reports));
 
     /// <summary>Called once when the node has started, and after each publication. Never blocks.</summary>
     public void Published()

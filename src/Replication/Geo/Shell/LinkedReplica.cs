@@ -43,6 +43,12 @@ internal sealed class LinkedReplica(
 
     public GroupProfile Profile => new(environment.ClusterId, data.Kind, environment.Limits);
 
+    public IReadOnlyList<Uri> Endpoints =>
+    [
+        .. group.Status.Raft.Membership.Members.Where(member => member.HoldsData).Take(16)
+            .Select(member => new Uri(member.Address)),
+    ];
+
     /// <summary>Gets the size that batches aim for. An entry carries at most twice as much.</summary>
     public int BatchBytes => engine.MaxRecordBytes / 8;
 

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Replication.Geo.Merging;
 using Replication.Kv;
 using Replication.Primitives;
 
@@ -16,6 +17,9 @@ internal sealed record GeoState(long Version, GeoRole Role, long Epoch, Link[] L
 
     /// <summary>Gets the name of the link that leads to the primary; null on a primary.</summary>
     public string? SourceName { get; init; }
+
+    /// <summary>Gets the active-active link. A group that has one has no other links.</summary>
+    public Mesh? Mesh { get; init; }
 
     public bool IsFailingBack { get; init; }
 
@@ -65,6 +69,8 @@ internal sealed record Link(string Name, long Id, ClusterAddress Self, ClusterAd
 internal sealed record CopyProgress(long Stamp, long Closed, bool IsSeeded, SeedProgress? Seed = null)
 {
     public static CopyProgress None { get; } = new(0, 0, false);
+
+    public MergeProgress? Merge { get; init; }
 }
 
 /// <summary>A snapshot of the source, and where its next page starts; null after the last page.</summary>

@@ -67,6 +67,7 @@ internal static class LinkChecks
             ? $"The source is not the primary. Link to {source.Source?.Peer} instead."
             : source.Find(link.Name) is { } same && same.Peer.ClusterId != link.Peer.ClusterId
                 ? $"The source already has a link '{link.Name}', to {same.Peer}. Choose another name."
+            : source.Mesh is { } mesh ? $"The source has the active-active link '{mesh.Name}', and can have no other."
             : others.Length >= MaxLinks ? $"The source already has {MaxLinks} links. Delete one."
             : link.IsWhole && others.Any(other => other.IsWhole && (other.Arbiter ?? link.Arbiter) is not null)
                 ? "A group with an arbiter can have only one standby without a prefix. Delete the other link."

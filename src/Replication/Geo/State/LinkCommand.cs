@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text.Json.Serialization;
 using Replication.Codecs;
+using Replication.Geo.Merging;
 using Replication.Primitives;
 using Replication.StateMachines;
 
@@ -38,6 +39,15 @@ internal enum LinkStep : byte
 
     /// <summary>Deletes the rows of a numbered report.</summary>
     DeleteReport = 9,
+
+    /// <summary>Changes the active-active link. A number other than 0 clears its alarms.</summary>
+    SetMesh = 10,
+
+    /// <summary>Merges a peer's batch.</summary>
+    Merge = 11,
+
+    /// <summary>Deletes some tombstones, or some rows of a deleted active-active link.</summary>
+    Collect = 12,
 }
 
 /// <summary>A command of format 3: the format, the step, the timestamp that the entry must exceed (8 bytes), and this
@@ -59,6 +69,8 @@ internal sealed record LinkCommand(LinkStep Step, long Version)
 
     public LinkPosition? Position { get; init; }
 
+    public MergeBatch? Batch { get; init; }
+
     public long Number { get; init; }
 
     /// <summary>Gets how many stored parts come before the payload.</summary>
@@ -68,10 +80,11 @@ internal sealed record LinkCommand(LinkStep Step, long Version)
     public ReadOnlyMemory<byte> Payload { get; set; }
 
     public static bool IsOne(ReadOnlySpan<byte> command) =>
-        command.Length > PrefixBytes && command is [Format, <= (byte)LinkStep.DeleteReport, ..];
+        command.Length > PrefixBytes && command is [Format, <= (byte)LinkStep.Collect, ..];
 
     public static bool AddsData(ReadOnlySpan<byte> command) =>
-        (LinkStep)command[1] is LinkStep.Apply or LinkStep.Stage or LinkStep.Part or LinkStep.AddReportRow;
+        (LinkStep)command[1] is LinkStep.Apply or LinkStep.Stage or LinkStep.Part or LinkStep.AddReportRow
+            or LinkStep.Merge;
 
     public static bool MayBlock(ReadOnlySpan<byte> command) => (LinkStep)command[1] != LinkStep.SetState;
 
@@ -83,6 +96,7 @@ internal sealed record LinkCommand(LinkStep Step, long Version)
         LinkCommand? command = LinkJson.Unframe(bytes[PrefixBytes..], LinkJson.Default.LinkCommand, out var payload);
         command?.Payload = payload;
         return command is { Position: null or { Epochs.Length: > 0 }, State: null or { Links: { }, Reports: { } } }
+            && command.State?.Mesh?.IsWellFormed != false
             ? command
             : null;
     }

@@ -56,6 +56,10 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     protected abstract void Promoted(in ApplyContext context);
 
+    /// <summary>Executes a step of an active-active link. Returns false, without effect, if it does not apply.
+    /// </summary>
+    protected virtual bool Merge(in ApplyContext context, LinkCommand command) => false;
+
     protected void DeleteRows(SystemTable table, long from = 0, long before = long.MaxValue) =>
         Delete(KeySpace.System, state => state.Rows(table, from, before));
 
@@ -77,6 +81,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 head.BeginEpoch(command.Number, new HybridTimestamp(long.MaxValue));
                 Promoted(context);
                 return true;
+            case { Step: LinkStep.SetMesh or LinkStep.Merge or LinkStep.Collect }:
+                return Merge(context, command);
             case { Step: LinkStep.ClearStaged }:
                 Delete(
                     KeySpace.Staging, state => state.Versions(KeySpace.Staging, default, default).Take(KeysPerClear));

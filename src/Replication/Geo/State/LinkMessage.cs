@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using Replication.Geo.Merging;
 using Replication.Kv;
 using Replication.Primitives;
 
@@ -23,6 +24,13 @@ internal enum LinkCall
     StreamChanges = 17,
     StreamSnapshot = 18,
 
+    // From another cluster, for an active-active link.
+    DescribeMesh = 20,
+    CheckJoin = 21,
+    Join = 22,
+    Leave = 23,
+    Pull = 24,
+
     // From an operator, or forwarded by the other end of the link.
     Pause = 30,
     Resume = 31,
@@ -35,6 +43,9 @@ internal enum LinkCall
     Delete = 44,
     ReadReport = 45,
     DeleteReport = 46,
+    CreateMesh = 50,
+    RemovePeer = 51,
+    ReadConflicts = 52,
 }
 
 /// <summary>A request or reply of the link protocol: the version byte, then this record as <see cref="LinkJson"/>
@@ -76,6 +87,18 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
 
     public DivergenceReport? Report { get; init; }
 
+    public ActiveActiveLink? ActiveActive { get; init; }
+
+    public Mesh? Mesh { get; init; }
+
+    public MergePull? Pull { get; init; }
+
+    public MergeBatch? Batch { get; init; }
+
+    public MergeConflict[]? Conflicts { get; init; }
+
+    public Guid? Peer { get; init; }
+
     /// <summary>Gets a report's id, or the timestamp that a probe asks the source to reach.</summary>
     public long Number { get; init; }
 
@@ -99,6 +122,7 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
             {
                 Link: { }, Sender: null or { Position.Epochs.Length: > 0 }, Position: null or { Epochs.Length: > 0 },
                 Seed: null or { At.Epochs.Length: > 0 }, End: null or { Name: { }, Self: { }, Peer: { }, Prefix: { } },
+                Mesh: null or { IsWellFormed: true },
             } message)
         {
             throw new LinkException(LinkError.Invalid, $"The link message is malformed or not of version {Version}.");

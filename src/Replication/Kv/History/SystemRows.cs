@@ -30,6 +30,18 @@ internal enum SystemTable : byte
 
     /// <summary>By report and row.</summary>
     Divergence = 7,
+
+    /// <summary>By 0 and merged key. The fields are its sequence number and whether it is a tombstone.</summary>
+    MergeStates = 16,
+
+    /// <summary>By sequence number and merged key. The fields are two origins that already have the state.</summary>
+    MergeChanges = 17,
+
+    /// <summary>By sequence number and merged key. The field is the log time in Unix milliseconds.</summary>
+    MergeTombstones = 18,
+
+    /// <summary>The two sides of each conflict. The last of the consecutive merge tables.</summary>
+    MergeConflicts = 19,
 }
 
 /// <summary>A row's key is its table, a big-endian number, and an optional suffix. Its fields take the place of the

@@ -110,6 +110,9 @@ internal sealed class StoreLinkMachine(
         }
     }
 
+    protected override bool Merge(in ApplyContext context, LinkCommand command) =>
+        writer.Merges.Execute(context, command);
+
     private static bool IsValid(ShippedChange change) => change is
     {
         Key.Length: >= 1 and <= KeyValueFormat.KeyBytesMax, Value.Length: <= KeyValueFormat.ValueBytesMax,

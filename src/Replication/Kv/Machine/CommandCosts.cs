@@ -1,5 +1,6 @@
 using MessagePack;
 using Replication.Codecs;
+using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
@@ -39,6 +40,10 @@ internal static class CommandCosts
             (ReadsValue(operation.Kind)
                 || (state.keepsHistory && operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Delete))
             && state.engine.AppliedNeedsDisk(operation.Key.Span)));
+
+    public static bool ReadsMergeState(ReadOnlyMemory<byte> command, IRevisionEngine engine) =>
+        engine.HasValuesOnDiskOnly && Any(command, engine, static (operation, rows) =>
+            rows.Find(KeySpace.System, MergeRows.StateKeyOf(operation.Key.Span)) is { IsCached: false });
 
     public static bool ReadsValue(KeyValueOperationKind kind) =>
         kind is KeyValueOperationKind.Get or KeyValueOperationKind.Append or KeyValueOperationKind.RequireValue;

@@ -5,6 +5,7 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Kv.Links;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -27,6 +28,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     private readonly BatchChanges _changes = new();
     private readonly ArrayBufferWriter<byte> _answers = new();
     private RevisionMachine? _revisions;
+    private MergeRefusal _refusal;
 
     /// <summary>Takes up an engine; owns it from now on.</summary>
     /// <param name="engine">The engine.</param>
@@ -81,7 +83,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool HasIndex => true;
 
     /// <inheritdoc/>
-    public long IndexBytes => _engine.IndexBytes + (_revisions?.Head.LeaseBytes ?? 0);
+    public long IndexBytes => _engine.IndexBytes + (_revisions?.Head.LeaseBytes ?? 0)
+        + (_revisions?.Head.Progress.Merge?.IndexBytes ?? 0);
 
     /// <inheritdoc/>
     public bool HasReclaimableSpace => _engine.HasReclaimableSpace;
@@ -105,7 +108,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
-        CommandCosts.ReadsDisk(command, _engine, keepsHistory: _revisions is not null);
+        CommandCosts.ReadsDisk(command, _engine, keepsHistory: _revisions is not null)
+        || (_revisions?.Head.Geo.Mesh is not null && CommandCosts.ReadsMergeState(command, RevisionEngine!));
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result) =>
@@ -216,7 +220,11 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         }
 
         KeyValueStatus status = Execute(context, command, out int position);
-        if (status != KeyValueStatus.Done)
+        if (status == KeyValueStatus.Refused)
+        {
+            StoreResult.Write(result, StoreError.NotMergeable, (long)_refusal);
+        }
+        else if (status != KeyValueStatus.Done)
         {
             KeyValueResultCodec.WriteFailed(result, status, position);
         }
@@ -272,6 +280,11 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     private KeyValueStatus Execute(in ApplyContext context, in KeyValueOperation operation, int valueBytesMax)
     {
+        if (_revisions?.Head.Geo.Mesh is { } mesh && (_refusal = MergeRefusals.Of(mesh, operation)) != default)
+        {
+            return KeyValueStatus.Refused;
+        }
+
         if (operation.Kind == KeyValueOperationKind.Put)
         {
             // The most common operation needs nothing of what was there.

@@ -1,6 +1,9 @@
 using System.IO.Hashing;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Geo.Merging;
+using Replication.Kv.History;
+using Replication.Kv.Links;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -49,9 +52,11 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
     {
         // Keys that only hash alike are kept apart too, to no harm.
         Span<uint> keys = stackalloc uint[Math.Min(payloads.Length, PutsMax)];
+        Mesh? mesh = (revisions?.PublishedMetadata as StoreHead)?.Geo.Mesh;
         int count = 0;
         while (count < keys.Length && payloads[count].Length <= bytesMax
             && TryHashKey(payloads[count], out uint key) && !keys[..count].Contains(key)
+            && (mesh is null || IsAllowed(mesh, payloads[count]))
             && !(revisions?.LargestValueBytes > MaxReplacedBytes && ReplacesLargeValue(revisions, payloads[count])))
         {
             bytesMax -= payloads[count].Length;
@@ -90,6 +95,13 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
         int length = OneDone.Length + StoreResult.TrailerBytes;
         return result.Span is not [(byte)CommandResultCode.Applied, (byte)KeyValueStatus.Done, ..] ? result
             : revisions is not null ? result.Slice(part * length, length) : OneDone;
+    }
+
+    // A put that an active-active link refuses must fail alone.
+    private static bool IsAllowed(Mesh mesh, ReadOnlyMemory<byte> payload)
+    {
+        StrictReader reader = new(payload[OperationAt..]);
+        return MergeRefusals.Of(mesh, KeyValueCommandCodec.ReadOperation(ref reader, out _)) == MergeRefusal.None;
     }
 
     private static bool ReplacesLargeValue(IRevisionEngine engine, ReadOnlyMemory<byte> payload)

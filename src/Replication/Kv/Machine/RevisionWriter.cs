@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Kv.Links;
 using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -14,8 +15,10 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
 {
     private readonly List<PendingChange> _batch = [];
 
+    public MergeMachine Merges => field ??= new(engine, head, this);
+
     /// <summary>Commits changes to distinct keys. If none has an effect, no revision is taken.</summary>
-    public void Commit(in ApplyContext context, ReadOnlySpan<PendingChange> changes)
+    public void Commit(in ApplyContext context, ReadOnlySpan<PendingChange> changes, bool isMerged = false)
     {
         long bytes = 0;
         foreach (ref readonly PendingChange change in changes)
@@ -26,6 +29,11 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
         if (bytes == 0)
         {
             return;
+        }
+
+        if (head.Geo.Mesh is { } mesh && !isMerged)
+        {
+            Merges.Record(context, mesh, changes);
         }
 
         head.Revision++;

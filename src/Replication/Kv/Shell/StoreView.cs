@@ -1,4 +1,6 @@
+using Replication.Geo.Merging;
 using Replication.Kv.History;
+using Replication.Kv.Links;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -14,6 +16,7 @@ internal readonly struct StoreView
     private readonly StorePosition _position;
     private readonly PastState? _past;
     private readonly StoreHead? _standby;
+    private readonly Mesh? _unreadable;
 
     public StoreView(LocalReplica replica, IKeyValueSnapshot snapshot, in ReadGrant grant)
     {
@@ -26,6 +29,13 @@ internal readonly struct StoreView
         if (grant.Level <= ReadLevel.LeaseLinearizable)
         {
             replica.Links?.RequirePrimary(head);
+        }
+
+        if (head.Geo.Mesh is { } mesh)
+        {
+            // Nothing here bounds what the other clusters have acknowledged.
+            _unreadable = grant.Level <= ReadLevel.BoundedStaleness ? mesh : null;
+            _grant = _unreadable is null ? grant with { Staleness = null } : grant;
         }
 
         _standby = head.IsPrimary ? null : head;
@@ -50,6 +60,7 @@ internal readonly struct StoreView
             _replica.RequireCopied(_standby, KeyRange.Key(key));
         }
 
+        RefuseIf(_unreadable?.TypeOf(key.Span) is not null);
         KeyValueItem? found = _past is not null ? _past.Get(key)
             : _snapshot.TryGet(key.Span, out KeyValueRecord record) ? KeyValueItem.Of(record) : null;
         KeyValueItem item = found.GetValueOrDefault();
@@ -73,6 +84,12 @@ internal readonly struct StoreView
     /// <summary>Reads keys, and stops after the one with which the values reach a size.</summary>
     public KeyValueReadResult[] Get(IReadOnlyList<ReadOnlyMemory<byte>> keys, long maxBytes)
     {
+        // A caller may read the remaining keys under this grant.
+        for (int i = 0; _unreadable is not null && i < keys.Count; i++)
+        {
+            RefuseIf(_unreadable.TypeOf(keys[i].Span) is not null);
+        }
+
         KeyValueReadResult[] results = new KeyValueReadResult[keys.Count];
         for (int i = 0; i < results.Length; i++)
         {
@@ -105,6 +122,7 @@ internal readonly struct StoreView
     public IEnumerable<KeyValueItem> Scan(RangeQuery query, CancellationToken cancellationToken)
     {
         KeyRange range = query.Range;
+        RefuseIf(_unreadable?.Overlaps(range) == true);
         if (_standby is not null)
         {
             _replica.RequireCopied(_standby, range);
@@ -122,6 +140,14 @@ internal readonly struct StoreView
         {
             cancellationToken.ThrowIfCancellationRequested();
             return item;
+        }
+    }
+
+    private void RefuseIf(bool isMerged)
+    {
+        if (isMerged)
+        {
+            throw StoreErrors.Of(_replica.Name, StoreError.NotMergeable, (long)MergeRefusal.Read);
         }
     }
 

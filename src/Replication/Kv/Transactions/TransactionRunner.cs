@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Text;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -30,6 +31,11 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         in ApplyContext context, KeyValueTransaction transaction, RevisionWriter writer, IBufferWriter<byte> result)
     {
         (_failure, _resultBytes, _rangeKeys, _newLeases, _state.Index) = (default, 0, 0, 0, context.Id.Index);
+        if (head.Geo.Mesh is { } mesh && MergeRefusals.Of(mesh, transaction) is not MergeRefusal.None and var refusal)
+        {
+            Fail(StoreError.NotMergeable, (long)refusal);
+        }
+
         bool holds = transaction.Conditions.All(Holds);
         IReadOnlyList<TxnOperation> operations = holds ? transaction.ThenOperations : transaction.ElseOperations;
         while (_results.Count < operations.Count && _failure == default)

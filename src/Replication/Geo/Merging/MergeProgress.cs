@@ -1,0 +1,83 @@
+using Replication.Geo.State;
+
+namespace Replication.Geo.Merging;
+
+/// <summary>The replicated counters and cursors of an active-active link.</summary>
+/// <param name="Origin">Identifies this cluster as a writer. It changes whenever the cluster may have forgotten its
+/// own writes: when it joins again, and in each new epoch.</param>
+/// <param name="Peers">One entry for each peer.</param>
+internal sealed record MergeProgress(long Origin, PeerProgress[] Peers)
+{
+    /// <summary>Gets the number of the last change to a key's state, whether written or merged here.</summary>
+    public long Sequence { get; init; }
+
+    /// <summary>Gets the highest timestamp written or merged here. Local writes are stamped above it.</summary>
+    public long Clock { get; init; }
+
+    public long Tombstones { get; init; }
+
+    public long Conflicts { get; init; }
+
+    public long DiscardedConflicts { get; init; }
+
+    public long ConflictBytes { get; init; }
+
+    /// <summary>Gets the memory that the rows count against the quota.</summary>
+    public long IndexBytes { get; init; }
+
+    /// <summary>Gets the progress of a store that has a mesh.</summary>
+    public static MergeProgress Of(GroupHead head)
+    {
+        // A new epoch may use sequence numbers again, so what peers acknowledged before means nothing.
+        long origin = Mix(head.Geo.Mesh!.Self.Id, head.HistoryId);
+        MergeProgress stored = head.Progress.Merge ?? new(origin, []);
+        return stored.Origin == origin ? stored : stored with
+        {
+            Origin = origin,
+            Peers = Array.ConvertAll(stored.Peers, peer => peer with { Acknowledged = 0, Collected = 0 }),
+        };
+    }
+
+    /// <summary>Gets the id with which a store would join now. Repeated attempts agree on it.</summary>
+    public static long NextMemberId(GroupHead head) => Mix(head.Geo.Version, head.HistoryId);
+
+    public PeerProgress? Find(long member) => Array.Find(Peers, peer => peer.Member == member);
+
+    public MergeProgress With(PeerProgress peer) =>
+        this with { Peers = Array.ConvertAll(Peers, each => each.Member == peer.Member ? peer : each) };
+
+    /// <summary>Tells whether a peer with this cursor may lack a tombstone that is gone here. Merging with it could
+    /// bring deleted keys back.</summary>
+    public bool HasLeftBehind(PeerProgress peer, MergeCursor cursor) =>
+        peer.IsExpired || cursor.In(Origin) < peer.Collected;
+
+    private static long Mix(long first, long second) => unchecked((first * (long)0x9E3779B97F4A7C15) + second);
+}
+
+/// <summary>What a cluster has exchanged with one peer.</summary>
+/// <param name="Member">The peer's id.</param>
+/// <param name="JoinedAt">The log time at which it joined, in Unix milliseconds.</param>
+internal sealed record PeerProgress(long Member, long JoinedAt)
+{
+    /// <summary>Gets how far the peer's changes are merged here.</summary>
+    public MergeCursor Cursor { get; init; }
+
+    /// <summary>Gets the local sequence number through which the peer has merged, counted only once everything that
+    /// it had at that moment is merged here.</summary>
+    public long Acknowledged { get; init; }
+
+    /// <summary>Gets the sequence number of the last tombstone collected since the peer joined.</summary>
+    public long Collected { get; init; }
+
+    public bool IsExpired { get; init; }
+
+    /// <summary>Gets by how many milliseconds a refused timestamp was ahead; 0 without an alarm.</summary>
+    public long AlarmSkew { get; init; }
+}
+
+/// <summary>A position in the changes of one origin.</summary>
+internal readonly record struct MergeCursor(long Origin, long Sequence)
+{
+    /// <summary>Gets the sequence number for an origin. Another origin starts over, which resynchronizes.</summary>
+    public long In(long origin) => origin == Origin ? Sequence : 0;
+}

@@ -1,0 +1,98 @@
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Geo.Merging;
+
+/// <summary>Validates active-active links and their members.</summary>
+internal static class MeshChecks
+{
+    public static void Validate(ActiveActiveLink link)
+    {
+        LinkChecks.Validate(new LinkDefinition(link.Name, link.Source) { Target = link.Target });
+        string? problem = link.Rules is not { Count: >= 1 and <= 64 } rules
+            ? "An active-active link needs 1 to 64 merge rules."
+            : rules.Any(rule => rule is not { Prefix.Length: <= 256 } || !Enum.IsDefined(rule.Type))
+                ? "Each merge rule needs a prefix of up to 256 characters, and the type register, counter or set."
+            : rules.GroupBy(rule => rule.Prefix).FirstOrDefault(same => same.Count() > 1) is { } repeated
+                ? $"The prefix '{repeated.Key}' has several merge rules. Give it one."
+            : link.MaxAbsence is not { TotalSeconds: >= 1, TotalDays: <= 365 }
+                ? $"The maximum absence is {link.MaxAbsence}; it must be from 1 second to 365 days."
+            : null;
+        if (problem is not null)
+        {
+            throw new LinkException(LinkError.Invalid, problem);
+        }
+    }
+
+    /// <summary>Refuses a pair of groups unless each can hold what the other accepts.</summary>
+    public static void RequireCompatible(GroupProfile peer, GroupProfile own, string group)
+    {
+        LinkChecks.RequireCompatible(peer, own, group);
+        if (own.Kind != GroupKind.KeyValueStore || Describe(peer.Limits) != Describe(own.Limits))
+        {
+            throw new LinkException(LinkError.Incompatible, own.Kind != GroupKind.KeyValueStore
+                ? $"'{group}' is not a key-value store, so it cannot have an active-active link."
+                : $"Cluster {peer.ClusterId} has smaller limits ({Describe(peer.Limits)}) than this one "
+                    + $"({Describe(own.Limits)}). Make them equal.");
+        }
+    }
+
+    /// <summary>Refuses a configuration unless a cluster already has the same link, or can start it.</summary>
+    public static void RequireFits(GeoState state, EngineSnapshot data, Mesh wanted)
+    {
+        string cluster = $"The store at {wanted.Self.Address}";
+        if (state.Links is [var other, ..])
+        {
+            throw new LinkException(
+                LinkError.WrongState,
+                $"{cluster} has the active-passive link '{other.Name}', and cannot have both kinds. Delete it first.");
+        }
+
+        if (state.Mesh is { } mesh && (mesh.Name != wanted.Name || mesh.MaxAbsence != wanted.MaxAbsence
+            || !mesh.Rules.SequenceEqual(wanted.Rules)))
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"{cluster} has the link {Describe(mesh)}, not {Describe(wanted)}. Give the same name and settings.");
+        }
+
+        if (state.Mesh is null && FirstUsed(data, wanted) is { } rule)
+        {
+            throw new LinkException(
+                LinkError.NotEmpty,
+                $"{cluster} already has keys with the prefix '{rule.Prefix}'. Delete them, or merge another prefix.");
+        }
+    }
+
+    public static MergeRule? FirstUsed(EngineSnapshot data, Mesh mesh) => Array.Find(mesh.Rules, rule =>
+        KeyRange.Prefix(rule.Prefix) is var range && data.Versions(KeySpace.User, range.From, range.To).Any());
+
+    /// <summary>Refuses a peer that may have missed a delete, given its cursor in this cluster's changes.</summary>
+    public static void RequireCurrent(GroupHead head, long member, MergeCursor cursor)
+    {
+        MergeProgress progress = MergeProgress.Of(head);
+        if (progress.HasLeftBehind(progress.Find(member)!, cursor))
+        {
+            throw new LinkException(LinkError.Compacted, LeftBehind(head.Geo.Mesh!, member));
+        }
+    }
+
+    public static string LeftBehind(Mesh mesh, long member) =>
+        $"{mesh.Peers.First(peer => peer.Id == member).Address} has missed deletes that {mesh.Self.Address} no longer "
+        + $"remembers: it was absent for more than {mesh.MaxAbsence}, or lost data. It must be seeded again: delete "
+        + $"link '{mesh.Name}' and the merged keys there, then create the link again.";
+
+    public static LinkException NotAMember() => new(
+        LinkError.NotFound,
+        "The other cluster does not have this link to this cluster. Finish creating it there, or remove that peer.");
+
+    private static string Describe(Mesh mesh) =>
+        $"'{mesh.Name}' ({string.Join<MergeRule>(", ", mesh.Rules)}; maximum absence {mesh.MaxAbsence})";
+
+    private static string Describe(KeyValueLimits limits) =>
+        $"KeyBytesMax {limits.KeyBytesMax}, ValueBytesMax {limits.ValueBytesMax}, BatchBytesMax "
+        + $"{limits.BatchBytesMax}, BatchOperationsMax {limits.BatchOperationsMax}";
+}

@@ -1,0 +1,99 @@
+using Replication.Diagnostics;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
+using Replication.Raft.Primitives;
+
+namespace Replication.Geo.Merging.Shell;
+
+/// <summary>Merges one peer's changes on the leader. Other nodes only ask for its position, to know their lag.
+/// </summary>
+/// <remarks>One loop runs the rounds; any thread may read the status.</remarks>
+internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, long member)
+{
+    // Each batch costs a log entry.
+    private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(4);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
+
+    private volatile Contact? _last;
+    private volatile Contact? _awaited;
+    private volatile Contact? _reached;
+
+    public long Member => member;
+
+    /// <summary>Gets or sets why the last round failed; null if it did not.</summary>
+    public string? Error { get; set; }
+
+    /// <summary>Pulls one batch, and returns how long to wait before the next.</summary>
+    public async Task<TimeSpan> RunRoundAsync(CancellationToken cancellationToken)
+    {
+        await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        if (replica.Head is not { Geo.Mesh: { } mesh } head || MergeProgress.Of(head).Find(member) is not { } peer)
+        {
+            return ProbeInterval;
+        }
+
+        _reached = Reached(peer);
+        bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
+        MergePull pull =
+            new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? 2 * replica.BatchBytes : 0);
+        Instant sentAt = replica.Group.Now;
+        LinkMessage reply = await contacts.CallAsync(
+            AddressIn(mesh), replica.Group.Name, new(LinkCall.Pull, mesh.Name) { Pull = pull }, cancellationToken)
+            .ConfigureAwait(false);
+        MergeBatch batch = reply.Batch?.Member == member ? reply.Batch : throw MeshChecks.NotAMember();
+        MeshChecks.RequireCurrent(head, member, batch.Merged);
+        _last = new Contact(sentAt, batch);
+        _awaited = _awaited?.Batch.End.Origin != batch.End.Origin || _awaited.IsReachedBy(peer) ? _last : _awaited;
+        if (!merges || batch.IsPaused)
+        {
+            return ProbeInterval;
+        }
+
+        return batch.Advance(peer, batch.Through) == peer
+            || await CommitAsync(head, batch, reply.Payload).ConfigureAwait(false) ? BatchDelay : ProbeInterval;
+    }
+
+    public LinkStatus StatusOf(Mesh mesh, PeerProgress peer)
+    {
+        Contact? last = _last;
+        return new LinkStatus(mesh.Name, AddressIn(mesh))
+        {
+            PeerRole = last is null ? null : GeoRole.Primary,
+            IsPaused = mesh.IsPaused || peer.AlarmSkew > 0 || last?.Batch.IsPaused == true,
+            Lag = last?.Batch.End is { } end ? Math.Max(0, end.Sequence - peer.Cursor.In(end.Origin)) : null,
+            Rpo = Reached(peer) is { } reached ? replica.Since(reached.SentAt) : null,
+            SinceContact = replica.Group.Now - last?.SentAt,
+            Error = peer.IsExpired ? MeshChecks.LeftBehind(mesh, member)
+                : peer.AlarmSkew > 0 ? Alarm(mesh, peer)
+                : Error ?? (last?.Batch.IsPaused == true ? "The peer has paused the link. Resume it there." : null),
+        };
+    }
+
+    private async Task<bool> CommitAsync(GroupHead head, MergeBatch batch, ReadOnlyMemory<byte> payload)
+    {
+        LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = payload };
+        bool tookEffect = replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false));
+        await replica.Group.LeaveStepAsync();
+        if (replica.Head!.Progress.Merge?.Find(member) is { AlarmSkew: > 0 } peer)
+        {
+            replica.Environment.Logger.LinkAlarm(replica.Group.Name, Alarm(head.Geo.Mesh!, peer));
+        }
+
+        return tookEffect;
+    }
+
+    private string Alarm(Mesh mesh, PeerProgress peer) =>
+        $"Link '{mesh.Name}' is paused: {AddressIn(mesh)} sent a timestamp {peer.AlarmSkew / 1000} s in the future. "
+        + "Correct the clocks, wait until that time, then resume the link here.";
+
+    private ClusterAddress AddressIn(Mesh mesh) => mesh.Peers.First(peer => peer.Id == member).Address;
+
+    // This node has every write that the peer acknowledged before the returned contact.
+    private Contact? Reached(PeerProgress peer) =>
+        Array.Find([_last, _awaited, _reached], contact => contact?.IsReachedBy(peer) == true);
+
+    private sealed record Contact(Instant SentAt, MergeBatch Batch)
+    {
+        public bool IsReachedBy(PeerProgress peer) => peer.Cursor.In(Batch.End.Origin) >= Batch.End.Sequence;
+    }
+}

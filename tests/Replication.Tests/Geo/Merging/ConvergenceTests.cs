@@ -1,0 +1,207 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using Replication.Geo.Merging;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Tests.StateMachines;
+
+namespace Replication.Tests.Geo.Merging;
+
+/// <summary>After every step, compares each cluster with a model that keeps every write and what it had seen.
+/// MERGE_SEEDS sets the number of seeds.</summary>
+public sealed class ConvergenceTests
+{
+    private static readonly string[] Keys = ["r0", "r1", "c0", "c1", "s0", "s1"];
+
+    [Fact]
+    public void Clusters_converge_and_counters_are_exact_under_reordering_repeats_and_resynchronization()
+    {
+        int seeds = int.Parse(Environment.GetEnvironmentVariable("MERGE_SEEDS") ?? "24", CultureInfo.InvariantCulture);
+        for (int seed = 0; seed < seeds; seed++)
+        {
+            Exception? failure = Record.Exception(new Scenario(seed).Run);
+            Assert.True(failure is null, $"Seed {seed}: {failure}");
+        }
+    }
+
+    private static string? Expected(ImmutableHashSet<Write> known, string key)
+    {
+        Write[] writes = [.. known.Where(write => write.Key == key)];
+        Write[] live = [.. writes.Where(write =>
+            write.Value is not null && !writes.Any(other => other.Value is null && other.Seen.Contains(write)))];
+        return key[0] == 'r' ? writes.MaxBy(write => write.Order)?.Value?.ToString(CultureInfo.InvariantCulture)
+            : live is [] ? null
+            : key[0] == 'c' ? $"{live.Sum(write => write.Value)}" : "";
+    }
+
+    private sealed record Write(string Key, long? Value, (long, Guid, long) Order, ImmutableHashSet<Write> Seen);
+
+    private sealed record Message(Cluster To, LinkCommand Command, ImmutableHashSet<Write> Known);
+
+    private sealed class Cluster(MergeReplica replica)
+    {
+        public MergeReplica Replica => replica;
+
+        public ImmutableHashSet<Write> Known { get; set; } = [];
+
+        public ImmutableHashSet<Write> Checkpointed { get; set; } = [];
+    }
+
+    private sealed class Scenario(int seed)
+    {
+        private const int Steps = 400;
+
+        private readonly Random _random = new(seed);
+        private readonly List<Cluster> _clusters = [];
+        private readonly List<Message> _network = [];
+        private long _elapsed;
+
+        // A cluster that loses a collected tombstone is refused, so a run has one or the other.
+        private bool LosesData => seed % 4 == 3;
+
+        public void Run()
+        {
+            Join();
+            Join();
+            int third = seed % 3 == 0 ? -1 : _random.Next(Steps / 2);
+            for (int step = 0; step < Steps; step++)
+            {
+                if (step == third)
+                {
+                    Join();
+                }
+
+                Cluster cluster = _clusters[_random.Next(_clusters.Count)];
+                Step(cluster);
+                Check(cluster, cluster.Known);
+            }
+
+            if (seed % 3 == 2)
+            {
+                _clusters[0].Replica.Dispose();
+                _clusters.RemoveAt(0);
+                Connect();
+            }
+
+            Settle();
+        }
+
+        private static void Check(Cluster cluster, ImmutableHashSet<Write> known) => Assert.Equal(
+            string.Join(' ', Keys.Select(key => $"{key}={Expected(known, key) ?? "none"}")),
+            string.Join(' ', Keys.Select(key => $"{key}={cluster.Replica.Get(key) ?? "none"}")));
+
+        private static void Deliver(Message message)
+        {
+            (Cluster to, LinkCommand command, ImmutableHashSet<Write> known) = message;
+            if (to.Replica.Apply(command))
+            {
+                long through = to.Replica.Progress.Find(command.Batch!.Member)!.Cursor.Sequence;
+                string[] keys = [.. ShippedState.Decode(command.Payload)!.Where(key => key.Sequence <= through)
+                    .Select(key => TestReplica.Text(key.Key))];
+                to.Known = to.Known.Union(known.Where(write => keys.Contains(write.Key)));
+            }
+        }
+
+        private void Step(Cluster cluster)
+        {
+            switch (_random.Next(200))
+            {
+                case < 50:
+                    Change(cluster, Keys[_random.Next(Keys.Length)]);
+                    break;
+                case < 130:
+                    Cluster from = _clusters.Except([cluster]).ElementAt(_random.Next(_clusters.Count - 1));
+                    _network.Add(new(cluster, cluster.Replica.Pull(from.Replica, 1 << _random.Next(14)), from.Known));
+                    if (_random.Next(4) > 0)
+                    {
+                        Deliver(_network[^1]);
+                    }
+
+                    break;
+                case < 165 when _network.FindAll(message => message.To == cluster) is { Count: > 0 } sent:
+                    Deliver(sent[^(1 + _random.Next(Math.Min(sent.Count, 1 << _random.Next(7))))]);
+                    break;
+                case < 195 when !LosesData:
+                    Wait(MergeReplica.Minute);
+                    cluster.Replica.Collect();
+                    break;
+                case 195:
+                    cluster.Replica.Restart();
+                    break;
+                case 196:
+                    cluster.Replica.Replace();
+                    cluster.Checkpointed = cluster.Known;
+                    break;
+                case > 196:
+                    if (!LosesData)
+                    {
+                        cluster.Replica.Checkpoint();
+                        cluster.Checkpointed = cluster.Known;
+                    }
+
+                    cluster.Replica.Recover();
+                    cluster.Known = cluster.Checkpointed;
+                    break;
+                default:
+                    Wait(_random.Next(5000));
+                    break;
+            }
+        }
+
+        private void Change(Cluster cluster, string key)
+        {
+            MergeReplica replica = cluster.Replica;
+            long? value = replica.Get(key) is not null && _random.Next(2) == 0 ? null : _random.Next(-1000, 1000);
+            replica.Write(value is null ? TxnOperation.Delete(key)
+                : key[0] == 'c' ? TxnOperation.Increment(key, value.Value)
+                : TxnOperation.Put(key, key[0] == 'r' ? $"{value}" : ""));
+            var order = (replica.Progress.Clock, replica.Member.Address.ClusterId, replica.Progress.Origin);
+            cluster.Known = cluster.Known.Add(new(key, value, order, cluster.Known));
+            Assert.Equal(order, cluster.Known.Where(write => write.Key == key).Max(write => write.Order));
+        }
+
+        private void Join()
+        {
+            long skew = _elapsed + (_random.Next(3) * 20_000);
+            _clusters.Add(new(new MergeReplica(_clusters.Count + 1, skew, entryBytes: 256 << _random.Next(4))));
+            Connect();
+        }
+
+        private void Connect()
+        {
+            MergeReplica.Connect([.. _clusters.Select(cluster => cluster.Replica)]);
+            _clusters.ForEach(cluster => cluster.Checkpointed = cluster.Known);
+        }
+
+        private void Wait(long milliseconds)
+        {
+            _elapsed += milliseconds;
+            _clusters.ForEach(cluster => cluster.Replica.Now += milliseconds);
+        }
+
+        // Afterwards nothing is shipped any more, and only live keys take space.
+        private void Settle()
+        {
+            ImmutableHashSet<Write> all = [.. _clusters.SelectMany(cluster => cluster.Known)];
+            (MergeReplica To, MergeReplica From)[] pairs =
+                [.. from to in _clusters from peer in _clusters where to != peer select (to.Replica, peer.Replica)];
+            for (int round = 0; pairs.Any(pair => pair.To.Progress.Tombstones > 0
+                || !pair.To.Pull(pair.From).Payload.IsEmpty); round++)
+            {
+                Assert.InRange(round, 0, 30);
+                Array.ForEach(pairs, pair => pair.To.Merge(pair.From));
+                Wait(MergeReplica.Minute);
+                _clusters.ForEach(cluster => cluster.Replica.Collect());
+            }
+
+            foreach (Cluster cluster in _clusters)
+            {
+                using MergeReplica replica = cluster.Replica;
+                Check(cluster, all);
+                Assert.Equal(
+                    2 * (Keys.Count(key => replica.Get(key) is not null) + replica.Progress.Conflicts),
+                    replica.Read(state => MergeRows.All(state).Count()));
+            }
+        }
+    }
+}
