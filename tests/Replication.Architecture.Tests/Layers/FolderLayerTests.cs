@@ -29,6 +29,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Storage"] = [.. Leaves, "Replication.Sessions", "Replication.StateMachines"],
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
+        ["Replication.Backup"] = [.. Groups, "Replication.Kv", "Replication.Geo"],
         ["Replication.Kv"] =
         [
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",
@@ -43,7 +44,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Hosting"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
-            "Replication.IReplicatedLog", "Replication.Geo",
+            "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup",
         ],
 
         // The root namespace holds the entry points for applications, and may use every folder.

@@ -1,0 +1,138 @@
+using Replication.Backup;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Testing.Files;
+using Replication.Tests.Hosting;
+
+namespace Replication.Tests.Backup;
+
+public sealed class BackupFailureTests : BackupTestBase
+{
+    [Fact]
+    public async Task Any_damaged_or_missing_file_is_named()
+    {
+        await WriteTwoBackupsAsync();
+        Random random = new(54);
+        Assert.Equal(8, Directory.GetFiles(Folder).Length);
+        foreach (string path in Directory.GetFiles(Folder).Order())
+        {
+            (string name, byte[] intact) = (Path.GetFileName(path), await File.ReadAllBytesAsync(path));
+            for (int i = 0; i < 30; i++)
+            {
+                byte[] damaged = [.. intact];
+                damaged[random.Next(damaged.Length)] ^= (byte)random.Next(1, 256);
+                await File.WriteAllBytesAsync(path, i % 3 == 0 ? intact[..random.Next(intact.Length)] : damaged);
+                Exception error = await Assert.ThrowsAsync<BackupException>(() => BackupArchive.VerifyAsync(Location));
+                Assert.Contains(name, error.Message, StringComparison.Ordinal);
+            }
+
+            // A restore does not read the first backup's copies of the log and the machine.
+            InMemoryFileSystem disk = new();
+            await File.WriteAllBytesAsync(path, new byte[intact.Length]);
+            int number = name.StartsWith("backup-000001", StringComparison.Ordinal) ? 1 : 2;
+            await FailsAsync(BackupError.Damaged, name, RestoreToAsync(disk, new() { Backup = number }));
+            DataDirectory.CheckEmpty(disk);
+
+            File.Delete(path);
+            await FailsAsync(BackupError.Damaged, name, BackupArchive.VerifyAsync(Location));
+            await FailsAsync(BackupError.Damaged, name, RestoreToAsync(disk));
+            await File.WriteAllBytesAsync(path, intact);
+        }
+    }
+
+    [Fact]
+    public async Task Bad_requests_change_nothing()
+    {
+        InMemoryFileSystem disk = new();
+        await FailsAsync(BackupError.Invalid, "no backup in", RestoreToAsync(disk));
+        await FailsAsync(BackupError.Invalid, "'x'", Source.BackupAsync(Location, new() { Groups = ["kv", "x"] }));
+        Assert.Empty(Directory.GetFiles(Folder));
+
+        await WriteTwoBackupsAsync();
+        (string, RestoreOptions)[] cases =
+        [
+            ("revisions 3 to 5", new() { Revision = 2 }), ("revisions 3 to 5", new() { Revision = 6 }),
+            ("revisions 3 to 5", new() { Timestamp = new(long.MaxValue) }), ("from 2 to", new() { Epoch = 1 }),
+            ("no backup 3", new() { Backup = 3 }), ("no group 'x'", new() { Groups = ["x"] }),
+            ("one store", new() { Groups = ["log"], Revision = 3 }), ("oldest copy", new() { Timestamp = new(1) }),
+        ];
+        foreach ((string text, RestoreOptions options) in cases)
+        {
+            await FailsAsync(BackupError.Invalid, text, RestoreToAsync(disk, options));
+        }
+
+        string manifest = Path.Combine(Folder, "backup-000002.manifest.json");
+        await FailsAsync(BackupError.Unavailable, "exists", Location.CreateAsync(Path.GetFileName(manifest), default));
+        await RestoreToAsync(disk);
+        await Assert.ThrowsAsync<DataDirectoryException>(() => RestoreToAsync(disk, new() { Backup = 1 }));
+        Assert.Equal("b", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
+
+        await File.WriteAllTextAsync(manifest, """{"format":2}""");
+        await FailsAsync(BackupError.Invalid, "has format 2", BackupArchive.VerifyAsync(Location));
+    }
+
+    [Fact]
+    public async Task A_restore_that_stops_at_any_flush_starts_whole_or_not_at_all()
+    {
+        await WriteTwoBackupsAsync();
+        for (int stopAt = 0; ; stopAt++)
+        {
+            // The cleanup fails too, which leaves the directory as a killed process would.
+            InMemoryFileSystem disk = new();
+            FaultyFileSystem dying = new(disk);
+            FileFault fault = dying.FailOn(
+                call => call.Operation is FileOperation.Sync or FileOperation.SyncDirectory, stopAt, DiskError.NoSpace);
+            dying.FailOn(call => fault.Hit is not null && call.Path == IdentityFile.Name, 0, DiskError.NoSpace);
+            await Assert.ThrowsAsync<StorageFailedException>(() => RestoreToAsync(dying));
+            if (DataDirectory.IsInitialized(disk))
+            {
+                Assert.Equal(await DumpAsync(Store), await DumpAsync((await StartAsync(disk)).KeyValueStore("kv")));
+                return;
+            }
+
+            Assert.Throws<DataDirectoryException>(() => DataDirectory.CheckEmpty(disk));
+        }
+    }
+
+    [Fact]
+    public async Task A_stalled_backup_blocks_neither_writes_nor_checkpoints_and_keeps_its_state()
+    {
+        await FillAsync('a');
+        string[] expected = await DumpAsync(Store);
+        await Source.BackupAsync(new StallingStorage(Location, async () =>
+        {
+            var before = Source.Status("kv").AppliedId.Index;
+            await Store.CompactAsync((await FillAsync('b')).Max(write => write.Revision));
+            await HostCluster.UntilAsync(() => Source.Status("kv").CheckpointId.Index > before);
+        }));
+        Assert.Equal(expected, await DumpAsync((await RestoreAsync()).KeyValueStore("kv")));
+
+        // A cancelled backup removes its files.
+        using CancellationTokenSource stop = new();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => Source.BackupAsync(new StallingStorage(Location, stop.CancelAsync), null, stop.Token));
+        Assert.Single(await BackupArchive.VerifyAsync(Location));
+
+        Task<TransactionResult[]> FillAsync(char fill) =>
+            Task.WhenAll(Enumerable.Range(0, 100).Select(i => Store.PutAsync($"k{i}", new string(fill, 100_000))));
+    }
+
+    private sealed class StallingStorage(IBackupStorage inner, Func<Task> afterFirstFile) : IBackupStorage
+    {
+        private Task? _stall;
+
+        public Task<IReadOnlyList<string>> ListAsync(CancellationToken token) => inner.ListAsync(token);
+
+        public Task<byte[]?> ReadAsync(string name, CancellationToken token) => inner.ReadAsync(name, token);
+
+        public Task DeleteAsync(string name, CancellationToken token) => inner.DeleteAsync(name, token);
+
+        public async Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken token)
+        {
+            await inner.CreateAsync(name, content, token);
+            await (_stall ??= afterFirstFile());
+        }
+    }
+}

@@ -1,0 +1,97 @@
+using Replication.Backup;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
+using Replication.Tests.Hosting;
+using Replication.Tests.StateMachines;
+using Replication.Transport.InMemory;
+
+namespace Replication.Tests.Backup;
+
+/// <summary>A node with a group of each kind, and a backup directory.</summary>
+public abstract class BackupTestBase : IAsyncLifetime
+{
+    private readonly List<ReplicaHost> _hosts = [];
+
+    protected string Folder { get; } = Directory.CreateTempSubdirectory("replication-backup-").FullName;
+
+    protected DirectoryBackupStorage Location => new(Folder);
+
+    protected ReplicaHost Source { get; set; } = null!;
+
+    protected IKeyValueStore Store => Source.KeyValueStore("kv");
+
+    public async Task InitializeAsync() => Source = await StartNewAsync();
+
+    public async Task DisposeAsync()
+    {
+        await Task.WhenAll(_hosts.Select(host => host.DisposeAsync().AsTask()));
+        Directory.Delete(Folder, recursive: true);
+    }
+
+    protected static async Task<string[]> DumpAsync(IKeyValueStore store, ReadConsistency level = default) =>
+        await store.EnumerateAsync("", level).Select(item => string.Join(
+            ' ', HostCluster.Text(item.Key), HostCluster.Text(item.Value), item.CreateRevision, item.ModRevision,
+            item.ChangeCount, item.LeaseId)).ToArrayAsync();
+
+    protected static async Task FailsAsync(BackupError expected, string text, Task call)
+    {
+        BackupException error = await Assert.ThrowsAsync<BackupException>(() => call);
+        Assert.Contains(text, error.Message, StringComparison.Ordinal);
+        Assert.Equal(expected, error.Error);
+    }
+
+    protected Task<ReplicaHost> StartNewAsync(Action<KeyValueStoreOptions>? configure = null)
+    {
+        InMemoryFileSystem disk = new();
+        DataDirectory.Initialize(disk, HostCluster.ClusterId, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        return StartAsync(disk, configure);
+    }
+
+    protected Task<BackupInfo> BackUpAsync(bool incremental = false) =>
+        Source.BackupAsync(Location, new() { Incremental = incremental });
+
+    protected Task<IReadOnlyList<RestoredGroup>> RestoreToAsync(IFileSystem disk, RestoreOptions? options = null) =>
+        BackupArchive.RestoreAsync(Location, disk, HostCluster.ClusterId, HostCluster.Member(1), options);
+
+    protected async Task<ReplicaHost> RestoreAsync(RestoreOptions? options = null)
+    {
+        InMemoryFileSystem disk = new();
+        await RestoreToAsync(disk, options);
+        return await StartAsync(disk);
+    }
+
+    /// <summary>Takes a full and an incremental backup of every kind of data.</summary>
+    protected async Task WriteTwoBackupsAsync()
+    {
+        foreach (string round in (string[])["a", "b"])
+        {
+            await Store.PutAsync(round, "leased", leaseId: (await Store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id);
+            await Store.PutAsync("k", round);
+            await Source.ReplicatedLog("log").AppendAsync(HostCluster.Bytes(round));
+            await Source.StateMachine<CountingMachine>("machine").ProposeAsync(HostCluster.Bytes(round));
+            await BackUpAsync(incremental: true);
+        }
+    }
+
+    protected async Task<ReplicaHost> StartAsync(IFileSystem disk, Action<KeyValueStoreOptions>? configure = null)
+    {
+        ReplicaHostOptions options = new() { ReadTimeout = HostCluster.Patience, WriteTimeout = HostCluster.Patience };
+        SingleNode.Configure(options);
+        configure?.Invoke(options.StoreDefaults);
+        _hosts.Add(await ReplicaHost.StartAsync(new()
+        {
+            Options = options,
+            Directory = DataDirectory.Open(disk, options.ClusterId, options.NodeId),
+            Records = new SegmentRecordLogFactory(),
+            Transport = new InMemoryNetwork().CreateTransport(options.NodeId),
+            KeyValueStores = { "kv" },
+            ReplicatedLogs = { "log" },
+            StateMachines = { ["machine"] = new CountingMachine() },
+            StateMachineTypes = { ["counter"] = _ => new CountingMachine() },
+        }));
+        return _hosts[^1];
+    }
+}
