@@ -59,4 +59,8 @@ public sealed record MergeConflict(long Id, ReadOnlyMemory<byte> Key, Conflictin
 /// <param name="Value">The value; empty for a delete.</param>
 /// <param name="IsDelete">Whether it deleted the key.</param>
 public sealed record ConflictingWrite(
-    Guid ClusterId, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Value, bool IsDelete);
+    Guid ClusterId, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Value, bool IsDelete)
+{
+    /// <summary>Gets whether <see cref="Value"/> is only the first 1 MiB of a larger value.</summary>
+    public bool IsTruncated { get; init; }
+}

@@ -15,6 +15,9 @@ internal static class ConflictLog
 
     private const int PageBytes = 256 << 10;
 
+    // Both values must fit one reply.
+    private const int MaxValueBytes = 1 << 20;
+
     public static MergeProgress Add(
         IRevisionEngine engine, MergeProgress progress, ReadOnlySpan<byte> key, ConflictingWrite winner,
         ConflictingWrite loser)
@@ -59,16 +62,21 @@ internal static class ConflictLog
     {
         byte[] cluster = write.ClusterId.ToByteArray();
         KeyRevisions fields = new(
-            LittleEndian.At(cluster, 0), LittleEndian.At(cluster, 1), write.Timestamp.Value, write.IsDelete ? 1 : 0);
-        engine.PutRow(SystemRows.KeyOf(SystemTable.MergeConflicts, row, key), fields, write.Value);
-        return key.Length + write.Value.Length;
+            LittleEndian.At(cluster, 0), LittleEndian.At(cluster, 1), write.Timestamp.Value,
+            write.IsDelete ? -1 : write.Value.Length);
+        ReadOnlyMemory<byte> value = write.Value[..Math.Min(write.Value.Length, MaxValueBytes)];
+        engine.PutRow(SystemRows.KeyOf(SystemTable.MergeConflicts, row, key), fields, value);
+        return key.Length + value.Length;
     }
 
     private static ConflictingWrite WriteOf(EngineSnapshot state, KeyVersion row)
     {
         Span<byte> fields = stackalloc byte[KeyRevisions.Bytes];
         row.Revisions.Write(fields);
-        (_, _, long timestamp, long isDelete) = row.Revisions;
-        return new(new Guid(fields[..16]), new(timestamp), state.RecordOf(row).Value, isDelete != 0);
+        (_, _, long timestamp, long length) = row.Revisions;
+        return new(new Guid(fields[..16]), new(timestamp), state.RecordOf(row).Value, IsDelete: length < 0)
+        {
+            IsTruncated = length > MaxValueBytes,
+        };
     }
 }

@@ -24,6 +24,15 @@ internal sealed class MergeRows(IRevisionEngine engine)
     public static IEnumerable<KeyVersion> All(EngineSnapshot state) => state.Versions(
         KeySpace.System, StateKeyOf([]), SystemRows.KeyOf(SystemTable.MergeConflicts, long.MaxValue));
 
+    /// <summary>Tells whether a batch has an unknown key. A full store must still accept the others, because their
+    /// deletes and acknowledgements free memory.</summary>
+    public static bool AddsKeys(IKeyValueEngine engine, ReadOnlyMemory<byte> payload)
+    {
+        using IKeyValueSnapshot snapshot = engine.CaptureSnapshot();
+        return snapshot is EngineSnapshot state && ShippedState.Decode(payload) is { } keys
+            && keys.Exists(key => state.Find(KeySpace.System, StateKeyOf(key.Key.Span)) is null);
+    }
+
     /// <summary>Reads the next batch for a peer.</summary>
     /// <exception cref="LinkException">It is no peer, or must be seeded again.</exception>
     public static (MergeBatch Batch, ReadOnlyMemory<byte> Payload) Read(
@@ -98,7 +107,7 @@ internal sealed class MergeRows(IRevisionEngine engine)
             Sequence = sequence,
             Clock = Math.Max(progress.Clock, state.Last.Timestamp),
             Tombstones = progress.Tombstones + tombstones,
-            IndexBytes = progress.IndexBytes + BytesOf(key, tombstones),
+            IndexBytes = progress.IndexBytes + BytesOf(key),
         };
     }
 
@@ -110,8 +119,8 @@ internal sealed class MergeRows(IRevisionEngine engine)
         return progress;
     }
 
-    private static long BytesOf(ReadOnlySpan<byte> key, long tombstones) =>
-        (2 + tombstones) * (key.Length + IndexBytesPerRow);
+    // A tombstone's third row is left out, so that deleting keys lets a full store merge again.
+    private static long BytesOf(ReadOnlySpan<byte> key) => 2L * (key.Length + IndexBytesPerRow);
 
     private MergeProgress Unlist(MergeProgress progress, ReadOnlySpan<byte> key, KeyRevisions fields)
     {
@@ -125,7 +134,7 @@ internal sealed class MergeRows(IRevisionEngine engine)
         return progress with
         {
             Tombstones = progress.Tombstones - tombstones,
-            IndexBytes = progress.IndexBytes - BytesOf(key, tombstones),
+            IndexBytes = progress.IndexBytes - BytesOf(key),
         };
     }
 }

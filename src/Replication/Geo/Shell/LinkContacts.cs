@@ -70,6 +70,13 @@ internal sealed class LinkContacts(LinkedReplica replica)
         Link link, LinkMessage request, CancellationToken cancellationToken) => Transport.StreamAsync(
         link.Peer, replica.Group.Name, Addressed(Signed(request, link), link.Peer), cancellationToken);
 
+    /// <summary>Gets one large reply as a stream, which is compressed and has no deadline while data arrives.
+    /// </summary>
+    public async ValueTask<LinkMessage> DownloadAsync(
+        ClusterAddress cluster, LinkMessage request, CancellationToken cancellationToken) => LinkMessage.DecodeReply(
+        await Transport.StreamAsync(cluster, replica.Group.Name, Addressed(request, cluster), cancellationToken)
+            .LastOrDefaultAsync(cancellationToken).ConfigureAwait(false));
+
     /// <summary>Acts on the state in a request. Its recovery point is ignored, because its age is unknown.</summary>
     public ValueTask ReceivedAsync(Link link, PeerState peer, CancellationToken cancellationToken)
     {

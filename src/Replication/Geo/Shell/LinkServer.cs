@@ -177,6 +177,12 @@ internal sealed class LinkServer(
     {
         LinkMessage request = Admit(bytes, caller);
         await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        if (request.Call == LinkCall.Pull)
+        {
+            yield return await mesh.ServeAsync(request, cancellationToken).ConfigureAwait(false);
+            yield break;
+        }
+
         Link link = await GreetAsync(request, cancellationToken).ConfigureAwait(false);
         IAsyncEnumerable<LinkMessage> stream = request switch
         {

@@ -17,7 +17,8 @@ internal static class CommandCosts
     {
         if (AddsRows(command))
         {
-            return true;
+            return !LinkCommand.IsOne(command.Span) || LinkCommand.TryRead(command) is not { Step: LinkStep.Merge } link
+                || MergeRows.AddsKeys(engine, link.Payload);
         }
 
         if (engine is not CopyOnWriteEngine)

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.Globalization;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
@@ -24,27 +23,29 @@ public sealed class ConvergenceTests
         }
     }
 
-    private static string? Expected(ImmutableHashSet<Write> known, string key)
+    private static string? Expected(Write[] writes, string key)
     {
-        Write[] writes = [.. known.Where(write => write.Key == key)];
-        Write[] live = [.. writes.Where(write =>
-            write.Value is not null && !writes.Any(other => other.Value is null && other.Seen.Contains(write)))];
+        UInt128 deleted = Union(writes.Where(write => write.Value is null).Select(delete => delete.Seen));
+        Write[] live = Array.FindAll(writes, write => write.Value is not null && (write.Bit & deleted) == 0);
         return key[0] == 'r' ? writes.MaxBy(write => write.Order)?.Value?.ToString(CultureInfo.InvariantCulture)
             : live is [] ? null
             : key[0] == 'c' ? $"{live.Sum(write => write.Value)}" : "";
     }
 
-    private sealed record Write(string Key, long? Value, (long, Guid, long) Order, ImmutableHashSet<Write> Seen);
+    private static UInt128 Union(IEnumerable<UInt128> sets) => sets.Aggregate(UInt128.Zero, (all, set) => all | set);
 
-    private sealed record Message(Cluster To, LinkCommand Command, ImmutableHashSet<Write> Known);
+    // A set of writes has one bit for each.
+    private sealed record Write(UInt128 Bit, string Key, long? Value, (long, Guid, long) Order, UInt128 Seen);
+
+    private sealed record Message(Cluster To, LinkCommand Command, UInt128 Known);
 
     private sealed class Cluster(MergeReplica replica)
     {
         public MergeReplica Replica => replica;
 
-        public ImmutableHashSet<Write> Known { get; set; } = [];
+        public UInt128 Known { get; set; }
 
-        public ImmutableHashSet<Write> Checkpointed { get; set; } = [];
+        public UInt128 Checkpointed { get; set; }
     }
 
     private sealed class Scenario(int seed)
@@ -54,6 +55,7 @@ public sealed class ConvergenceTests
         private readonly Random _random = new(seed);
         private readonly List<Cluster> _clusters = [];
         private readonly List<Message> _network = [];
+        private readonly List<Write> _writes = [];
         private long _elapsed;
 
         // A cluster that loses a collected tombstone is refused, so a run has one or the other.
@@ -86,19 +88,30 @@ public sealed class ConvergenceTests
             Settle();
         }
 
-        private static void Check(Cluster cluster, ImmutableHashSet<Write> known) => Assert.Equal(
-            string.Join(' ', Keys.Select(key => $"{key}={Expected(known, key) ?? "none"}")),
-            string.Join(' ', Keys.Select(key => $"{key}={cluster.Replica.Get(key) ?? "none"}")));
+        private Write[] WritesOf(string key, UInt128 known) =>
+            [.. _writes.FindAll(write => write.Key == key && (write.Bit & known) != 0)];
 
-        private static void Deliver(Message message)
+        private void Check(Cluster cluster, UInt128 known)
         {
-            (Cluster to, LinkCommand command, ImmutableHashSet<Write> known) = message;
+            foreach (string key in Keys)
+            {
+                (string? expected, string? actual) = (Expected(WritesOf(key, known), key), cluster.Replica.Get(key));
+                if (expected != actual)
+                {
+                    Assert.Fail($"{key} is '{actual ?? "absent"}', but the model has '{expected ?? "absent"}'.");
+                }
+            }
+        }
+
+        private void Deliver(Message message)
+        {
+            (Cluster to, LinkCommand command, UInt128 known) = message;
             if (to.Replica.Apply(command))
             {
                 long through = to.Replica.Progress.Find(command.Batch!.Member)!.Cursor.Sequence;
                 string[] keys = [.. ShippedState.Decode(command.Payload)!.Where(key => key.Sequence <= through)
                     .Select(key => TestReplica.Text(key.Key))];
-                to.Known = to.Known.Union(known.Where(write => keys.Contains(write.Key)));
+                to.Known |= Union(keys.SelectMany(key => WritesOf(key, known)).Select(write => write.Bit));
             }
         }
 
@@ -106,7 +119,7 @@ public sealed class ConvergenceTests
         {
             switch (_random.Next(200))
             {
-                case < 50:
+                case < 50 when _writes.Count < 128:
                     Change(cluster, Keys[_random.Next(Keys.Length)]);
                     break;
                 case < 130:
@@ -156,8 +169,9 @@ public sealed class ConvergenceTests
                 : key[0] == 'c' ? TxnOperation.Increment(key, value.Value)
                 : TxnOperation.Put(key, key[0] == 'r' ? $"{value}" : ""));
             var order = (replica.Progress.Clock, replica.Member.Address.ClusterId, replica.Progress.Origin);
-            cluster.Known = cluster.Known.Add(new(key, value, order, cluster.Known));
-            Assert.Equal(order, cluster.Known.Where(write => write.Key == key).Max(write => write.Order));
+            _writes.Add(new(UInt128.One << _writes.Count, key, value, order, cluster.Known));
+            cluster.Known |= _writes[^1].Bit;
+            Assert.Same(_writes[^1], WritesOf(key, cluster.Known).MaxBy(write => write.Order));
         }
 
         private void Join()
@@ -182,7 +196,7 @@ public sealed class ConvergenceTests
         // Afterwards nothing is shipped any more, and only live keys take space.
         private void Settle()
         {
-            ImmutableHashSet<Write> all = [.. _clusters.SelectMany(cluster => cluster.Known)];
+            UInt128 all = Union(_clusters.Select(cluster => cluster.Known));
             (MergeReplica To, MergeReplica From)[] pairs =
                 [.. from to in _clusters from peer in _clusters where to != peer select (to.Replica, peer.Replica)];
             for (int round = 0; pairs.Any(pair => pair.To.Progress.Tombstones > 0

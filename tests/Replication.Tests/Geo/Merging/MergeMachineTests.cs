@@ -44,7 +44,7 @@ public sealed class MergeMachineTests : IDisposable
 
     [Theory]
     [InlineData(1005, 1, 6)]
-    [InlineData(10, 1 << 20, 4)]
+    [InlineData(9, 1 << 20, 3)]
     public void The_conflict_log_keeps_the_newest_within_its_limits(int conflicts, int valueBytes, long oldest)
     {
         for (int i = 0; i < conflicts; i++)
@@ -100,6 +100,20 @@ public sealed class MergeMachineTests : IDisposable
         Assert.Equal(LinkError.Compacted, Assert.Throws<LinkException>(() => _west.Pull(_east)).Error);
         Assert.False(_east.Apply(_east.Pull(_west)));
         Assert.Null(_east.Get("s"));
+    }
+
+    [Fact]
+    public void A_full_store_accepts_deletes_and_acknowledgements_and_gets_its_memory_back()
+    {
+        _east.Write(Put("r", "1"));
+        Assert.True(_west.AddsKeys(_west.Pull(_east)));
+        Exchange();
+        _east.Write(Delete("r"));
+        Assert.False(_west.AddsKeys(_west.Pull(_east)) || _east.AddsKeys(_east.Pull(_west)));
+        Exchange();
+        Wait(Minute);
+        Assert.True(_west.Progress.IndexBytes > 0 && _west.Collect());
+        Assert.Equal(0, _west.Progress.IndexBytes);
     }
 
     [Fact]

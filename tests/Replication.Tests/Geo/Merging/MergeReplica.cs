@@ -73,6 +73,8 @@ internal sealed class MergeReplica : IDisposable
 
     public bool Apply(LinkCommand command) => Apply((command with { Version = Head.Geo.Version }).ToPayload())[0] == 1;
 
+    public bool AddsKeys(LinkCommand command) => _replica.Machine.AddsKeys(command.ToPayload());
+
     public T Read<T>(Func<EngineSnapshot, T> read)
     {
         using var state = (EngineSnapshot)_replica.Engine.CaptureSnapshot();
@@ -90,8 +92,8 @@ internal sealed class MergeReplica : IDisposable
     {
         byte[] head = Head.Encode();
         _replica.Restart();
-        _log.ForEach(logged => Assert.Equal(logged.Result, _replica.Result(logged.Entry).Body.ToArray()));
-        Assert.Equal(head, Head.Encode());
+        _log.ForEach(logged => Assert.True(_replica.Result(logged.Entry).Body.Span.SequenceEqual(logged.Result)));
+        Assert.True(Head.Encode().AsSpan().SequenceEqual(head));
     }
 
     /// <summary>Continues on a new node that has installed a snapshot.</summary>

@@ -86,7 +86,12 @@ internal sealed class MeshLoops(LinkedReplica replica, LinkContacts contacts)
                 }
             }
 
-            await replica.Group.WaitAsync(changed, delay, stop).ConfigureAwait(false);
+            Instant next = replica.Group.Now + delay;
+            while (!changed.IsCompleted && next - replica.Group.Now is { Ticks: > 0 } left)
+            {
+                await replica.Group.WaitAsync(changed, left, stop).ConfigureAwait(false);
+            }
+
             replica.Group.ThrowIfStopped();
         }
     }

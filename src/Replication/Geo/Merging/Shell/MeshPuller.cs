@@ -17,6 +17,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     private volatile Contact? _last;
     private volatile Contact? _awaited;
     private volatile Contact? _reached;
+    private long _loggedSkew;
 
     public long Member => member;
 
@@ -32,13 +33,18 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
             return ProbeInterval;
         }
 
-        _reached = Reached(peer);
+        if (peer.AlarmSkew > 0 && peer.AlarmSkew != _loggedSkew)
+        {
+            replica.Environment.Logger.LinkAlarm(replica.Group.Name, Alarm(mesh, peer));
+        }
+
+        (_reached, _loggedSkew) = (Reached(peer), peer.AlarmSkew);
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
         MergePull pull =
             new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? 2 * replica.BatchBytes : 0);
         Instant sentAt = replica.Group.Now;
-        LinkMessage reply = await contacts.CallAsync(
-            AddressIn(mesh), replica.Group.Name, new(LinkCall.Pull, mesh.Name) { Pull = pull }, cancellationToken)
+        LinkMessage reply = await contacts
+            .DownloadAsync(AddressIn(mesh), new(LinkCall.Pull, mesh.Name) { Pull = pull }, cancellationToken)
             .ConfigureAwait(false);
         MergeBatch batch = reply.Batch?.Member == member ? reply.Batch : throw MeshChecks.NotAMember();
         MeshChecks.RequireCurrent(head, member, batch.Merged);
@@ -49,8 +55,11 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
             return ProbeInterval;
         }
 
+        LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = reply.Payload };
         return batch.Advance(peer, batch.Through) == peer
-            || await CommitAsync(head, batch, reply.Payload).ConfigureAwait(false) ? BatchDelay : ProbeInterval;
+            || replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false))
+                ? BatchDelay
+                : ProbeInterval;
     }
 
     public LinkStatus StatusOf(Mesh mesh, PeerProgress peer)
@@ -67,19 +76,6 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
                 : peer.AlarmSkew > 0 ? Alarm(mesh, peer)
                 : Error ?? (last?.Batch.IsPaused == true ? "The peer has paused the link. Resume it there." : null),
         };
-    }
-
-    private async Task<bool> CommitAsync(GroupHead head, MergeBatch batch, ReadOnlyMemory<byte> payload)
-    {
-        LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = payload };
-        bool tookEffect = replica.TookEffect(await replica.ProposeAsync(command).ConfigureAwait(false));
-        await replica.Group.LeaveStepAsync();
-        if (replica.Head!.Progress.Merge?.Find(member) is { AlarmSkew: > 0 } peer)
-        {
-            replica.Environment.Logger.LinkAlarm(replica.Group.Name, Alarm(head.Geo.Mesh!, peer));
-        }
-
-        return tookEffect;
     }
 
     private string Alarm(Mesh mesh, PeerProgress peer) =>
