@@ -18,7 +18,8 @@ public sealed class ReplicationClientBuilder
     /// <returns>This builder.</returns>
     public ReplicationClientBuilder AddKeyValueStore(string name)
     {
-        Services.AddStore(name, provider => provider.GetRequiredService<ReplicationClient>().KeyValueStore(name));
+        Services.AddStore(name, provider => provider.GetService<GeoReplicationClient>()?.KeyValueStore(name)
+            ?? provider.GetRequiredService<ReplicationClient>().KeyValueStore(name));
         return this;
     }
 
@@ -28,7 +29,8 @@ public sealed class ReplicationClientBuilder
     public ReplicationClientBuilder AddReplicatedLog(string name)
     {
         Services.AddNamed<IReplicatedLog>(
-            name, provider => provider.GetRequiredService<ReplicationClient>().ReplicatedLog(name));
+            name, provider => provider.GetService<GeoReplicationClient>()?.ReplicatedLog(name)
+                ?? provider.GetRequiredService<ReplicationClient>().ReplicatedLog(name));
         return this;
     }
 }

@@ -57,6 +57,8 @@ public static class ReplicationServiceCollectionExtensions
     }
 
     /// <summary>Adds a <see cref="ReplicationClient"/>. It connects at its first call.</summary>
+    /// <remarks>If the section has a <c>LinkedCluster</c> with <c>Endpoints</c>, this also adds a
+    /// <see cref="GeoReplicationClient"/>, and the stores and logs follow the primary.</remarks>
     /// <param name="services">The services.</param>
     /// <param name="configuration">The section with the <see cref="ReplicationClientOptions"/>, validated when the
     /// application starts.</param>
@@ -78,6 +80,19 @@ public static class ReplicationServiceCollectionExtensions
         services.AddSingleton(provider => new ReplicationClient(
             provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value,
             provider.GetService<ILoggerFactory>(), provider.GetService<TimeProvider>()));
+        if (configuration.GetSection(ConfigurationReader.LinkedCluster) is var linked && linked.Exists())
+        {
+            services.PostConfigure<ReplicationClientOptions>(
+                first => ReplicationClientOptionsValidation.Validate(ConfigurationReader.ReadLinked(linked, first)));
+            services.AddSingleton(provider =>
+            {
+                var first = provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value;
+                return new GeoReplicationClient(
+                    first, ConfigurationReader.ReadLinked(linked, first), provider.GetService<ILoggerFactory>(),
+                    provider.GetService<TimeProvider>());
+            });
+        }
+
         return new ReplicationClientBuilder(services);
     }
 

@@ -45,6 +45,7 @@ internal static class Tool
             DevCommand.Create(), KeyCommands.Put(), KeyCommands.Get(), KeyCommands.Delete(), ScanCommand.Create(),
             KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
+            LinkCommands.Create(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(),

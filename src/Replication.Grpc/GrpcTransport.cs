@@ -2,9 +2,12 @@ using System.Net;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Geo;
+using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Health;
+using Replication.Grpc.Linking;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
@@ -25,7 +28,7 @@ namespace Replication.Grpc;
 /// Clients are answered with status Unavailable until <see cref="Serve(ReplicaHost)"/> names the host. Callable from
 /// any thread.
 /// </remarks>
-public sealed class GrpcTransport : ITransport
+public sealed class GrpcTransport : ITransport, ILinkTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -41,6 +44,7 @@ public sealed class GrpcTransport : ITransport
     private readonly KeyValueApi _keyValue;
     private readonly MembershipApi _membership;
     private readonly PeerLinks _links;
+    private readonly LinkRoutes _linkRoutes;
     private ITransportHandler? _handler;
     private IServedHost? _host;
     private CertificateMonitor? _certificateMonitor;
@@ -91,6 +95,7 @@ public sealed class GrpcTransport : ITransport
             identity.NodeId, _addresses, _errors, AuthorizeChange,
             member => GrpcTransportOptionsValidation.RefusalOf(_options, member));
         _links = new PeerLinks(CreateLink, _logger);
+        _linkRoutes = new LinkRoutes(options, _tls, _time);
         SetMembers(members);
     }
 
@@ -159,6 +164,7 @@ public sealed class GrpcTransport : ITransport
             .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, _options.UsesTls))
             .Add(new KeyValueService(_keyValue, _time, _logger))
             .Add(new HistoryService(_keyValue.Calls, _time, _logger))
+            .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
             .Add(new LeaseService(_keyValue.Calls))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
@@ -238,10 +244,19 @@ public sealed class GrpcTransport : ITransport
     /// <returns>Completes when the port is free.</returns>
     public ValueTask DisposeAsync() => new(_closed.Value);
 
+    ValueTask<ReadOnlyMemory<byte>> ILinkTransport.CallAsync(
+        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
+        _linkRoutes.To(cluster, group).CallAsync(request, cancellationToken);
+
+    IAsyncEnumerable<ReadOnlyMemory<byte>> ILinkTransport.StreamAsync(
+        ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
+        _linkRoutes.To(cluster, group).StreamAsync(request, cancellationToken);
+
     private async Task CloseAsync()
     {
         _health.IsServing = false;
         await _faultWatch.DisposeAsync().ConfigureAwait(false);
+        _linkRoutes.Dispose();
         await _links.DisposeAsync().ConfigureAwait(false);
         if (_certificateMonitor is not null)
         {

@@ -294,7 +294,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     {
         ArgumentNullException.ThrowIfNull(batch);
         options = Effective(options);
-        if (options.Session is { IsEmpty: false } || options.Durability == WriteDurability.All)
+        if (options.Session is { IsEmpty: false } || options.Durability == WriteDurability.All
+            || options.Durability.Link is not null)
         {
             return _calls.CommitBatchAsync(batch, options, cancellationToken);
         }
@@ -404,5 +405,5 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     private LeaseRequest Lease(long id) => new() { Group = Name, LeaseId = id };
 
     private CommitOptions Effective(in CommitOptions options) =>
-        options with { Durability = new(options.Durability.Rule ?? _acknowledgement) };
+        options.Durability == default ? options with { Durability = new(_acknowledgement) } : options;
 }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Errors;
+using Replication.Geo;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Remote;
 using Replication.Grpc.Wire;
@@ -63,6 +64,16 @@ public sealed class ReplicationClient : IDisposable
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
         return new RemoteReplicatedLog(group, _caller);
+    }
+
+    /// <summary>Gets the links of a store or log to other clusters, without contacting the cluster.</summary>
+    /// <remarks>Over TLS, everything but the status needs an operator's or a member's certificate. Once it has reached
+    /// a node, such a call may take a minute even if <see cref="ReplicationClientOptions.CallTimeout"/> is shorter.
+    /// </remarks>
+    public GroupLinks Links(string group)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(group);
+        return new GroupLinks(new RemoteLinks(group, _caller, _callTimeout).CallAsync);
     }
 
     /// <summary>Gets a state machine by name, without contacting the cluster. The machine must implement

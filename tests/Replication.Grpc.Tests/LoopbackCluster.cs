@@ -20,6 +20,8 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
 
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
 
+    public Guid ClusterId { get; init; } = MemoryJudge.Cluster;
+
     public ReplicaHost this[int node] => _hosts[node];
 
     public static async Task UntilAsync(Func<Task<bool>> condition)
@@ -38,10 +40,10 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
             ClusterMember self = members[node - 1];
             if (_disks.TryAdd(node, new InMemoryFileSystem()))
             {
-                DataDirectory.Initialize(_disks[node], MemoryJudge.Cluster, self.NodeId, members, Guid.NewGuid());
+                DataDirectory.Initialize(_disks[node], ClusterId, self.NodeId, members, Guid.NewGuid());
             }
 
-            DataDirectory directory = DataDirectory.Open(_disks[node], MemoryJudge.Cluster, self.NodeId);
+            DataDirectory directory = DataDirectory.Open(_disks[node], ClusterId, self.NodeId);
             GrpcTransportOptions options = new()
             {
                 Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port),
@@ -52,7 +54,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
             GrpcTransport transport = new(options, directory);
             ReplicaHostDefinition definition = new()
             {
-                Options = new() { ClusterId = MemoryJudge.Cluster, NodeId = self.NodeId },
+                Options = new() { ClusterId = ClusterId, NodeId = self.NodeId },
                 Directory = directory,
                 Records = new SegmentRecordLogFactory(),
                 Transport = transport,

@@ -9,6 +9,8 @@ namespace Replication.Configuration;
 /// <summary>Reads options from configuration. An unknown key or invalid value is an error that names it.</summary>
 internal static class ConfigurationReader
 {
+    public const string LinkedCluster = "LinkedCluster";
+
     // REPLICATION__ENDPOINTS is often set for the tool. Its TLS variables stay errors: ignoring them would mislead.
     private const string ToolEndpoints = "Replication:Endpoints";
     private const string MembersForm = """node ids from 1 with addresses, such as { "1": "https://node1:7001" }""";
@@ -30,9 +32,10 @@ internal static class ConfigurationReader
 
         // The binder reads neither a comma-separated list nor an address without a scheme.
         IConfigurationSection endpoints = configuration.GetSection(nameof(options.Endpoints));
-        IConfiguration rest = new ConfigurationBuilder().AddInMemoryCollection(configuration.AsEnumerable().ExceptBy(
-            endpoints.AsEnumerable().Select(pair => pair.Key), pair => pair.Key, StringComparer.OrdinalIgnoreCase))
-            .Build();
+        IEnumerable<string> skipped = endpoints.AsEnumerable()
+            .Concat(configuration.GetSection(LinkedCluster).AsEnumerable()).Select(pair => pair.Key);
+        IConfiguration rest = new ConfigurationBuilder().AddInMemoryCollection(
+            configuration.AsEnumerable().ExceptBy(skipped, pair => pair.Key, StringComparer.OrdinalIgnoreCase)).Build();
         Bind(configuration is IConfigurationSection section ? rest.GetSection(section.Path) : rest, options);
         foreach (IConfigurationSection entry in Entries(endpoints))
         {
@@ -41,6 +44,22 @@ internal static class ConfigurationReader
                 options.Endpoints.Add(Address(entry, address, options.CertificateFiles is not null));
             }
         }
+    }
+
+    /// <summary>Reads where a second cluster is. It shares all other settings with the first.</summary>
+    public static ReplicationClientOptions ReadLinked(IConfigurationSection section, ReplicationClientOptions first)
+    {
+        ReplicationClientOptions options = first.Copy();
+        options.Endpoints.Clear();
+        options.ClusterId = null;
+        bool usesTls = first.Endpoints.Any(endpoint => endpoint.Scheme == Uri.UriSchemeHttps);
+        ReadKeys(
+            section,
+            ("Endpoints", key => Entries(key).SelectMany(Items, (entry, text) => Address(entry, text, usesTls))
+                .ToList().ForEach(options.Endpoints.Add)),
+            ("ClusterId", key =>
+                options.ClusterId = Guid.TryParse(Text(key), out Guid id) ? id : throw Invalid(key, "a UUID")));
+        return options.Endpoints.Count > 0 ? options : throw Invalid(section, "Endpoints");
     }
 
     private static void ReadKeys(IConfiguration parent, params (string Name, Action<IConfigurationSection> Read)[] keys)

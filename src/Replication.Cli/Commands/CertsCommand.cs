@@ -1,4 +1,6 @@
 using System.CommandLine;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 
@@ -9,6 +11,9 @@ internal static class CertsCommand
 {
     private static readonly Option<string> Folder =
         CommandLine.Option("--output", "PATH", "directory for the files (certs)", SettingText.Path);
+
+    private static readonly Option<string> Issuer = CommandLine.Option(
+        "--ca", "PATH", "the --output of an earlier run, whose CA signs (default: a new CA)", SettingText.Path);
 
     private static readonly Option<int?> Nodes = CommandLine.Number("--nodes", "number of node certificates (3)", 100);
     private static readonly Option<int?> Days = CommandLine.Number("--days", "days of validity (365)", 3650);
@@ -25,15 +30,16 @@ internal static class CertsCommand
     public static Command Create() =>
         new Command("certs", "Create a development CA with node and client certificates.")
         {
-            Folder, Nodes, Cluster, Hosts, Days,
+            Folder, Nodes, Cluster, Hosts, Days, Issuer,
         }.Runs(parsed => Task.FromResult(Execute(parsed)));
 
     private static ExitCode Execute(ParseResult parsed)
     {
         string path = Path.GetFullPath(parsed.GetValue(Folder) ?? "certs");
         Guid cluster = parsed.GetValue(Cluster) ?? Guid.NewGuid();
+        using X509Certificate2? issuer = parsed.GetValue(Issuer) is { } folder ? LoadIssuer(folder) : null;
         Dictionary<string, string> files = DevCertificates.Create(
-            cluster, parsed.GetValue(Nodes) ?? 3, parsed.GetValue(Hosts) ?? [], parsed.GetValue(Days) ?? 365);
+            cluster, parsed.GetValue(Nodes) ?? 3, parsed.GetValue(Hosts) ?? [], parsed.GetValue(Days) ?? 365, issuer);
         files["cluster-id"] = $"{cluster}";
         try
         {
@@ -58,6 +64,23 @@ internal static class CertsCommand
             ["operators", "--certificate operator.pem --certificate-key operator.key"],
         ]);
         return ExitCode.Stopped;
+    }
+
+    private static X509Certificate2 LoadIssuer(string folder)
+    {
+        try
+        {
+            var ca = X509Certificate2.CreateFromPemFile(Path.Combine(folder, "ca.pem"), Path.Combine(folder, "ca.key"));
+            return ca.NotAfter > TimeProvider.System.GetUtcNow()
+                ? ca
+                : throw new CryptographicException("The CA has expired.");
+        }
+        catch (Exception e) when (
+            e is IOException or UnauthorizedAccessException or CryptographicException or ArgumentException)
+        {
+            throw new NodeException(
+                ExitCode.BadCertificate, $"--ca {folder} must hold a valid ca.pem and its ca.key: {e.Message}", e);
+        }
     }
 
     private static void Write(string folder, Dictionary<string, string> files)

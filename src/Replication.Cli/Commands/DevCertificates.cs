@@ -10,20 +10,26 @@ internal static class DevCertificates
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>Returns PEM texts by file name.</summary>
-    public static Dictionary<string, string> Create(Guid cluster, int nodes, string[] hosts, int days)
+    /// <summary>Returns PEM texts by file name. Without an issuer, they include a new CA and its key.</summary>
+    public static Dictionary<string, string> Create(
+        Guid cluster, int nodes, string[] hosts, int days, X509Certificate2? issuer = null)
     {
         // Backdated for machines whose clocks are behind.
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
         (DateTimeOffset from, DateTimeOffset until) = (now.AddHours(-1), now.AddDays(days));
         using ECDsa caKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        using X509Certificate2 ca =
-            Request($"Replication development CA {cluster}", caKey, isAuthority: true).CreateSelfSigned(from, until);
-        Dictionary<string, string> files = new()
+        using X509Certificate2 ca = issuer is null
+            ? Request($"Replication development CA {cluster}", caKey, isAuthority: true).CreateSelfSigned(from, until)
+            : new(issuer);
+        Dictionary<string, string> files = new() { ["ca.pem"] = ca.ExportCertificatePem() };
+        if (issuer is null)
         {
-            ["ca.pem"] = ca.ExportCertificatePem(),
-            ["ca.key"] = caKey.ExportPkcs8PrivateKeyPem(),
-        };
+            files["ca.key"] = caKey.ExportPkcs8PrivateKeyPem();
+        }
+
+        // A certificate cannot be valid for longer than its issuer.
+        from = from < ca.NotBefore ? ca.NotBefore : from;
+        until = until > ca.NotAfter ? ca.NotAfter : until;
         for (int node = 1; node <= nodes; node++)
         {
             Issue($"node{node}", [ServerAuth, ClientAuth],

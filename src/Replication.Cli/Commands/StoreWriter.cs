@@ -10,7 +10,8 @@ namespace Replication.Cli.Commands;
 internal static class StoreWriter
 {
     private static readonly Option<Durability> Level = CommandLine.Option(
-        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or tentative", ParseDurability);
+        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME, geo:LINK or tentative",
+        ParseDurability);
 
     public static Command WithDurability(this Command command) => command.With(Level, StoreOptions.Session);
 

@@ -34,6 +34,16 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
                 StalenessMs = e.Staleness?.TotalMilliseconds ?? 0,
             },
             e.Message),
+        NotPrimaryException e => ErrorDetails.ToException(
+            new ReplicationError
+            {
+                Group = group,
+                NodeId = self.Value,
+                Reason = RejectReason.NotPrimary,
+                Outcome = outcome,
+                PrimaryEndpoints = { e.Primary.Select(endpoint => endpoint.OriginalString) },
+            },
+            e.Message),
         WriteFailedException e => Refusal(group, (RejectReason)e.Reason, (WriteOutcome)e.Outcome, default, e),
         LogTrimmedException { FirstPosition: long first } => ErrorDetails.ToException(
             new() { Group = group, NodeId = self.Value, Reason = RejectReason.LogTrimmed, FirstPosition = first },

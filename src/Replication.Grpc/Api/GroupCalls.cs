@@ -46,6 +46,29 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         }
     }
 
+    /// <summary>Rejects a GeoAcked write whose link does not exist. The write would notice that only after a wait,
+    /// when its failure counts as indeterminate.</summary>
+    public async ValueTask RequireLinkAsync(string group, string? link, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (link is { Length: > 0 } && Host?.FindLinks(group) is { } links)
+            {
+                // The error quotes the name, and a status must fit in the response headers.
+                await links.FindAsync(link.Length <= 64 ? link : link[..64] + "...", cancellationToken)
+                    .ConfigureAwait(false);
+            }
+        }
+        catch (ArgumentException e)
+        {
+            throw errors.Of(group, RejectReason.InvalidArgument, WriteOutcome.Rejected, e.Message);
+        }
+        catch (Exception e) when (errors.Explain(e, group, WriteOutcome.Rejected) is { } explained)
+        {
+            throw explained;
+        }
+    }
+
     /// <summary>Converts a request and reads from a store, on a pool thread because it may wait for the disk.</summary>
     public async Task<T> ReadStoreAsync<T>(string group, Func<IKeyValueStore, ValueTask<T>> read)
     {

@@ -1,4 +1,5 @@
 using Replication.Backup.Creating;
+using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Kv;
@@ -28,6 +29,9 @@ internal interface IServedHost
 
     /// <summary>Finds a log; null if this host has none of that name.</summary>
     ReplicatedLog? FindLog(string group);
+
+    /// <summary>Finds the links of a store or log; null if there is no such group or it cannot be linked.</summary>
+    LinkedGroup? FindLinks(string group) => null;
 
     /// <summary>Finds a state machine; null if there is none or it has not opted in to remote access.</summary>
     ReplicatedStateMachine<IRemotelyAccessible>? FindMachine(string group);

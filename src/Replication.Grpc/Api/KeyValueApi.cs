@@ -87,6 +87,7 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     public async ValueTask<WriteResponse> CommitBatchAsync(CommitBatchRequest request, CancellationToken token)
     {
         BatchRequest batch = request.Batch ?? new();
+        await Calls.RequireLinkAsync(batch.Group, request.Durability?.GeoLink, token).ConfigureAwait(false);
         KeyValueWriteResult result = await Calls.WriteStoreAsync(batch.Group, store =>
         {
             CommitOptions options = new()

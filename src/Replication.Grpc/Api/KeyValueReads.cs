@@ -55,7 +55,8 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
                 .ConfigureAwait(false);
         }
         catch (Exception e) when (gets.Length > 1
-            && e is ArgumentException or Errors.StorageCorruptedException or { InnerException: ArgumentException })
+            && e is ArgumentException or Errors.StorageCorruptedException or { InnerException: ArgumentException }
+                or KeyValueStoreException { Error: StoreError.NotReplicated })
         {
             return null;
         }

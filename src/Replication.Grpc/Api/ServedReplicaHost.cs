@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Replication.Backup.Creating;
+using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
@@ -40,6 +41,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
             : null;
 
     public ReplicatedLog? FindLog(string group) => Find(group, static (host, name) => host.ReplicatedLog(name));
+
+    public LinkedGroup? FindLinks(string group) => host.FindLinks(group);
 
     public ReplicatedStateMachine<IRemotelyAccessible>? FindMachine(string group) =>
         Find(group, static (host, name) => host.StateMachine<IRemotelyAccessible>(name));

@@ -10,6 +10,7 @@ internal sealed class TransactionApi(GroupCalls calls)
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<TxnResponse> CommitAsync(TxnRequest request, CancellationToken token)
     {
+        await calls.RequireLinkAsync(request.Group, request.Durability?.GeoLink, token).ConfigureAwait(false);
         TransactionResult result = await calls
             .WriteStoreAsync(request.Group, store => store.CommitAsync(request.ToStore(), OptionsOf(request), token))
             .ConfigureAwait(false);

@@ -7,6 +7,10 @@ namespace Replication.Grpc.Api;
 /// <summary>Converts transactions. Invalid input causes an <see cref="ArgumentException"/>.</summary>
 internal static class TxnConversions
 {
+    /// <summary>Gets the rule that accompanies a GeoAcked write. An older node, which would ignore the link and
+    /// acknowledge too early, cannot meet the rule and rejects the write. Do not change it.</summary>
+    public static CopyRule GeoGuard { get; } = new() { Regions = { "geo-acked-unsupported" } };
+
     /// <summary>Copies a transaction, with its keys and values.</summary>
     public static TxnRequest ToApi(this KeyValueTransaction transaction, string group, in CommitOptions options) =>
         new()
@@ -23,12 +27,20 @@ internal static class TxnConversions
     public static KeyValueTransaction ToStore(this TxnRequest request) => new KeyValueTransaction()
         .If(request.Conditions.Map(ToStore)).Then(request.Then.Map(ToStore)).Else(request.Otherwise.Map(ToStore));
 
-    public static DurabilityLevel? ToApi(this WriteDurability durability) => durability.Rule is null ? null
+    public static DurabilityLevel? ToApi(this WriteDurability durability) =>
+        durability.Link is { } link ? new() { GeoLink = link, Copies = GeoGuard }
+        : durability.Rule is null ? null
         : durability == WriteDurability.All ? new() { All = true }
         : new() { Copies = durability.Rule.ToApi() };
 
-    public static WriteDurability ToStore(this DurabilityLevel? level) =>
-        level is { All: true } ? WriteDurability.All : new(level?.Copies.ToStore());
+    public static WriteDurability ToStore(this DurabilityLevel? level) => level switch
+    {
+        { GeoLink.Length: > 0 } => !level.All && GeoGuard.Equals(level.Copies ?? GeoGuard)
+            ? WriteDurability.GeoAcked(level.GeoLink)
+            : throw new ArgumentException("The durability sets geo_link and another level. Set only one."),
+        { All: true } => WriteDurability.All,
+        _ => new(level?.Copies.ToStore()),
+    };
 
     public static TxnOpResult ToApi(TxnOperationResult result) => new()
     {

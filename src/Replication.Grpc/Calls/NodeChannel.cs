@@ -31,8 +31,8 @@ internal sealed class NodeChannel : IDisposable
             // Unlike a handler, a client bypasses the channel's load balancer.
             HttpClient = new HttpClient(Http) { Timeout = Timeout.InfiniteTimeSpan },
             DisposeHttpClient = true,
-            MaxReceiveMessageSize = BoundedGzip.MaxMessageBytes,
-            CompressionProviders = [new BoundedGzip()],
+            MaxReceiveMessageSize = options.MaxMessageBytes,
+            CompressionProviders = [new BoundedGzip(options.MaxMessageBytes)],
         });
         (KeyValue, Membership, Health) = (new(_channel), new(_channel), new(_channel));
         (Log, StateMachine, History, Leases) = (new(_channel), new(_channel), new(_channel), new(_channel));
@@ -49,6 +49,8 @@ internal sealed class NodeChannel : IDisposable
     public Api.V1.Leases.LeasesClient Leases { get; }
 
     public LogClient Log { get; }
+
+    public Api.V1.GeoLinks.GeoLinksClient Links => field ??= new(_channel);
 
     public StateMachineClient StateMachine { get; }
 

@@ -22,6 +22,15 @@ internal sealed class NodeChannelOptions
     /// <summary>Gets whether more connections are opened when one has no stream left.</summary>
     public bool AllowsManyConnections { get; init; }
 
+    /// <summary>Gets how many unread bytes the server may send on a stream at first; at most 16 MiB.</summary>
+    public int StreamWindowBytes { get; init; } = 2 << 20;
+
+    /// <summary>Gets the limit of a received message.</summary>
+    public int MaxMessageBytes { get; init; } = BoundedGzip.MaxMessageBytes;
+
+    /// <summary>Gets how long a connection without calls stays open.</summary>
+    public TimeSpan IdleTimeout { get; init; } = Timeout.InfiniteTimeSpan;
+
     /// <summary>Gets the resolver of host names.</summary>
     public HostResolver Resolver { get; init; } = HostResolver.Default;
 

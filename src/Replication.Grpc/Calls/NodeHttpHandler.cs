@@ -61,12 +61,12 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             AutomaticDecompression = DecompressionMethods.None,
             ActivityHeadersPropagator = null,
             EnableMultipleHttp2Connections = options.AllowsManyConnections,
-            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+            PooledConnectionIdleTimeout = options.IdleTimeout,
             ConnectTimeout = options.ConnectTimeout,
             KeepAlivePingDelay = options.KeepAliveInterval,
             KeepAlivePingTimeout = options.KeepAliveTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            InitialHttp2StreamWindowSize = 2 << 20,
+            InitialHttp2StreamWindowSize = options.StreamWindowBytes,
             ConnectCallback = ConnectAsync,
         };
         return new HttpMessageInvoker(handler, disposeHandler: true);

@@ -167,6 +167,7 @@ internal sealed class RemoteCaller(
             endpoint.Avoid();
         }
         else if (error?.Reason is RejectReason.Overloaded or RejectReason.InvalidArgument or RejectReason.LogTrimmed
+            || error is { PrimaryEndpoints.Count: > 0 }
             || (error?.Reason == RejectReason.StoreError && !verdict.MayRetry))
         {
             return route with { Leader = null };

@@ -108,6 +108,8 @@ internal static class RemoteOutcomes
                     AvailableRevision = error.AvailableRevision,
                     Staleness = error.StalenessKnown ? Durations.FromMs(error.StalenessMs) : null,
                 };
+            case WireReason.NotPrimary:
+                throw new NotPrimaryException(detail ?? "", error.PrimaryEndpoints.Map(address => new Uri(address)));
             case WireReason.InvalidArgument:
                 throw new ArgumentException(detail);
             case WireReason.UnknownGroup:

@@ -109,7 +109,14 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         {
             // A linearizable read fails unless some node has a leader.
             GetRequest probe = new() { Group = name, Key = ByteString.CopyFrom(0) };
-            await calls.ReadAsync(StoreMethods.Get, probe, CallKind.Read, r => r, token).ConfigureAwait(false);
+            RemoteResult<GetResponse> read =
+                await caller.CallAsync(StoreMethods.Get, probe, CallKind.Read, token).ConfigureAwait(false);
+
+            // A standby refuses the read only after its leader has confirmed it.
+            if (read is { Response: null, Error: not { Reason: RejectReason.NotPrimary } })
+            {
+                throw calls.ReadFailure(read, token);
+            }
         }
     }
 

@@ -45,6 +45,10 @@ internal sealed class TlsSettings(Func<TlsCredentials> current, TimeProvider tim
             ? null
             : $"it should be for a node of cluster {clusterId:D}, but is {NodeCertificateName.Describe(certificate)}");
 
+    /// <summary>The options of a link, which takes a node of any cluster and then checks or pins that one.</summary>
+    public SslClientAuthenticationOptions ToAnyNode(string host) => Client(host, certificate =>
+        NodeCertificateName.TryFind(certificate, out _) ? null : $"it is {NodeCertificateName.Describe(certificate)}");
+
     /// <summary>The options of a client that trusts the host name.</summary>
     public SslClientAuthenticationOptions ToHost(string host) =>
         Client(host, certificate => certificate.MatchesHostname(host)

@@ -10,6 +10,8 @@ namespace Replication.Grpc.Serving;
 /// <summary>Applies the connection limit, response compression and error mapping to every call.</summary>
 internal sealed class CallInterceptor(ILogger logger, CancellationToken stopping) : Interceptor
 {
+    private const int MaxPlainLinkBytes = 4096;
+
     private static readonly Metadata CompressResponse =
         new() { { "grpc-internal-encoding-request", BoundedGzip.Name } };
 
@@ -20,7 +22,7 @@ internal sealed class CallInterceptor(ILogger logger, CancellationToken stopping
         try
         {
             TResponse response = await continuation(request, context).ConfigureAwait(false);
-            if (IsCompressed(context))
+            if (IsCompressed(context) || response is LinkResponse { Message.Length: > MaxPlainLinkBytes })
             {
                 await context.WriteResponseHeadersAsync(CompressResponse).ConfigureAwait(false);
             }

@@ -5,7 +5,7 @@ using Grpc.Net.Compression;
 namespace Replication.Grpc.Wire;
 
 /// <summary>Gzip with the message size limit applied to the decompressed bytes too.</summary>
-internal sealed class BoundedGzip : ICompressionProvider
+internal sealed class BoundedGzip(int maxBytes = BoundedGzip.MaxMessageBytes) : ICompressionProvider
 {
     public const string Name = "gzip";
 
@@ -24,10 +24,10 @@ internal sealed class BoundedGzip : ICompressionProvider
         Span<byte> buffer = stackalloc byte[4096];
         while (gzip.Read(buffer) is var count and > 0)
         {
-            if (message.Length + count > MaxMessageBytes)
+            if (message.Length + count > maxBytes)
             {
                 throw new RpcException(new Status(
-                    StatusCode.ResourceExhausted, $"The decompressed message exceeds {MaxMessageBytes} bytes."));
+                    StatusCode.ResourceExhausted, $"The decompressed message exceeds {maxBytes} bytes."));
             }
 
             message.Write(buffer[..count]);

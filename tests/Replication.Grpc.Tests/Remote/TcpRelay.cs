@@ -11,6 +11,7 @@ internal sealed class TcpRelay : IAsyncDisposable
     private readonly TcpListener _listener;
     private readonly int _targetPort;
     private readonly Task _accepting;
+    private long _bytes;
 
     public TcpRelay(int targetPort, IPEndPoint? address = null)
     {
@@ -23,6 +24,8 @@ internal sealed class TcpRelay : IAsyncDisposable
     public Uri Address { get; }
 
     public bool IsFrozen { get; set; }
+
+    public long ForwardedBytes => Interlocked.Read(ref _bytes);
 
     public async ValueTask DisposeAsync()
     {
@@ -62,6 +65,7 @@ internal sealed class TcpRelay : IAsyncDisposable
         {
             if (!IsFrozen)
             {
+                Interlocked.Add(ref _bytes, count);
                 await to.SendAsync(buffer[..count], _stop.Token);
             }
         }

@@ -1,0 +1,140 @@
+using System.CommandLine;
+using System.Text;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+using Replication.Geo;
+using Replication.Storage.Files;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Lists, prints, exports and deletes the reports of writes that a failover lost.</summary>
+internal static class DivergenceCommand
+{
+    private static readonly Argument<long?> Id = CommandLine.Argument<long?>(
+        "ID", "the report (default: list or export all)", text => StoreText.Positive(text), isOptional: true);
+
+    private static readonly Option<string> Export =
+        CommandLine.Option("--export", "FILE", "write the changes to a new file, as JSON lines", SettingText.Path);
+
+    private static readonly Option<bool> Delete = CommandLine.Flag("--delete", "delete the report, after any export");
+
+    public static Command Create() => LinkCommands.Define(
+        new("divergence", "Show the writes that this cluster lost in failovers.")
+        {
+            Id, Export, Delete, Confirmation.Yes,
+        },
+        ExecuteAsync);
+
+    private static async Task ExecuteAsync(ClientContext context, GroupLinks links)
+    {
+        ParseResult parsed = context.Arguments;
+        (long? id, string? file) = (parsed.GetValue(Id), parsed.GetValue(Export));
+        DivergenceReport[] reports = [.. (await links.GetStatusAsync()).Reports.Where(r => r.Id == (id ?? r.Id))];
+        if (id is not null && reports.Length == 0)
+        {
+            throw new LinkException(
+                LinkError.NotFound, $"This cluster has no divergence report {id}. Ask the cluster that failed back.");
+        }
+
+        if (parsed.GetValue(Delete))
+        {
+            Confirmation.Require(parsed, id is null
+                ? throw new ArgumentException("--delete needs the ID of a report.")
+                : $"{LinkText.Summary(reports[0])} Deleting it removes the clusters' only copy of these writes.");
+        }
+        else if (file is null)
+        {
+            await (id is null
+                ? ListAsync(context, reports)
+                : OutputPipe.WhileOpenAsync(stop => PrintAsync(context, links, reports[0], stop)));
+        }
+
+        if (file is not null)
+        {
+            long count = await Terminal.WithProgressAsync("Exporting", ExportAsync(links, reports, file));
+            context.Print(
+                $"Changes exported to {file}: {count}.", new JsonObject { ["file"] = file, ["changes"] = count });
+        }
+
+        if (parsed.GetValue(Delete))
+        {
+            await links.DeleteDivergenceAsync(reports[0].Id);
+            context.Print($"Report {id} deleted.", new JsonObject { ["report"] = id, ["outcome"] = "deleted" });
+        }
+    }
+
+    private static async Task ListAsync(ClientContext context, DivergenceReport[] reports)
+    {
+        Array.ForEach(reports, report => context.Print(LinkText.Summary(report), LinkText.ToJson(report)));
+        if (reports.Length == 0)
+        {
+            await Console.Error.WriteLineAsync("This cluster has no divergence reports. A failback creates them.");
+        }
+    }
+
+    private static async Task PrintAsync(
+        ClientContext context, GroupLinks links, DivergenceReport report, CancellationToken stop)
+    {
+        await foreach (DivergentChange change in Read(links, report, stop))
+        {
+            context.Print(LinkText.Row(change), LinkText.ToJson(report, change));
+        }
+    }
+
+    private static IAsyncEnumerable<DivergentChange> Read(
+        GroupLinks links, DivergenceReport report, CancellationToken stop)
+    {
+        if (!report.IsComplete)
+        {
+            Console.Error.WriteLine(LinkText.Summary(report));
+        }
+
+        return links.ReadDivergenceAsync(report.Id, stop);
+    }
+
+    // The file gets its name only when it is whole and flushed, because the report may be deleted next.
+    private static async Task<long> ExportAsync(GroupLinks links, DivergenceReport[] reports, string file)
+    {
+        string partial = Path.GetFullPath(Path.Combine(file, "..", $"divergence-{Guid.NewGuid():N}.partial"));
+        long count = 0;
+        try
+        {
+            await using (FileStream output = Path.Exists(file)
+                ? throw new IOException("It already exists. Choose another name.")
+                : new FileStream(partial, FileMode.CreateNew))
+            {
+                foreach (DivergenceReport report in reports)
+                {
+                    await foreach (DivergentChange change in Read(links, report, CancellationToken.None))
+                    {
+                        string line = LinkText.ToJson(report, change).ToJsonString() + "\n";
+                        await output.WriteAsync(Encoding.UTF8.GetBytes(line));
+                        count++;
+                    }
+                }
+            }
+
+            PhysicalFileSystem folder = new(Path.GetDirectoryName(partial)!);
+            using (IFile written = folder.Open(Path.GetFileName(partial), FileOpenMode.Existing))
+            {
+                written.Sync();
+            }
+
+            File.Move(partial, file);
+            folder.SyncDirectory("");
+            return count;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new NodeException(ExitCode.BadSetting, $"--export {file} cannot be written: {e.Message}", e);
+        }
+        finally
+        {
+            if (File.Exists(partial))
+            {
+                File.Delete(partial);
+            }
+        }
+    }
+}

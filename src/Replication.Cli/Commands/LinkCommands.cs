@@ -1,0 +1,136 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Geo;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>The commands for links between clusters. Each acts on the cluster at <c>--endpoints</c>.</summary>
+internal static class LinkCommands
+{
+    private static readonly Option<string> Log = CommandLine.Option(
+        "--log", "NAME", "a log, instead of a store",
+        text => text.Length > 0 ? text : throw new FormatException("a name is expected"));
+
+    public static Argument<string> Name { get; } = new("NAME") { Description = "the link" };
+
+    public static Command Create() => new("link", "Replicate a store or log to another cluster, and fail over.")
+    {
+        LinkCreateCommand.Create(),
+        Define(new("status", "Show this cluster's role, and each link's lag and RPO."), StatusAsync),
+        Define(
+            new("pause", "Stop copying and automatic failover.") { Name },
+            (context, links) => ReportAsync(context, links.PauseAsync(NameOf(context)), "paused")),
+        Define(
+            new("resume", "Continue a paused link.") { Name },
+            (context, links) => ReportAsync(context, links.ResumeAsync(NameOf(context)), "resumed")),
+        Define(
+            new("switchover", "Make this standby the primary without losing a write.") { Name },
+            (context, links) => PromoteAsync(context, links.SwitchoverAsync(NameOf(context)))),
+        Define(
+            new("failover", "Make this standby the primary now. Can lose writes.") { Name, Confirmation.Yes },
+            FailoverAsync),
+        Define(
+            new("failback", "Make this former primary a standby, and report lost writes.") { Name, Confirmation.Yes },
+            FailbackAsync),
+        DivergenceCommand.Create(),
+        Define(new("delete", "Remove a link. A standby becomes writable.") { Name, Confirmation.Yes }, DeleteAsync),
+    };
+
+    /// <summary>Adds the options that select a cluster and a group, and the action.</summary>
+    public static Command Define(Command command, Func<ClientContext, GroupLinks, Task> action) =>
+        ClientContext.Define(command.With(Log), async context =>
+        {
+            GroupLinks links = context.Client.Links(GroupOf(context));
+            await context.GetGroupsAsync();
+            try
+            {
+                await action(context, links);
+            }
+            catch (LinkException e)
+            {
+                ExitCode code = e.Error == LinkError.Invalid ? ExitCode.BadSetting : ExitCode.NotDone;
+                throw new NodeException(code, e.Message, e);
+            }
+        });
+
+    public static string GroupOf(ClientContext context) => (context.StoreName, context.Arguments.GetValue(Log)) switch
+    {
+        (not null, not null) => throw new ArgumentException("Give either --store or --log."),
+        var (store, log) => store ?? log ?? "kv",
+    };
+
+    public static string NameOf(ClientContext context) => context.Arguments.GetRequiredValue(Name);
+
+    public static async Task ReportAsync(ClientContext context, Task work, string outcome)
+    {
+        string name = NameOf(context);
+        await Terminal.WithProgressAsync($"Link '{name}'", work);
+        context.Print($"Link '{name}' {outcome}.", new JsonObject { ["link"] = name, ["outcome"] = outcome });
+    }
+
+    private static async Task StatusAsync(ClientContext context, GroupLinks links)
+    {
+        GeoStatus status = await links.GetStatusAsync();
+        context.Print(LinkText.Summary(GroupOf(context), status), LinkText.ToJson(GroupOf(context), status));
+        if (!context.IsJson)
+        {
+            LinkText.WriteDetails(status);
+        }
+    }
+
+    private static async Task PromoteAsync(ClientContext context, Task<Promotion> work)
+    {
+        (long epoch, long cut, TimeSpan? rpo) = await Terminal.WithProgressAsync("Promoting", work);
+        context.Print(
+            $"This cluster is the primary of '{GroupOf(context)}' in epoch {epoch}, after revision {cut}. "
+            + $"RPO: {LinkText.Duration(rpo)}.",
+            new JsonObject { ["epoch"] = epoch, ["cut"] = cut, ["rpoMs"] = LinkText.Milliseconds(rpo) });
+    }
+
+    private static async Task FailoverAsync(ClientContext context, GroupLinks links)
+    {
+        await ConfirmAsync(context, links, (status, link) => status.Role == GeoRole.Primary
+            ? "A failover changes nothing on a primary. To replace it, give the standby's --endpoints."
+            : $"A failover makes this cluster the primary. Writes that it has not received from {link.Peer} are lost; "
+                + "a later failback there lists them. "
+                + (link.Arbiter is null ? "That cluster accepts writes until it hears from this one. " : "")
+                + "If both clusters are reachable, use 'link switchover', which loses nothing.");
+        await PromoteAsync(context, links.FailoverAsync(NameOf(context)));
+    }
+
+    private static async Task FailbackAsync(ClientContext context, GroupLinks links)
+    {
+        await ConfirmAsync(context, links, (_, link) =>
+            $"A failback replaces this cluster's data with that of {link.Peer}. Writes that only this cluster has "
+            + "are saved in a divergence report, and then removed.");
+        DivergenceReport? report =
+            await Terminal.WithProgressAsync("Failing back", links.FailbackAsync(NameOf(context)));
+        context.Print(
+            $"This cluster is a standby. {(report is null ? "No write was lost." : LinkText.Summary(report))}",
+            new JsonObject { ["report"] = report is null ? null : LinkText.ToJson(report) });
+    }
+
+    private static async Task DeleteAsync(ClientContext context, GroupLinks links)
+    {
+        await ConfirmAsync(context, links, (status, link) => "Deleting the link " + (status.Role == GeoRole.Primary
+            ? $"stops copying to {link.Peer}, and GeoAcked writes that name it fail."
+            : $"makes this copy independent and writable. It never receives the remaining writes of {link.Peer}.")
+            + " A new standby must start empty.");
+        await ReportAsync(context, links.DeleteAsync(NameOf(context)), "deleted");
+    }
+
+    // The status may be out of date, so no role skips the question.
+    private static async Task ConfirmAsync(
+        ClientContext context, GroupLinks links, Func<GeoStatus, LinkStatus, string> effect)
+    {
+        GeoStatus status = await links.GetStatusAsync();
+        LinkStatus link = status.Links.FirstOrDefault(link => link.Name == NameOf(context)) ?? throw new LinkException(
+            LinkError.NotFound,
+            $"'{GroupOf(context)}' has no link '{NameOf(context)}' in this cluster. 'link status' lists its links.");
+        Confirmation.Require(
+            context.Arguments,
+            $"{LinkText.Summary(GroupOf(context), status)} Current RPO: {LinkText.Duration(link.Rpo)}. "
+            + effect(status, link));
+    }
+}

@@ -1,0 +1,70 @@
+using System.CommandLine;
+using System.Text;
+using Replication.Cli.Settings;
+using Replication.Geo;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Creates a link, on the cluster that is to be the standby.</summary>
+internal static class LinkCreateCommand
+{
+    private static readonly Option<IReadOnlyList<string>> Source =
+        Addresses("--source", "where this cluster reaches the primary");
+
+    private static readonly Option<Guid> SourceCluster = CommandLine.Option(
+        "--source-cluster", "UUID", "the primary's cluster id (default: the one found)", SettingText.ClusterId);
+
+    private static readonly Option<IReadOnlyList<string>> Target =
+        Addresses("--target", "where the primary reaches this cluster (default: its members' addresses)");
+
+    private static readonly Option<string> Prefix = CommandLine.Option(
+        "--prefix", "TEXT", "copy only the keys that start with this",
+        text => text.Length > 0 ? text : throw new FormatException("omit it to copy all keys"));
+
+    private static readonly Option<IReadOnlyList<string>> Arbiter =
+        Addresses("--arbiter", "a third cluster, for automatic failover");
+
+    private static readonly Option<string> ArbiterStore =
+        CommandLine.Option("--arbiter-store", "NAME", "the arbiter's store (kv)", text => text);
+
+    private static readonly Option<TimeSpan?> ArbiterLease = CommandLine.Option<TimeSpan?>(
+        "--arbiter-lease", "DURATION", "the primary's lease at the arbiter (10s)", text => Quantities.Duration(text));
+
+    public static Command Create() => LinkCommands.Define(
+        new("create", "Make this cluster's empty store or log a standby of another cluster.")
+        {
+            LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease,
+        },
+        (context, links) => LinkCommands.ReportAsync(context, links.CreateAsync(DefinitionOf(context)), "created"));
+
+    private static Option<IReadOnlyList<string>> Addresses(string name, string description) =>
+        CommandLine.Option<IReadOnlyList<string>>(name, "ADDRESSES", $"{description}, comma-separated", text =>
+        {
+            // The default scheme is not known yet, but an error here names the option.
+            List<string> addresses = [.. SettingText.Names(text)];
+            addresses.ForEach(address => SettingText.Address(address));
+            return addresses;
+        });
+
+    private static LinkDefinition DefinitionOf(ClientContext context)
+    {
+        ParseResult parsed = context.Arguments;
+        ClusterAddress source = ClusterOf(Source)
+            ?? throw new ArgumentException("--source is missing. Give the addresses of the primary's nodes.");
+        return new(LinkCommands.NameOf(context), source with { ClusterId = parsed.GetValue(SourceCluster) })
+        {
+            Target = ClusterOf(Target),
+            Prefix = Encoding.UTF8.GetBytes(parsed.GetValue(Prefix) ?? ""),
+            Arbiter = (ClusterOf(Arbiter), parsed.GetValue(ArbiterStore), parsed.GetValue(ArbiterLease)) switch
+            {
+                (null, null, null) => null,
+                ({ } cluster, var store, var lease) => new(cluster, store ?? "kv", lease ?? TimeSpan.FromSeconds(10)),
+                _ => throw new ArgumentException("--arbiter-store and --arbiter-lease need --arbiter."),
+            },
+        };
+
+        ClusterAddress? ClusterOf(Option<IReadOnlyList<string>> option) => parsed.GetValue(option) is [_, ..] names
+            ? new([.. names.Select(name => SettingText.Address(name, context.Settings.DefaultScheme))])
+            : null;
+    }
+}

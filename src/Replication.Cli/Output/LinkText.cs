@@ -1,0 +1,120 @@
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Replication.Geo;
+
+namespace Replication.Cli.Output;
+
+/// <summary>Formats the status of links and divergence reports.</summary>
+internal static class LinkText
+{
+    /// <summary>Rounds up, so that an RPO is never understated.</summary>
+    public static long? Milliseconds(TimeSpan? time) =>
+        time is { } known ? (long)Math.Ceiling(known.TotalMilliseconds) : null;
+
+    public static string Duration(TimeSpan? time) =>
+        (Milliseconds(time) / 1000m)?.ToString("0.###'s'", CultureInfo.InvariantCulture) ?? "unknown";
+
+    public static string Summary(string group, GeoStatus status) =>
+        $"'{group}' in cluster {status.ClusterId}: {NameOf(status.Role)}, epoch {status.Epoch}, revision "
+        + $"{status.Revision}{(status.IsSeeding ? ", copying a snapshot" : "")}.";
+
+    public static string Summary(DivergenceReport report) =>
+        $"Divergence report {report.Id} of link '{report.Link}' has {report.Changes} lost "
+        + $"{(report.Changes == 1 ? "change" : "changes")} from revisions {report.FirstRevision} to "
+        + $"{report.LastRevision}."
+        + (report.IsComplete ? "" : " It is incomplete: the history was compacted, so it has only the final state.");
+
+    public static void WriteDetails(GeoStatus status)
+    {
+        if (status.Links.Count == 0)
+        {
+            Console.WriteLine("It has no links.");
+        }
+        else
+        {
+            Terminal.WriteTable(
+                ["Link", "Peer", "Peer role", "State", "Lag", "RPO", "Last contact", "Prefix", "Arbiter"],
+                status.Links.Select(Row));
+        }
+
+        foreach (string line in status.Links.Where(link => link.Error is not null)
+            .Select(link => $"Link '{link.Name}': {link.Error}").Concat(status.Reports.Select(Summary)))
+        {
+            Console.WriteLine(DataText.Printable(line));
+        }
+
+        if (status is { Role: GeoRole.Fenced, IsSeeding: false })
+        {
+            Console.WriteLine("Another cluster has replaced this one. Run 'replication link failback' here.");
+        }
+    }
+
+    public static string Row(DivergentChange change) => string.Join(
+        '\t', $"{change.Revision}", TypeOf(change), DataText.Escape(change.Key.Span),
+        DataText.Escape(change.Value.Span));
+
+    public static JsonObject ToJson(string group, GeoStatus status) => new()
+    {
+        ["group"] = group,
+        ["cluster"] = status.ClusterId,
+        ["role"] = NameOf(status.Role),
+        ["epoch"] = status.Epoch,
+        ["revision"] = status.Revision,
+        ["seeding"] = status.IsSeeding,
+        ["links"] = new JsonArray([.. status.Links.Select(link => ToJson(link))]),
+        ["reports"] = new JsonArray([.. status.Reports.Select(report => ToJson(report))]),
+    };
+
+    public static JsonObject ToJson(DivergenceReport report) => new()
+    {
+        ["id"] = report.Id,
+        ["link"] = report.Link,
+        ["firstRevision"] = report.FirstRevision,
+        ["lastRevision"] = report.LastRevision,
+        ["changes"] = report.Changes,
+        ["complete"] = report.IsComplete,
+    };
+
+    public static JsonObject ToJson(DivergenceReport report, DivergentChange change) => new()
+    {
+        { "report", report.Id },
+        { "revision", change.Revision },
+        { "timestamp", $"{change.Timestamp.Value}" },
+        { "type", TypeOf(change) },
+        DataText.Property("key", change.Key.Span),
+        DataText.Property("value", change.Value.Span),
+    };
+
+    private static JsonObject ToJson(LinkStatus link) => new()
+    {
+        { "name", link.Name },
+        { "peer", $"{link.Peer}" },
+        { "peerCluster", link.Peer.ClusterId },
+        { "peerRole", NameOf(link.PeerRole) },
+        DataText.Property("prefix", link.Prefix.Span),
+        { "arbiter", link.Arbiter?.Cluster.ToString() },
+        { "paused", link.IsPaused },
+        { "lag", link.Lag },
+        { "rpoMs", Milliseconds(link.Rpo) },
+        { "sinceContactMs", Milliseconds(link.SinceContact) },
+        { "error", link.Error },
+    };
+
+    private static string[] Row(LinkStatus link) =>
+    [
+        link.Name,
+        $"{link.Peer}",
+        NameOf(link.PeerRole) ?? "unknown",
+        link.IsPaused ? "paused" : link.Error is not null ? "failing" : link.SinceContact is null ? "waiting" : "ok",
+        link.Lag is { } lag ? $"{lag}" : "unknown",
+        Duration(link.Rpo),
+        Duration(link.SinceContact),
+        link.Prefix.IsEmpty ? "-" : DataText.Escape(link.Prefix.Span),
+        link.Arbiter?.Cluster.ToString() ?? "-",
+    ];
+
+    private static string? NameOf(GeoRole? role) => role?.ToString().ToLowerInvariant();
+
+    private static string TypeOf(DivergentChange change) =>
+        change.IsDelete ? "delete" : change.Key.IsEmpty ? "append" : "put";
+}

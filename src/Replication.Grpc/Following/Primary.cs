@@ -1,0 +1,71 @@
+using System.Diagnostics.CodeAnalysis;
+using Replication.Geo;
+using Replication.Sessions;
+
+namespace Replication.Grpc.Following;
+
+/// <summary>A cluster, for one epoch in which it is a group's primary.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "Calls may still use the tokens, and the only timer fires once.")]
+internal sealed class Primary(ReplicationClient client, int index, GeoStatus status, string group, TimeProvider time)
+{
+    // A session id is a log index, which the other cluster may have given to another client. The ids that callers see
+    // therefore name the cluster and the epoch in their upper 15 bits.
+    private const int TagShift = 48;
+    private const int Tags = (1 << 14) - 1;
+
+    private readonly long _tag =
+        ((((((uint)status.ClusterId.GetHashCode() + status.Epoch) % Tags) + 1) * 2) + index) << TagShift;
+
+    private readonly CancellationTokenSource _replaced = new();
+    private readonly CancellationTokenSource _abandoned = new(Timeout.InfiniteTimeSpan, time);
+
+    public ReplicationClient Client { get; } = client;
+
+    public int Index { get; } = index;
+
+    public long Epoch { get; } = status.Epoch;
+
+    public RemoteKeyValueStore Store { get; } = client.KeyValueStore(group);
+
+    public RemoteReplicatedLog Log { get; } = client.ReplicatedLog(group);
+
+    /// <summary>Gets a token that fires when the cluster is no longer the primary.</summary>
+    public CancellationToken Replaced => _replaced.Token;
+
+    /// <summary>Gets a token that fires when the calls under way have also had time to finish.</summary>
+    public CancellationToken Abandoned => _abandoned.Token;
+
+    /// <summary>Chooses the primary from what two clusters last said; null if there is none or it is unclear.</summary>
+    public static int? Choose(GeoStatus? first, GeoStatus? second, int? current)
+    {
+        return (Leads(first, second), Leads(second, first)) switch
+        {
+            (true, false) => 0,
+            (false, true) => 1,
+            (false, false) => null,
+
+            // The link is being created, or was deleted.
+            _ when IsLinked(first!, second!) != IsLinked(second!, first!) => IsLinked(first!, second!) ? 0 : 1,
+            _ => current,
+        };
+
+        static bool Leads(GeoStatus? own, GeoStatus? other) =>
+            own is { Role: GeoRole.Primary or GeoRole.Draining } && own.Epoch >= (other?.Epoch ?? 0);
+
+        static bool IsLinked(GeoStatus from, GeoStatus to) => from.Links.Any(l => l.Peer.ClusterId == to.ClusterId);
+    }
+
+    public void Retire(TimeSpan grace)
+    {
+        _ = _replaced.CancelAsync();
+        _abandoned.CancelAfter(grace);
+    }
+
+    public bool Owns(long sessionId) => sessionId >> TagShift == _tag >> TagShift;
+
+    public ClientSession Tag(ClientSession session) => new(session.Id + _tag, session.Timeout);
+
+    public ClientSession Untag(ClientSession session) => new(session.Id - _tag, session.Timeout);
+
+    public RequestId Untag(RequestId id) => id.IsNone ? id : id with { SessionId = id.SessionId - _tag };
+}

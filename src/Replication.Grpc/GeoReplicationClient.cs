@@ -1,0 +1,74 @@
+using Microsoft.Extensions.Logging;
+using Replication.Errors;
+using Replication.Grpc.Following;
+
+namespace Replication.Grpc;
+
+/// <summary>A client for two linked clusters that sends each group's calls to its primary. Thread-safe.</summary>
+/// <remarks>A call waits up to the first cluster's <see cref="ReplicationClientOptions.CallTimeout"/> for a primary,
+/// and then throws <see cref="NotPrimaryException"/>. A write moves to the other cluster only if it was certainly not
+/// executed. Client sessions expire when the primary changes, and Version conditions are refused.</remarks>
+public sealed class GeoReplicationClient : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, PrimaryTracker> _trackers = new(StringComparer.Ordinal);
+    private readonly ReplicationClientOptions _options;
+    private readonly TimeProvider _time;
+    private bool _isDisposed;
+
+    /// <summary>Creates a client. Nothing is dialed before the first call.</summary>
+    /// <param name="first">The settings for one cluster, primary or not; checked and copied here.</param>
+    /// <param name="second">The settings for the other.</param>
+    /// <param name="loggers">Where log lines go; nowhere by default.</param>
+    /// <param name="time">The clock; the system's by default.</param>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
+    public GeoReplicationClient(
+        ReplicationClientOptions first, ReplicationClientOptions second, ILoggerFactory? loggers = null,
+        TimeProvider? time = null)
+    {
+        ArgumentNullException.ThrowIfNull(first);
+        ArgumentNullException.ThrowIfNull(second);
+        (_options, _time) = (first.Copy(), time ?? TimeProvider.System);
+        Clusters = [new(first, loggers, time), new(second, loggers, time)];
+    }
+
+    /// <summary>Gets the clients of both clusters, for their links and for reads from a standby. They are disposed
+    /// with this one.</summary>
+    public IReadOnlyList<ReplicationClient> Clusters { get; }
+
+    /// <summary>Gets a store by name, without contacting a cluster.</summary>
+    public IKeyValueStore KeyValueStore(string group) => new FollowingStore(group, new(TrackerOf(group)));
+
+    /// <summary>Gets a log by name, without contacting a cluster.</summary>
+    public IReplicatedLog ReplicatedLog(string group) => new FollowingLog(group, new(TrackerOf(group)));
+
+    /// <summary>Gets the one of <see cref="Clusters"/> to which a group's calls go now.</summary>
+    /// <exception cref="NotPrimaryException">No cluster is known to be the primary.</exception>
+    /// <exception cref="QuorumUnavailableException">Neither cluster responded.</exception>
+    public async Task<ReplicationClient> GetPrimaryAsync(string group, CancellationToken cancellationToken = default) =>
+        (await TrackerOf(group).FindAsync(_time.GetTimestamp(), cancellationToken).ConfigureAwait(false)).Client;
+
+    /// <inheritdoc cref="ReplicationClient.Dispose"/>
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _isDisposed = true;
+        }
+
+        foreach (IDisposable part in _trackers.Values.Concat<IDisposable>(Clusters))
+        {
+            part.Dispose();
+        }
+    }
+
+    private PrimaryTracker TrackerOf(string group)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(group);
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            return _trackers.GetValueOrDefault(group) ?? (_trackers[group] = new(group, Clusters, _options, _time));
+        }
+    }
+}

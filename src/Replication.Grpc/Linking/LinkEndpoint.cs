@@ -1,0 +1,213 @@
+using System.Net;
+using System.Net.Security;
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Replication.Geo;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
+using Replication.Grpc.Security;
+using Replication.Grpc.Wire;
+
+namespace Replication.Grpc.Linking;
+
+/// <summary>One address of another cluster. Failures are <see cref="LinkException"/>s. Thread-safe.</summary>
+/// <remarks>Streams have their own connection, so that calls never queue behind their data.</remarks>
+internal sealed class LinkEndpoint : IDisposable
+{
+    public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(5);
+
+    // Allows 80 MiB/s of compressed data at a round trip of 200 ms.
+    private const int StreamWindowBytes = 16 << 20;
+
+    // Registering a link makes the other node call back, and call the arbiter.
+    private const int SilencesPerCall = 4;
+
+    private static readonly Metadata Compressed = new() { { "grpc-internal-encoding-request", BoundedGzip.Name } };
+
+    private readonly Lock _lock = new();
+    private readonly Uri _address;
+    private readonly TimeSpan _silence;
+    private readonly TimeProvider _time;
+    private readonly NodeChannel _calls;
+    private readonly NodeChannel _streams;
+    private readonly LastEvent _useful;
+    private volatile int _generation;
+    private bool _isDisposed;
+
+    public LinkEndpoint(Uri address, Guid cluster, TlsSettings? tls, TimeSpan silence, TimeProvider time)
+    {
+        (_address, _silence, _time, _useful, Used) = (address, silence, time, new(time), new(time));
+        DnsEndPoint target = new(address.Host, address.Port);
+        NodeChannelOptions options = new()
+        {
+            Tls = tls is null ? null : (stream, token) => SecureAsync(stream, tls, cluster, token),
+            ConnectTimeout = silence,
+            KeepAliveTimeout = silence * SilencesPerCall,
+            AllowsManyConnections = true,
+            StreamWindowBytes = StreamWindowBytes,
+            MaxMessageBytes = LinkFragments.MaxMessageBytes,
+            IdleTimeout = IdleTimeout,
+            Time = time,
+        };
+        (_calls, _streams) = (new(target, options), new(target, options));
+        _useful.Record();
+    }
+
+    public LastEvent Used { get; }
+
+    /// <summary>Gets how often the connections were replaced.</summary>
+    public int Generation => _generation;
+
+    public async Task<LinkResponse> LocateAsync(string group)
+    {
+        int generation = _generation;
+        try
+        {
+            return await UnaryAsync(LinkMethods.Locate, new() { Group = group }, new(_silence)).ConfigureAwait(false);
+        }
+        finally
+        {
+            // The address may be a load balancer, or a name for several nodes.
+            if (!_useful.IsWithin(_silence))
+            {
+                Reconnect(generation);
+            }
+        }
+    }
+
+    public Task<LinkResponse> CallAsync(LinkRequest request, CancellationToken token) =>
+        UnaryAsync(LinkMethods.Exchange, request, new(_silence * SilencesPerCall, token));
+
+    public async IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
+        LinkRequest request, [EnumeratorCancellation] CancellationToken token)
+    {
+        int generation = _generation;
+        using CancellationTokenSource end = new(Timeout.InfiniteTimeSpan, _time);
+        using CancellationTokenRegistration link = token.Register(end.Cancel);
+        CallAttempt attempt = CallAttempt.Begin(isUnary: true);
+        using AsyncServerStreamingCall<LinkFragment> call =
+            _streams.Links.Pull(request, new CallOptions(Compressed, null, end.Token));
+        LinkFragments fragments = new();
+        while (await ReceiveAsync().ConfigureAwait(false))
+        {
+            if (fragments.TryJoin(call.ResponseStream.Current, out ReadOnlyMemory<byte> message))
+            {
+                // A slow reader is no stall.
+                end.CancelAfter(Timeout.InfiniteTimeSpan);
+                yield return message;
+            }
+        }
+
+        if (fragments.IsPartial)
+        {
+            throw Unavailable("the stream ended within a message");
+        }
+
+        async Task<bool> ReceiveAsync()
+        {
+            // The reader may resume on a group's executor, which must not decompress.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            Used.Record();
+            end.CancelAfter(_silence);
+            try
+            {
+                return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (Exception e)
+            {
+                token.ThrowIfCancellationRequested();
+                throw Failed(attempt.Fail(e, end.IsCancellationRequested), generation);
+            }
+        }
+    }
+
+    public LinkException Unavailable(string reason) =>
+        new(LinkError.Unavailable, $"Cannot reach {_address.Authority}: {reason.TrimEnd('.')}.");
+
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _isDisposed = true;
+        }
+
+        _calls.Dispose();
+        _streams.Dispose();
+    }
+
+    private async Task<LinkResponse> UnaryAsync(
+        UnaryMethod<LinkRequest, LinkResponse> method, LinkRequest request, CallLimits limits)
+    {
+        int generation = _generation;
+        try
+        {
+            LinkResponse response = await _calls.UnaryAsync(method, request, limits).ConfigureAwait(false);
+            if (response.IsLeader || response.Leader is not null)
+            {
+                _useful.Record();
+            }
+
+            return response;
+        }
+        catch (CallException e)
+        {
+            throw Failed(e, generation);
+        }
+    }
+
+    private LinkException Failed(CallException failure, int generation)
+    {
+        if (failure.StatusCode == StatusCode.DeadlineExceeded)
+        {
+            // After a partition, TCP may take minutes to retransmit on the old connection.
+            Reconnect(generation);
+            return Unavailable("no response in time");
+        }
+
+        return failure switch
+        {
+            _ when failure.Status.DebugException?.GetBaseException() is LinkException refusal =>
+                new(refusal.Error, refusal.Message),
+            { StatusCode: StatusCode.Unimplemented } => new(
+                LinkError.Incompatible, $"The node at {_address.Authority} does not support links. Upgrade it."),
+            _ when ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup => new(
+                LinkError.NotFound, $"{_address.Authority}: {failure.Status.Detail} Check the name and the endpoints."),
+            { IsFromServer: false, WasNeverSent: false } when _address.Scheme == Uri.UriSchemeHttps => Unavailable(
+                $"{failure.Status.Detail.TrimEnd('.')}. If this persists, check that it trusts this node's authority"),
+            _ => Unavailable(failure.Status.Detail),
+        };
+    }
+
+    private void Reconnect(int failedGeneration)
+    {
+        lock (_lock)
+        {
+            if (!_isDisposed && _generation == failedGeneration)
+            {
+                _calls.Http.Reconnect();
+                _streams.Http.Reconnect();
+                _useful.Record();
+                _generation++;
+            }
+        }
+    }
+
+    private async Task<Stream> SecureAsync(Stream connection, TlsSettings tls, Guid cluster, CancellationToken token)
+    {
+        var secured = (SslStream)await HandshakeStream
+            .AuthenticateAsync(connection, tls.ToAnyNode(_address.Host), token).ConfigureAwait(false);
+        if (NodeCertificateName.TryFind((X509Certificate2)secured.RemoteCertificate!, out NodeCertificateName name)
+            && (cluster == Guid.Empty || name.ClusterId == cluster))
+        {
+            return secured;
+        }
+
+        await secured.DisposeAsync().ConfigureAwait(false);
+        throw new LinkException(
+            LinkError.WrongCluster,
+            $"{_address.Authority} has a certificate of cluster {name.ClusterId}, not {cluster}. Check the endpoints.");
+    }
+}

@@ -1,0 +1,54 @@
+using Replication.Geo;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+
+namespace Replication.Grpc.Linking;
+
+/// <summary>Splits link messages, and joins those of one stream.</summary>
+internal sealed class LinkFragments
+{
+    /// <summary>Four times the largest revision.</summary>
+    public const int MaxMessageBytes = 256 << 20;
+
+    /// <summary>Small enough that a slow network does not look like a stalled one.</summary>
+    public const int FragmentBytes = 60 << 10;
+
+    private byte[]? _message;
+    private long _missing;
+
+    public bool IsPartial => _missing > 0;
+
+    public static IEnumerable<LinkFragment> Split(ReadOnlyMemory<byte> message)
+    {
+        do
+        {
+            ReadOnlyMemory<byte> data = message[..Math.Min(message.Length, FragmentBytes)];
+            message = message[data.Length..];
+            yield return new LinkFragment { Data = ApiConversions.Wrap(data), Remaining = (uint)message.Length };
+        }
+        while (!message.IsEmpty);
+    }
+
+    /// <summary>Adds a fragment, and returns whether it completes a message. The caller owns that message.</summary>
+    public bool TryJoin(LinkFragment fragment, out ReadOnlyMemory<byte> message)
+    {
+        long rest = (long)fragment.Data.Length + fragment.Remaining;
+        if (IsPartial ? rest != _missing : rest > MaxMessageBytes)
+        {
+            throw new LinkException(
+                LinkError.Invalid, $"A link message is inconsistent or exceeds {MaxMessageBytes} bytes.");
+        }
+
+        message = fragment.Data.Memory;
+        if (IsPartial || fragment.Remaining > 0)
+        {
+            byte[] whole = _message ?? new byte[rest];
+            message.CopyTo(whole.AsMemory(whole.Length - (int)rest));
+            _missing = fragment.Remaining;
+            _message = IsPartial ? whole : null;
+            message = whole;
+        }
+
+        return !IsPartial;
+    }
+}

@@ -1,0 +1,87 @@
+using Replication.Geo;
+using Replication.Grpc.Security;
+
+namespace Replication.Grpc.Linking;
+
+/// <summary>A node's connections to other clusters. Groups share them. Thread-safe.</summary>
+internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, TimeProvider time) : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(string Endpoints, Guid Id), Cluster> _clusters = [];
+    private bool _isDisposed;
+
+    /// <exception cref="LinkException">This node may not dial one of the endpoints.</exception>
+    public LinkRoute To(ClusterAddress address, string group)
+    {
+        (string, Guid) key = (address.ToString(), address.ClusterId);
+        lock (_lock)
+        {
+            if (_isDisposed)
+            {
+                throw new LinkException(LinkError.Unavailable, "This node is stopping.");
+            }
+
+            if (!_clusters.TryGetValue(key, out Cluster? cluster))
+            {
+                Remove(unused => !unused.Endpoints.Any(e => e.Used.IsWithin(LinkEndpoint.IdleTimeout)));
+                _clusters[key] = cluster = new Cluster(Connect(address), []);
+            }
+
+            cluster.Endpoints[0].Used.Record();
+            return cluster.Routes.GetValueOrDefault(group)
+                ?? (cluster.Routes[group] = new LinkRoute(group, cluster.Endpoints, time));
+        }
+    }
+
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _isDisposed = true;
+            Remove(_ => true);
+        }
+    }
+
+    private void Remove(Func<Cluster, bool> matches)
+    {
+        foreach (var (key, cluster) in _clusters.Where(pair => matches(pair.Value)).ToArray())
+        {
+            _clusters.Remove(key);
+            Array.ForEach(cluster.Endpoints, endpoint => endpoint.Dispose());
+        }
+    }
+
+    private LinkEndpoint[] Connect(ClusterAddress cluster)
+    {
+        if (cluster.Endpoints.Select(RefusalOf).FirstOrDefault(text => text is not null) is { } refusal)
+        {
+            throw new LinkException(LinkError.Invalid, refusal);
+        }
+
+        // A server may wait a second before it responds.
+        TimeSpan silence = TimeSpan.FromSeconds(Math.Max(options.ConnectTimeout.TotalSeconds, 2) + 1);
+        return
+        [
+            .. cluster.Endpoints.Select(address =>
+                new LinkEndpoint(address, cluster.ClusterId, options.UsesTls ? tls : null, silence, time)),
+        ];
+    }
+
+    private string? RefusalOf(Uri address)
+    {
+        string scheme = options.UsesTls ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        if (address is not { IsAbsoluteUri: true, Port: > 0 } || address.Scheme != scheme)
+        {
+            return $"The link address {address} must be {scheme}://host:port, because the node that dials it has "
+                + $"{(options.UsesTls ? "a" : "no")} certificate.";
+        }
+
+        return options.UsesTls || options.AllowPlaintextBeyondLoopback
+            || GrpcTransportOptionsValidation.IsLoopback(address)
+                ? null
+                : $"The link address {address} is not a loopback address. Give the nodes certificates, or set "
+                    + $"{nameof(options.AllowPlaintextBeyondLoopback)} to allow unencrypted, unauthenticated links.";
+    }
+
+    private sealed record Cluster(LinkEndpoint[] Endpoints, Dictionary<string, LinkRoute> Routes);
+}

@@ -1,0 +1,95 @@
+using Grpc.Core;
+using Replication.Geo;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Grpc.Linking;
+using Replication.Grpc.Serving;
+using Replication.Grpc.Tests.Peers;
+using Replication.Grpc.Tests.Remote;
+using Replication.Grpc.Tests.Stores;
+using Replication.Kv;
+using Replication.Storage.Identity;
+
+namespace Replication.Grpc.Tests.Linking;
+
+public sealed class LinkWireTests : SingleNodeTest
+{
+    [Fact]
+    public void Fragments_join_to_their_messages_and_wrong_lengths_are_refused()
+    {
+        const int Full = LinkFragments.FragmentBytes;
+        (Random random, LinkFragments fragments) = (new(1), new());
+        int[] sizes = [0, 1, Full, Full + 1, 5 << 20, .. Enumerable.Range(0, 50).Select(_ => random.Next(4 * Full))];
+        foreach (byte[] sent in sizes.Select(size => new byte[size]))
+        {
+            random.NextBytes(sent);
+            ReadOnlyMemory<byte> joined = default;
+            Assert.Equal(1, LinkFragments.Split(sent).Count(part => fragments.TryJoin(part, out joined)));
+            Assert.True(joined.Span.SequenceEqual(sent));
+        }
+
+        Assert.Throws<LinkException>(() => fragments.TryJoin(new() { Remaining = uint.MaxValue }, out _));
+        Assert.False(fragments.TryJoin(new() { Remaining = 5 }, out _));
+        Assert.Throws<LinkException>(() => fragments.TryJoin(new() { Remaining = 4 }, out _));
+    }
+
+    [Fact]
+    public void Plaintext_beyond_loopback_needs_the_option()
+    {
+        // Finding a route neither resolves nor dials the address.
+        ClusterAddress far = new([new("http://node.invalid:7001")]);
+        using LinkRoutes strict = new(new(), null!, TimeProvider.System);
+        using LinkRoutes open = new(new() { AllowPlaintextBeyondLoopback = true }, null!, TimeProvider.System);
+
+        Assert.Matches("AllowPlaintext", Assert.Throws<LinkException>(() => strict.To(far, "kv")).Message);
+        Assert.Same(open.To(far, "kv"), open.To(far, "kv"));
+    }
+
+    [Fact]
+    public async Task An_older_node_is_reported_as_incompatible()
+    {
+        await using GrpcListener old = await OlderNode.StartAsync((_, _, _) => Task.CompletedTask);
+        using ReplicationClient client =
+            new(new() { Endpoints = { old.Address }, CallTimeout = LoopbackCluster.Patience });
+
+        Task[] calls =
+            [client.Links("kv").GetStatusAsync(), Client.Links("kv").CreateAsync(new("dr", new([old.Address])))];
+
+        foreach (Task call in calls)
+        {
+            Assert.Equal(LinkError.Incompatible, (await Assert.ThrowsAsync<LinkException>(() => call)).Error);
+        }
+    }
+
+    [Fact]
+    public async Task A_node_that_ignores_the_link_rejects_a_geo_acked_write()
+    {
+        await StoreOf(isRemote: true).FillAsync("k");
+        TxnRequest request = new KeyValueTransaction().Then(TxnOperation.Delete("k"))
+            .ToApi("kv", new() { Durability = WriteDurability.GeoAcked("dr") });
+        request.Durability.GeoLink = "";
+
+        var error = await Assert.ThrowsAsync<RpcException>(() => Channel.KeyValue.TxnAsync(request).ResponseAsync);
+
+        Assert.Equal(RejectReason.CopyRuleUnmet, ErrorDetails.Find(error)!.Reason);
+    }
+
+    [Fact]
+    public async Task A_standby_is_ready_and_tells_plain_clients_where_the_primary_is()
+    {
+        ClusterMember[] members = TestNode.Members(1);
+        await using LoopbackCluster source = new(members) { ClusterId = Guid.NewGuid() };
+        await source.StartAsync(1);
+        await Site.RetryAsync(() => Client.Links("kv").CreateAsync(new("dr", new([members[0].Address]))));
+
+        CallException failure = await Assert.ThrowsAsync<CallException>(() => Channel.UnaryAsync(
+            KeyValueMethods.Put, new() { Group = "kv", Key = ApiConversions.Wrap(new byte[1]) }, default));
+
+        ReplicationError error = ErrorDetails.Find(failure)!;
+        Assert.Equal(
+            (StatusCode.FailedPrecondition, WriteOutcome.Rejected, RejectReason.NotPrimary, members[0].Address),
+            (failure.StatusCode, error.Outcome, error.Reason, new Uri(error.PrimaryEndpoints.Single())));
+        await LoopbackCluster.UntilAsync(new Grpc.Remote.NodeProbe(Channel, LoopbackCluster.Patience).IsReadyAsync);
+    }
+}
