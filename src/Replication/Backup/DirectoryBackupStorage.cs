@@ -11,7 +11,9 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
 
     /// <inheritdoc/>
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken = default) =>
-        RunAsync("list", "", full => Path.Exists(full) ? new PhysicalFileSystem(full).List("") : [], cancellationToken);
+        RunAsync("list", "", full => Directory.Exists(full) ? new PhysicalFileSystem(full).List("")
+            : File.Exists(full) ? throw new IOException("It is a file; give the backup directory.")
+            : [], cancellationToken);
 
     /// <inheritdoc/>
     public Task<byte[]?> ReadAsync(string name, CancellationToken cancellationToken = default) =>

@@ -85,13 +85,21 @@ public sealed class BackupFailureTests : BackupTestBase
             FileFault fault = dying.FailOn(
                 call => call.Operation is FileOperation.Sync or FileOperation.SyncDirectory, stopAt, DiskError.NoSpace);
             dying.FailOn(call => fault.Hit is not null && call.Path == IdentityFile.Name, 0, DiskError.NoSpace);
-            await Assert.ThrowsAsync<StorageFailedException>(() => RestoreToAsync(dying));
-            if (DataDirectory.IsInitialized(disk))
+            Exception? error = await Record.ExceptionAsync(() => RestoreToAsync(dying));
+            if (fault.Hit is null)
             {
-                Assert.Equal(await DumpAsync(Store), await DumpAsync((await StartAsync(disk)).KeyValueStore("kv")));
+                Assert.True(error is null && stopAt > 10);
                 return;
             }
 
+            // Only marking a log as cleanly closed may fail without an error.
+            if (error is null || DataDirectory.IsInitialized(disk))
+            {
+                Assert.Equal(await DumpAsync(Store), await DumpAsync((await StartAsync(disk)).KeyValueStore("kv")));
+                continue;
+            }
+
+            Assert.IsType<StorageFailedException>(error);
             Assert.Throws<DataDirectoryException>(() => DataDirectory.CheckEmpty(disk));
         }
     }
