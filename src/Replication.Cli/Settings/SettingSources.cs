@@ -142,9 +142,10 @@ internal static class SettingSources
     {
         NodeSettings settings = new();
 
-        // Certificates come first, because they decide the scheme of an address that has none. The sort is stable.
+        // Certificates come first, because they decide the scheme of an address that has none. So does the timing
+        // preset, which single settings override. The sort is stable.
         foreach ((Setting setting, string value, string source) in
-            assignments.OrderBy(a => a.Setting.Name is not ("Certificate" or "Authority"))
+            assignments.OrderBy(a => a.Setting.Name is not ("Certificate" or "Authority" or "Timing"))
                 .ThenBy(a => a.Setting.Name == StoreSettings.Overrides))
         {
             try

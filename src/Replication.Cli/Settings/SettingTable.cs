@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using static Replication.Cli.Settings.Quantities;
@@ -61,6 +62,8 @@ internal static class SettingTable
             s.ExitWithInput = Flag(t)),
         new("LogLevel", "LEVEL", "Trace, Debug, Information, Warning, Error, Critical, None", (s, t) => s.LogLevel =
             Level(t)),
+        new("Timing", "PRESET", "defaults for heartbeats and elections: lan, or wan for nodes in several regions (lan)",
+            (s, t) => s.Host.Timing = Name<TimingPreset>(t)),
         new("HeartbeatInterval", "DURATION", "time between heartbeats (50ms)", (s, t) => s.Host.HeartbeatInterval =
             Duration(t)),
         new("IdleHeartbeatInterval", "DURATION", "heartbeat interval of idle groups; 0 for the normal one (0ms)",

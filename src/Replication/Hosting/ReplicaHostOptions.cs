@@ -16,6 +16,29 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets or sets this node.</summary>
     public NodeId NodeId { get; set; }
 
+    /// <summary>Gets or sets the defaults of <see cref="HeartbeatInterval"/> and the election timeouts. A change
+    /// replaces those that still have the previous preset's value. Use the same preset on all nodes.</summary>
+    /// <value>The default value is <see cref="TimingPreset.Lan"/>.</value>
+    public TimingPreset Timing
+    {
+        get;
+        set
+        {
+            // The configuration binder writes back even the properties that it has no key for, so only their values
+            // tell whether they were changed. It binds in order of declaration, so this property comes before them.
+            TimingPreset previous = field;
+            field = value;
+            HeartbeatInterval = Follow(HeartbeatInterval, lanMs: 50, wanMs: 100);
+            ElectionTimeoutMin = Follow(ElectionTimeoutMin, lanMs: 300, wanMs: 600);
+            ElectionTimeoutMax = Follow(ElectionTimeoutMax, lanMs: 600, wanMs: 1000);
+
+            TimeSpan Follow(TimeSpan current, int lanMs, int wanMs) =>
+                current == TimeSpan.FromMilliseconds(previous == TimingPreset.Wan ? wanMs : lanMs)
+                    ? TimeSpan.FromMilliseconds(value == TimingPreset.Wan ? wanMs : lanMs)
+                    : current;
+        }
+    }
+
     /// <summary>Gets or sets the time between two heartbeats of a leader.</summary>
     /// <value>The default value is 50 ms. From 5 ms to 10 s.</value>
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromMilliseconds(50);
@@ -197,4 +220,11 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets the settings of the key-value engines.</summary>
     public KeyValueEngineOptions Engine { get; } = new();
+
+    /// <summary>Sets <see cref="Timing"/> for groups that span regions, and returns these options.</summary>
+    public ReplicaHostOptions UseWanTiming()
+    {
+        Timing = TimingPreset.Wan;
+        return this;
+    }
 }

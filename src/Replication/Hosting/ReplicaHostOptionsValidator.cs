@@ -38,6 +38,11 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
             failures.Add($"LogFlushesMax is {options.LogFlushesMax}; it must be from 1 to 8.");
         }
 
+        if (!Enum.IsDefined(options.Timing))
+        {
+            failures.Add($"Timing is {options.Timing}; it must be Lan or Wan.");
+        }
+
         CheckTimes(options, failures);
         CheckSizes(options, failures);
         CheckEngine(options, failures);

@@ -30,6 +30,18 @@ public sealed class OptionsBindingTests
     }
 
     [Fact]
+    public void The_timing_preset_yields_to_single_settings()
+    {
+        Assert.Equal((50, 600, 1000), TimesOf(Bind(""" "HeartbeatInterval": "00:00:00.05", "Timing": "wan" """)));
+        Assert.Equal((100, 600, 3000), TimesOf(Bind(""" "ElectionTimeoutMax": "00:00:03" """).UseWanTiming()));
+        Assert.Contains("Timing is 7; it must be Lan or Wan.", ReplicaHostOptionsValidator.Check(Bind("\"Timing\":7")));
+
+        static (double, double, double) TimesOf(ReplicaHostOptions options) => (
+            options.HeartbeatInterval.TotalMilliseconds, options.ElectionTimeoutMin.TotalMilliseconds,
+            options.ElectionTimeoutMax.TotalMilliseconds);
+    }
+
+    [Fact]
     public void Rules_and_node_ids_bind_as_objects_too()
     {
         ReplicaHostOptions options = Bind("""
@@ -109,6 +121,7 @@ public sealed class OptionsBindingTests
 
     private static object Different(Type type, object? value) => value switch
     {
+        TimingPreset => TimingPreset.Wan,
         bool flag => !flag,
         string => "prefix",
         TimeSpan time => time + TimeSpan.FromMilliseconds(7),
