@@ -1,4 +1,5 @@
 using Replication.Testing.Checkers.Counters;
+using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Linearizability.Models;
 using Replication.Testing.Checkers.Logs;
@@ -19,7 +20,7 @@ public sealed class HistoryChecks
 
     /// <summary>Initializes a new instance of the <see cref="HistoryChecks"/> class, with a check of linearizability
     /// for each of <see cref="LinearizabilityModels"/>, and "list-append", "rw-register", "session", "replicas" and
-    /// the checks of <see cref="StoreCheck"/>.</summary>
+    /// the checks of <see cref="StoreCheck"/> and <see cref="GeoCheck"/>.</summary>
     /// <remarks>
     /// The consistency of "list-append" and "rw-register" is one of <see cref="TransactionCheck.Models"/>. That of
     /// "session", and besides linearizable that of "register" and "cas-register", is causal, consistent-prefix,
@@ -37,6 +38,7 @@ public sealed class HistoryChecks
         TransactionCheck.AddTo(this);
         SessionCheck.AddTo(this);
         StoreCheck.AddTo(this);
+        GeoCheck.AddTo(this);
         Add("replicas", (history, options) => options.Consistency is null or "convergence"
             ? ReplicaCheck.Convergence(history)
             : throw Unknown("replicas", "convergence", options));

@@ -76,7 +76,7 @@ internal static class StoreOperations
         operation.ToString() is var text && text.Length > 600 ? $"{text[..600]}..." : text;
 
     private static FormatException Malformed(HistoryValue value, string expected) =>
-        new($"Expected {expected} but found {value}. Record operations with {nameof(StoreValues)}.");
+        new($"Expected {expected} but found {value}. Record operations with {nameof(StoreValues)} or GeoValues.");
 
     private static FormatException NoTime(Operation operation) => new($"{operation} needs a time in each event.");
 }
