@@ -53,7 +53,9 @@ internal sealed class LinkContacts(LinkedReplica replica)
         {
             _contacts[link.Id] = new Contact(sentAt, peer, peer.Rpo, sentAt);
             await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
-            if (peer.IsCurrent && peer.Epoch >= replica.State.Epoch)
+
+            // A draining source may not know yet that this cluster has taken over and acknowledges writes.
+            if (peer is { IsCurrent: true, Role: GeoRole.Primary } && peer.Epoch >= replica.State.Epoch)
             {
                 RecoveryPoint.Add(sentAt, peer.Position.Point);
             }

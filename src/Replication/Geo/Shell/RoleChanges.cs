@@ -30,10 +30,14 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
             await ReachAsync(source, cancellationToken).ConfigureAwait(false);
             LinkMessage drained =
                 await contacts.CallAsync(link, new(LinkCall.Drain, name), cancellationToken).ConfigureAwait(false);
-            await FinishSwitchoverAsync(link, drained.Sender!, cancellationToken).ConfigureAwait(false);
+            source = drained.Sender!;
+            await FinishSwitchoverAsync(link, source, cancellationToken).ConfigureAwait(false);
         }
 
-        return Result(TimeSpan.Zero);
+        // A failover may have come first, for example by the arbiter while the source was draining.
+        bool isLossless = source.Role != GeoRole.Primary
+            && LinkRules.CommonRevision(source.Position, replica.Position.Epochs) == source.Position.Revision;
+        return Result(isLossless ? TimeSpan.Zero : null);
     }
 
     /// <summary>Takes over from a source that has stopped for this standby.</summary>
@@ -74,9 +78,15 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
     {
         long epoch = LinkRules.NextEpoch(state);
         if (link.Arbiter is not null
-            && !arbiter.IsOwn(
-                await arbiter.ClaimAsync(link, step, epoch, cancellationToken).ConfigureAwait(false), epoch))
+            && await arbiter.ClaimAsync(link, step, epoch, cancellationToken).ConfigureAwait(false) is var owner
+            && !arbiter.IsOwn(owner, epoch))
         {
+            if (owner?.Epoch >= epoch && owner.Cluster == link.Peer.ClusterId && state.Role != GeoRole.Draining)
+            {
+                // The other cluster took an epoch that it may never announce, and the next claim must exceed it.
+                await replica.TrySetAsync(state with { Epoch = owner.Epoch }, cancellationToken).ConfigureAwait(false);
+            }
+
             return false;
         }
 
