@@ -160,6 +160,7 @@ public sealed class DefaultMixTests
         Probe.TrimContinuedByLeader => config.Subject == SubjectKind.Log,
         Probe.FollowerAtDiskFloor => config.HasResourceDrill,
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
+        >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
         Probe.TwoNodeCluster => config.Nodes == 2,
         Probe.EntriesHeldBack => config.ThriftyMilliseconds > 0,
         Probe.DeepAckChecked => config.IsDeep,

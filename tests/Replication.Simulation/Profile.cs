@@ -1,5 +1,6 @@
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
@@ -38,6 +39,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile History { get; } = new("history", RevisionProfiles.History);
 
+    public static Profile Geo { get; } = new("geo", GeoProfile.Draw);
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
@@ -52,7 +55,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("machines", FeatureProfiles.Machines), 3),
         (new("limits", FeatureProfiles.Limits), 2),
         (new("elections", FeatureProfiles.Elections), 2),
-        (History, 5),
+        (History, 4), (Geo, 1),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

@@ -18,17 +18,19 @@ namespace Replication.Testing.Simulation;
 /// <summary>A whole cluster with its network, disks, clocks and clients, in one thread and in virtual time.</summary>
 internal sealed class SimulatedCluster
 {
-    private readonly EventQueue _events;
+    private readonly Timeline _timeline;
     private readonly SchedulingPolicy _policy;
-    private StateHash _hash;
+    private readonly int _firstTimer;
 
     public SimulatedCluster(
-        SimulationCase run, SimulationSubject subject, Action<string>? trace, RunRecording? recording)
+        SimulationCase run, SimulationSubject subject, Action<string>? trace, RunRecording? recording,
+        Timeline? timeline = null)
     {
         SimulationConfig config = run.Config;
         Config = config;
         ChangesMembers = run.Plan.Faults.Any(fault => FaultPlanner.ClassOf(fault.Kind) == FaultClasses.Members);
-        _events = new EventQueue(config.Nodes);
+        _timeline = timeline ?? new Timeline(config.Nodes);
+        _firstTimer = _timeline.ReserveTimers(config.Nodes);
         Subject = subject;
         Trace = trace;
         Recording = recording;
@@ -79,18 +81,18 @@ internal sealed class SimulatedCluster
     public SimulatedGroup[] Groups { get; }
 
     /// <summary>Gets the first violation; null as long as there is none.</summary>
-    public SimulationViolation? Violation { get; private set; }
+    public SimulationViolation? Violation => _timeline.Violation;
 
     public ProbeCounts Probes { get; } = new();
 
     /// <summary>Gets true time in nanoseconds since the start of the run.</summary>
-    public long Now { get; private set; }
+    public long Now => _timeline.Now;
 
     /// <summary>Gets how many events have happened.</summary>
-    public long EventCount { get; private set; }
+    public long EventCount => _timeline.EventCount;
 
     /// <summary>Gets the hash over everything so far.</summary>
-    public ulong Hash => _hash.Value;
+    public ulong Hash => _timeline.Hash;
 
     /// <summary>Gets where lines about what happens go; null if nobody reads them.</summary>
     public Action<string>? Trace { get; }
@@ -108,7 +110,7 @@ internal sealed class SimulatedCluster
 
         time = Math.Max(time, Now);
         ulong tiebreak = _policy.Place(actor, ref time);
-        _events.Add(time, tiebreak, actor, kind, argument, payload);
+        _timeline.Events.Add(time, tiebreak, actor, kind, argument, payload);
     }
 
     /// <summary>Has a node's turn come at a moment, instead of when it was to come before.</summary>
@@ -116,11 +118,11 @@ internal sealed class SimulatedCluster
     {
         time = Math.Max(time, Now);
         ulong tiebreak = _policy.Place(node, ref time);
-        _events.SetTimer(node.Number - 1, time, tiebreak, node, kind, argument);
+        _timeline.Events.SetTimer(_firstTimer + node.Number - 1, time, tiebreak, node, kind, argument);
     }
 
     /// <summary>Mixes something that happened into the hash.</summary>
-    public void Note(ulong number) => _hash.Add(number);
+    public void Note(ulong number) => _timeline.Note(number);
 
     public SimulatedNode Node(NodeId id) => Nodes[id.Value - 1];
 
@@ -146,7 +148,7 @@ internal sealed class SimulatedCluster
     {
         if (Violation is null)
         {
-            Violation = new SimulationViolation(rule, detail, Now, error?.GetType().Name);
+            _timeline.Violation = new SimulationViolation(rule, detail, Now, error?.GetType().Name);
             Write($"VIOLATION {Violation}");
         }
     }
@@ -156,33 +158,5 @@ internal sealed class SimulatedCluster
 
     /// <summary>Runs events up to a moment, or until a condition holds or a rule is broken.</summary>
     /// <returns>Whether the condition came to hold.</returns>
-    public bool RunUntil(long end, Func<bool>? condition = null)
-    {
-        while (Violation is null)
-        {
-            if (condition is not null && condition())
-            {
-                return true;
-            }
-
-            if (!_events.TryTake(end, out SimulationEvent next))
-            {
-                Now = Math.Max(Now, end);
-                return false;
-            }
-
-            Run(next);
-        }
-
-        return false;
-    }
-
-    private void Run(in SimulationEvent next)
-    {
-        Now = next.Time;
-        EventCount++;
-        _hash.Add(next.Time);
-        _hash.Add(((long)next.Actor.Number << 8) | (uint)next.Kind);
-        next.Actor.Handle(next);
-    }
+    public bool RunUntil(long end, Func<bool>? condition = null) => _timeline.RunUntil(end, condition);
 }

@@ -3,6 +3,7 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Invariants;
+using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Subjects;
@@ -44,6 +45,11 @@ internal static class SimulationRun
         SynchronizationContext.SetSynchronizationContext(null);
         try
         {
+            if (run.Config.Subject == SubjectKind.Geo)
+            {
+                return GeoRun.Execute(run, trace, recording);
+            }
+
             subject ??= run.Config.Subject switch
             {
                 SubjectKind.Machine => new StateMachineSubject<CounterMachine>(new CounterMachineWorkload()),

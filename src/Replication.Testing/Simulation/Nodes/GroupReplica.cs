@@ -42,6 +42,7 @@ internal sealed class GroupReplica
             Name = of.Name,
             Machine = machine,
             Duties = Subject.Duties,
+            Guard = Subject.Duties?.Machine.Guard,
             MachineQueue = Worker,
             IsUserCode = IsUserCode,
             IsWitness = config.IsWitness(node.Number),
@@ -61,6 +62,8 @@ internal sealed class GroupReplica
     public SimulatedGroup Of { get; }
 
     public ReplicaGroup Group { get; }
+
+    public SimulatedWaits Waits => field ??= new SimulatedWaits(Process);
 
     /// <summary>Gets the worker for state machine calls that may block.</summary>
     public SimulatedWorker Worker { get; }

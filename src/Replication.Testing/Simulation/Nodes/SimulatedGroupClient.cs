@@ -23,6 +23,9 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
     public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         SimulatedDelay.StartAsync(replica.Process, delay);
 
+    public override Task WaitAsync(Task signal, TimeSpan timeout, CancellationToken cancellationToken) =>
+        replica.Waits.WaitAsync(signal, timeout);
+
     public override void ThrowIfStopped()
     {
         if (replica.Process.Fault is { } fault)

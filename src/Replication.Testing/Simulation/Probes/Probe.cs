@@ -251,4 +251,31 @@ internal enum Probe
 
     /// <summary>A tentative write was reported as lost.</summary>
     TentativeLost,
+
+    /// <summary>A message between two clusters was lost to a cut.</summary>
+    RegionCut,
+
+    /// <summary>A call to another cluster was sent twice.</summary>
+    LinkCallRepeated,
+
+    /// <summary>A standby node with data began to stage a new snapshot, because its cursor was compacted.</summary>
+    StandbyReseeded,
+
+    /// <summary>A node installed a Raft snapshot while its leader was staging a link's snapshot.</summary>
+    SnapshotInstalledWhileSeeding,
+
+    /// <summary>A draining cluster became the standby.</summary>
+    SwitchedOver,
+
+    /// <summary>A primary learned that it was replaced.</summary>
+    PrimaryFenced,
+
+    /// <summary>A fenced cluster became the standby.</summary>
+    FailedBack,
+
+    /// <summary>A complete divergence report was read.</summary>
+    DivergenceListed,
+
+    /// <summary>An incomplete divergence report was read.</summary>
+    DivergenceCompacted,
 }

@@ -57,4 +57,7 @@ internal enum RandomPurpose
 
     /// <summary>The history id that a process would give a store.</summary>
     HistoryId = 18,
+
+    /// <summary>The network, clients and operator of linked clusters.</summary>
+    Sites = 19,
 }

@@ -21,6 +21,12 @@ internal static class Shrinker
         options ??= new ShrinkOptions();
         run ??= static smaller => SimulationRun.Execute(smaller);
         ShrinkSearch search = new(run, options, failed);
+        if (failed.Config.Subject == Subjects.SubjectKind.Geo)
+        {
+            // Its operations and most of its faults follow from the seed, not from the plan.
+            return new ShrinkResult(failed, 0);
+        }
+
         if (search.Best.Calls is null && !search.Try(failed.Scripted())
             && !search.Try(failed.Scripted(withWaiting: true)))
         {

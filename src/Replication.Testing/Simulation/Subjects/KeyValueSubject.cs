@@ -28,6 +28,9 @@ internal sealed class KeyValueSubject : SimulationSubject
         BatchBytesMax = SimulationConfig.BatchBytesMax,
     };
 
+    /// <summary>Gets what runs when a process has opened its store.</summary>
+    public Action<GroupReplica, KeyValueStore, KvStateMachine>? Opened { get; init; }
+
     public override ClientWorkload CreateWorkload(SimulatedCluster cluster, IReadOnlyList<PlannedCall>? calls)
     {
         CallScript? script = calls is null ? null : new CallScript(calls, cluster.Config.Clients);
@@ -40,8 +43,10 @@ internal sealed class KeyValueSubject : SimulationSubject
     {
         IKeyValueEngine engine = OpenEngine(replica, config, files, records);
         KvStateMachine machine = new(engine, files);
-        return new Replica(
+        Replica opened = new(
             replica, engine, machine, config.Revisions == RevisionMode.Off ? null : DutiesOf(replica, machine, config));
+        Opened?.Invoke(replica, opened.Store, machine);
+        return opened;
     }
 
     /// <summary>Recovers the engine of a replica.</summary>

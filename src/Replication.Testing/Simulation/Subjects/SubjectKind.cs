@@ -11,4 +11,7 @@ internal enum SubjectKind
 
     /// <summary>A store whose clients are <see cref="Revisions.StoreClients"/>.</summary>
     History,
+
+    /// <summary>A store that is linked to another cluster, in a <see cref="Links.GeoRun"/>.</summary>
+    Geo,
 }

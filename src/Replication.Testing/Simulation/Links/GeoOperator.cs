@@ -1,0 +1,62 @@
+using Replication.Geo;
+using Replication.Kv;
+using Replication.Testing.Checkers.Geo;
+
+namespace Replication.Testing.Simulation.Links;
+
+/// <summary>Sends the commands of an operator. It does not wait for them, so they overlap and repeat.</summary>
+internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
+{
+    /// <summary>Does what the link cannot do by itself to get back to a primary and a standby.</summary>
+    public void Repair()
+    {
+        if (world.West.State.Version == 0)
+        {
+            Call(world.West, "create", links => links.CreateAsync(world.Definition));
+        }
+        else if (world.Ends.FirstOrDefault(site => site.State.Source?.IsPaused == true) is { } paused)
+        {
+            Call(paused, "resume", links => links.ResumeAsync(GeoWorld.Link));
+        }
+        else if (world.Find(GeoRole.Primary) is not null)
+        {
+            Call(world.Find(GeoRole.Fenced), "failback", links => links.FailbackAsync(GeoWorld.Link));
+        }
+        else if (world.Find(GeoRole.Standby) is null)
+        {
+            Promote(world.Ends[world.Random.Below(2)], isForced: true);
+        }
+    }
+
+    public void Pause() => Call(world.Find(GeoRole.Standby), "pause", links => links.PauseAsync(GeoWorld.Link));
+
+    /// <summary>Fails or switches over to a site. What a standby reports is checked like any other RPO.</summary>
+    public void Promote(Site? site, bool isForced)
+    {
+        if (site?.Pick(leaderChance: 0.5) is not { } node)
+        {
+            return;
+        }
+
+        site.Cluster.Write(isForced ? "operator: failover" : "operator: switchover");
+        long epoch = site.State.Role == GeoRole.Standby ? site.State.Epoch + 1 : 0;
+        clients.Record(node, "rpo", async () =>
+        {
+            Promotion promotion = await (isForced
+                ? node.Links.Operator.FailoverAsync(GeoWorld.Link)
+                : node.Links.Operator.SwitchoverAsync(GeoWorld.Link)).ConfigureAwait(false);
+            return promotion.Epoch == epoch && node.Machine.PublishedHead!.Epochs is [.., var before, _]
+                ? GeoValues.Rpo(new StorePosition(0, before.HistoryId, promotion.Cut, default), promotion.Rpo)
+                : GeoValues.Rpo(default, null);
+        });
+    }
+
+    private void Call(Site? site, string name, Func<GroupLinks, Task> command)
+    {
+        if (site?.Pick(leaderChance: 0.5) is { } node)
+        {
+            site.Cluster.Write($"operator: {name}");
+            _ = world.RunAsync(node.Process, () => command(node.Links.Operator));
+        }
+    }
+}

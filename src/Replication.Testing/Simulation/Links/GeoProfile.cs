@@ -1,0 +1,53 @@
+using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Revisions;
+using Replication.Testing.Simulation.Subjects;
+
+namespace Replication.Testing.Simulation.Links;
+
+/// <summary>How the primary may change in a run. Every mode has switchovers.</summary>
+internal enum FailoverMode
+{
+    None,
+    Forced,
+    Arbiter,
+}
+
+/// <summary>Draws the settings that the clusters of a <see cref="GeoRun"/> share.</summary>
+internal static class GeoProfile
+{
+    public static SimulationConfig Draw(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Knobs, 20);
+
+        // With much data and a short log, a restarted follower needs a Raft snapshot while its cluster is seeding.
+        bool isLarge = random.Chance(0.3);
+        long checkpoint = isLarge ? 2 << 10 : random.LogBetween(8 << 10, 128 << 10);
+        return new SimulationConfig
+        {
+            Seed = seed,
+            Subject = SubjectKind.Geo,
+            Revisions = RevisionMode.On,
+            Nodes = isLarge || random.Chance(0.5) ? 3 : 1,
+            PaddingBytes = isLarge ? 300 : 0,
+            Clients = 1,
+            SafetyMilliseconds = 25_000,
+            OperationsPerSecond = (int)random.Between(15, 30),
+            HeartbeatMilliseconds = 100,
+            WriteTimeoutMilliseconds = 3_000,
+            ReadTimeoutMilliseconds = 1_000,
+            FlushMicroseconds = random.LogBetween(200, 10_000),
+            CheckpointLogBytes = checkpoint,
+            LogBytesMax = 4 * checkpoint,
+            TrailingEntries = random.Below(3),
+            MaxHistoryBytes = random.LogBetween(16 << 10, 512 << 10),
+            MaxHeldHistoryBytes = random.LogBetween(16 << 10, 512 << 10),
+            ClockDriftPartsPerMillion = random.Chance(0.5) ? 50 : 200_000,
+            FaultIntervalMilliseconds = random.Between(4_000, 12_000),
+            Faults = FaultClasses.Kills | FaultClasses.PowerLosses | FaultClasses.Pauses | FaultClasses.Clocks
+                | (random.Chance(0.5) ? FaultClasses.Partitions | FaultClasses.Transfers : FaultClasses.None),
+        };
+    }
+
+    public static FailoverMode ModeOf(ulong seed) =>
+        seed % 7 == 0 ? FailoverMode.None : seed % 2 == 0 ? FailoverMode.Arbiter : FailoverMode.Forced;
+}

@@ -1,0 +1,145 @@
+using Replication.Geo;
+using Replication.Kv;
+using Replication.Testing.Checkers;
+using Replication.Testing.Checkers.Geo;
+using Replication.Testing.Histories;
+using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Subjects;
+
+namespace Replication.Testing.Simulation.Links;
+
+/// <summary>Runs linked clusters through faults, heals them, waits until they converge, and checks the history.
+/// </summary>
+internal sealed class GeoRun
+{
+    private const int HealingSeconds = 120;
+
+    private readonly GeoWorld _world;
+    private readonly GeoClients _clients;
+    private readonly GeoOperator _operator;
+
+    private GeoRun(GeoWorld world)
+    {
+        _world = world;
+        _clients = new GeoClients(world);
+        _operator = new GeoOperator(world, _clients);
+    }
+
+    private Timeline Timeline => _world.Timeline;
+
+    /// <summary>Runs a case. The thread must have no synchronization context.</summary>
+    public static SimulationResult Execute(SimulationCase run, Action<string>? trace, RunRecording? recording)
+    {
+        GeoWorld world = new(run, GeoProfile.ModeOf(run.Config.Seed), trace, recording);
+        GeoRun geo = new(world);
+        geo.InjectFaults(run.Config.SafetyMilliseconds * GeoWorld.Millisecond);
+        recording?.Healed(world.Timeline.Now);
+        geo.Heal();
+        SimulationResult result = geo.ResultOf(run);
+        recording?.Finish(world.East.Cluster);
+        return result;
+    }
+
+    private void InjectFaults(long end)
+    {
+        foreach (Site site in _world.Sites)
+        {
+            site.Cluster.Injector.Begin();
+        }
+
+        _world.Network.FaultRate = _world.Random.LogBetween(1, 30) / 1000.0;
+        _clients.RunUntil(end);
+
+        // The first snapshot should have something to copy.
+        _world.RunFor(_world.Random.Between(500, 2_500));
+        for (GeoFaults faults = new(_world, _operator); Timeline.Now < end && Timeline.Violation is null;)
+        {
+            faults.Step();
+            _world.RunFor(_world.Random.Between(1, 2 * GeoFaults.StepMilliseconds));
+        }
+    }
+
+    private void Heal()
+    {
+        long healedAt = Timeline.Now;
+        _world.Network.Cuts.Clear();
+        _world.Network.FaultRate = 0;
+        foreach (Site site in _world.Sites)
+        {
+            site.Cluster.Write("heal");
+            site.Cluster.Injector.HealAll();
+        }
+
+        for (int second = 0; second < HealingSeconds && Timeline.Violation is null; second++)
+        {
+            _operator.Repair();
+            _world.RunFor(1_000);
+            if (!_clients.ReadReports() || !HasConverged())
+            {
+                continue;
+            }
+
+            if (_clients.LastGeoAckedAt > healedAt)
+            {
+                ReadFinalStates();
+                return;
+            }
+
+            _clients.Write(_world.Find(GeoRole.Primary)!.Running.First(), isGeoAcked: true);
+        }
+
+        _world.East.Cluster.Violate(
+            "geo-convergence",
+            $"the link does not work {HealingSeconds} s after healing. {_world.East}. {_world.West}");
+    }
+
+    private bool HasConverged() => _world.Find(GeoRole.Primary) is not null
+        && _world.Find(GeoRole.Standby)?.Running.All(node => node.Links.Staleness < TimeSpan.FromSeconds(3)) == true
+        && _world.Ends.All(site => site.Cluster.Nodes.All(node => node.IsAlive))
+        && _world.Ends.SelectMany(site => site.Running).Select(node => node.Machine.PublishedHead)
+            .DistinctBy(head => (head?.HistoryId, head?.Revision, head?.Geo.Epoch)).Count() == 1;
+
+    // No time passes, so no write that is still under way can follow these reads.
+    private void ReadFinalStates()
+    {
+        foreach (Site site in _world.Ends)
+        {
+            foreach (SiteNode node in site.Running)
+            {
+                _clients.Read(node, "final", site, ReadConsistency.ConsistentPrefix);
+            }
+        }
+
+        _world.RunFor(0);
+    }
+
+    private SimulationResult ResultOf(SimulationCase run)
+    {
+        Verdict verdict = GeoCheck.Check(
+            History.FromEvents(StateMachineHistory.EventsOf(_clients.Records)), _world.Mode != FailoverMode.Forced);
+        if (verdict.Validity == Validity.Invalid && verdict.Reason.Split(": ", 2) is [var rule, var detail])
+        {
+            _world.East.Cluster.Violate(rule, detail);
+        }
+
+        SimulatedCluster[] clusters = [.. _world.Sites.Select(site => site.Cluster)];
+        ProbeCounts probes = new();
+        Array.ForEach(clusters, cluster => probes.Add(cluster.Probes));
+        return new SimulationResult
+        {
+            Case = run,
+            Violation = Timeline.Violation,
+            Verdict = Timeline.Violation is { } violation ? Verdict.Invalid(violation.ToString()) : verdict,
+            Hash = Timeline.Hash,
+            Events = Timeline.EventCount,
+            Nanoseconds = Timeline.Now,
+            Probes = probes,
+            Effects = clusters.Select(cluster => cluster.Injector.Effects)
+                .Aggregate((sum, next) => [.. sum.Zip(next, (left, right) => left + right)]),
+            Elections = clusters.Sum(cluster => cluster.Groups[0].Oracle.Elections),
+            Operations = _clients.Records,
+            Waiting = [],
+        };
+    }
+}

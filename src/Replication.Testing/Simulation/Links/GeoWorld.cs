@@ -1,0 +1,98 @@
+using Replication.Errors;
+using Replication.Geo;
+using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Randomness;
+
+namespace Replication.Testing.Simulation.Links;
+
+/// <summary>Two clusters, and optionally an arbiter, on one timeline with a network between them.</summary>
+internal sealed class GeoWorld
+{
+    public const string Link = "dr";
+    public const long Millisecond = 1_000_000;
+
+    /// <summary>Starts the sites. The case is the first primary's; the others derive theirs from its seed.</summary>
+    public GeoWorld(SimulationCase run, FailoverMode mode, Action<string>? trace = null, RunRecording? recording = null)
+    {
+        Mode = mode;
+        Timeline = new Timeline(3 * run.Config.Nodes);
+        Random = new RandomStream(run.Config.Seed, RandomPurpose.Sites);
+        Network = new WideAreaNetwork(Random, isNarrow: run.Config.PaddingBytes > 0);
+        East = new Site(this, "east", run, trace, recording);
+        West = Derive("west", run.Config);
+        SimulationConfig third = run.Config with
+        {
+            Nodes = Random.Chance(0.3) ? run.Config.Nodes : 1,
+            FaultIntervalMilliseconds = 2 * run.Config.FaultIntervalMilliseconds,
+        };
+        Ends = [East, West];
+        Sites = mode == FailoverMode.Arbiter ? [East, West, Derive("arbiter", third)] : Ends;
+        TimeSpan lease = TimeSpan.FromMilliseconds(Random.Between(1_500, 3_000));
+        Definition = new LinkDefinition(Link, East.Address)
+        {
+            Target = West.Address,
+            Arbiter = Sites is [_, _, var arbiter] ? new(arbiter.Address, arbiter.Cluster.Groups[0].Name, lease) : null,
+        };
+        foreach (SimulatedNode node in Sites.SelectMany(site => site.Cluster.Nodes))
+        {
+            node.StartAt(0);
+        }
+
+        Site Derive(string name, SimulationConfig config)
+        {
+            config = config with { Seed = Random.Next() };
+            return new Site(this, name, new SimulationCase(config, FaultPlanner.Draw(config)), trace, null);
+        }
+    }
+
+    public FailoverMode Mode { get; }
+
+    public Timeline Timeline { get; }
+
+    public RandomStream Random { get; }
+
+    public WideAreaNetwork Network { get; }
+
+    public PrefixOracle Prefixes { get; } = new();
+
+    public Site East { get; }
+
+    public Site West { get; }
+
+    /// <summary>Gets the two ends of the link.</summary>
+    public IReadOnlyList<Site> Ends { get; }
+
+    /// <summary>Gets the ends, followed by the arbiter if there is one.</summary>
+    public IReadOnlyList<Site> Sites { get; }
+
+    public LinkDefinition Definition { get; }
+
+    public Site? Find(GeoRole role) => Ends.FirstOrDefault(site => site.State.Role == role);
+
+    /// <summary>Advances time, at most until a condition holds, and returns whether it does.</summary>
+    public bool RunFor(long milliseconds, Func<bool>? condition = null) =>
+        Timeline.RunUntil(Timeline.Now + (milliseconds * Millisecond), condition);
+
+    public void After(long milliseconds, Action action) =>
+        SimulatedCallback.After(East.Cluster, milliseconds * Millisecond, action);
+
+    /// <summary>Runs code in a process. Any exception but the library's own is a violation.</summary>
+    public async Task RunAsync(NodeProcess process, Func<Task> work)
+    {
+        try
+        {
+            await SimulatedCallback.DelayAsync(process, 0).ConfigureAwait(false);
+            await work().ConfigureAwait(false);
+        }
+        catch (ReplicationException error)
+        {
+            process.Node.Cluster.Write($"{process.Node.Number} fails a call: {error.Message}");
+        }
+        catch (Exception error)
+        {
+            East.Cluster.Violate("unexpected-error", $"node {process.Node.Number}: {error}", error);
+        }
+    }
+}

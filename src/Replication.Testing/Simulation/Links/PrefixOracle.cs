@@ -1,0 +1,39 @@
+using Replication.Geo.State;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Testing.Simulation.Links;
+
+/// <summary>Checks that every node of every site publishes the same state for a position. It covers the keys that
+/// are overwritten, deleted and expired, which the history checker does not see.</summary>
+internal sealed class PrefixOracle
+{
+    /// <summary>The prefix of those keys. It sorts before all others of the workload.</summary>
+    public const char Prefix = 'c';
+
+    private readonly Dictionary<(long History, long Revision), ulong> _digests = [];
+
+    public void Published(Site site, SiteNode node, GroupHead head)
+    {
+        StateHash hash = default;
+        Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];
+        using var state = (EngineSnapshot)node.Machine.RevisionEngine!.CaptureSnapshot();
+        foreach (KeyVersion row in state.Versions(KeySpace.User, default, default)
+            .TakeWhile(row => row.Key[0] == Prefix))
+        {
+            row.Revisions.Write(revisions);
+            hash.Add(StateHash.Of(revisions));
+            hash.Add(StateHash.Of(row.Key));
+            hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
+        }
+
+        (long, long) position = (head.HistoryId, head.Revision);
+        if (!_digests.TryAdd(position, hash.Value) && _digests[position] != hash.Value)
+        {
+            site.Cluster.Violate(
+                "geo-prefix",
+                $"node {node.Process.Node.Number} of {site.Name} has a different state at revision {head.Revision}");
+        }
+    }
+}

@@ -1,0 +1,124 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Geo;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Kv.Machine;
+using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Subjects;
+
+namespace Replication.Testing.Simulation.Links;
+
+/// <summary>One process of a site, with its store and the store's links.</summary>
+internal sealed record SiteNode(NodeProcess Process, KeyValueStore Store, KvStateMachine Machine, LinkedGroup Links);
+
+/// <summary>A simulated cluster whose nodes run the production link code.</summary>
+internal sealed class Site
+{
+    private readonly GeoWorld _world;
+    private readonly SiteNode?[] _nodes;
+
+    public Site(GeoWorld world, string name, SimulationCase run, Action<string>? trace, RunRecording? recording)
+    {
+        (_world, Name) = (world, name);
+        _nodes = new SiteNode?[run.Config.Nodes];
+        Address = new([new Uri($"http://{name}")], new Guid(name[0], 0, 0, 0, 0, 0, 0, 0, 0, 0, 1));
+        Cluster = new SimulatedCluster(
+            run,
+            new KeyValueSubject { Opened = Attach },
+            trace is null ? null : line => trace($"{name,-7}{line}"),
+            recording,
+            world.Timeline);
+    }
+
+    public string Name { get; }
+
+    public ClusterAddress Address { get; }
+
+    public SimulatedCluster Cluster { get; }
+
+    /// <summary>Gets the newest link state that any node has applied.</summary>
+    public GeoState State { get; private set; } = GeoState.None;
+
+    public IEnumerable<SiteNode> Running => _nodes.OfType<SiteNode>().Where(node => !node.Process.IsGone);
+
+    public SiteNode? Leader => Cluster.Groups[0].Leader is { } leader ? _nodes[leader.Number - 1] : null;
+
+    /// <summary>Picks the leader with some probability, otherwise any node; null if that is down.</summary>
+    public SiteNode? Pick(double leaderChance) => _world.Random.Chance(leaderChance) && Leader is { } leader ? leader
+        : _nodes[_world.Random.Below(_nodes.Length)] is { Process.IsGone: false } node ? node
+        : null;
+
+    public override string ToString() => $"{Name}: " + string.Join(
+        "; ", Running.Select(node => node.Links.Status).Select(status =>
+            $"{status.Role} in epoch {status.Epoch} at revision {status.Revision} "
+            + string.Concat(status.Links.Select(link => link.Error))));
+
+    private void Attach(GroupReplica replica, KeyValueStore store, KvStateMachine machine)
+    {
+        NodeProcess process = replica.Process;
+        LinkEnvironment environment = new(
+            Address.ClusterId,
+            new SimulatedLinkTransport(_world, this, process),
+            _world.Random.Below(long.MaxValue),
+            NullLogger.Instance)
+        {
+            Spawn = loops => _world.RunAsync(process, loops),
+            ClockDrift = Cluster.Config.ClockDriftMax,
+            WriteTimeout = TimeSpan.FromMilliseconds(Cluster.Config.WriteTimeoutMilliseconds),
+            ReadTimeout = TimeSpan.FromMilliseconds(Cluster.Config.ReadTimeoutMilliseconds),
+        };
+        SiteNode node = new(process, store, machine, store.AttachLinks(environment, CancellationToken.None)!);
+        _nodes[process.Node.Number - 1] = node;
+        GroupHead? last = null;
+        machine.Published += () =>
+        {
+            replica.Waits.Wake();
+            if (machine.PublishedHead is { } head)
+            {
+                Observe(node, last, head);
+                last = head;
+            }
+        };
+        node.Links.Published();
+    }
+
+    private void Observe(SiteNode node, GroupHead? last, GroupHead head)
+    {
+        if (head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
+        {
+            _world.Prefixes.Published(this, node, head);
+        }
+
+        if (last is { Progress.Seed: null } && head is { Geo.Role: GeoRole.Standby, HasData: true, Progress.Seed: { } })
+        {
+            Cluster.Probes.Reached(Probe.StandbyReseeded);
+        }
+
+        if (head.Geo.Version <= State.Version)
+        {
+            return;
+        }
+
+        Probe? change = (State.Role, head.Geo.Role) switch
+        {
+            (GeoRole.Draining, GeoRole.Standby) => Probe.SwitchedOver,
+            (GeoRole.Primary, GeoRole.Fenced) => Probe.PrimaryFenced,
+            (GeoRole.Fenced, GeoRole.Standby) => Probe.FailedBack,
+            _ => null,
+        };
+        State = head.Geo;
+        Cluster.Write($"link state {State.Version}: {State.Role} in epoch {State.Epoch} at revision {head.Revision}");
+        if (change is { } probe)
+        {
+            Cluster.Probes.Reached(probe);
+        }
+
+        if (State.Role == GeoRole.Fenced && _world.Mode == FailoverMode.None)
+        {
+            Cluster.Violate("geo-switchover", $"{Name} is fenced, although there was no failover");
+        }
+    }
+}

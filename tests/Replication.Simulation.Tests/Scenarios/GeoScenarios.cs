@@ -1,0 +1,88 @@
+using Replication.Geo;
+using Replication.Testing.Checkers;
+using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Links;
+
+namespace Replication.Simulation.Tests.Scenarios;
+
+public sealed class GeoScenarios
+{
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    [InlineData(4)]
+    [InlineData(7)]
+    public void A_seed_passes_and_repeats_exactly(ulong seed)
+    {
+        (SimulationResult first, SimulationResult second) = (Profile.Geo.Run(seed), Profile.Geo.Run(seed));
+
+        Assert.True(first.Verdict.Validity == Validity.Valid, $"{first.Verdict}\n{Profile.Geo.ReplayLine(seed)}");
+        Assert.Equal((first.Hash, first.Events, first.Verdict), (second.Hash, second.Events, second.Verdict));
+    }
+
+    [Fact]
+    public Task A_switchover_after_a_lossy_failover_does_not_report_zero_loss() => Play(FailoverMode.Forced, world =>
+    {
+        world.Network.Cuts.Add(new(world.East, world.West));
+        new GeoClients(world).Write(world.East.Leader!, isGeoAcked: false);
+        world.RunFor(500);
+        Promote(world, world.West, isForced: true);
+        world.Network.Cuts.Clear();
+
+        Assert.Equal(new Promotion(2, 1, Rpo: null), Promote(world, world.West, isForced: false));
+    });
+
+    // A lagging node cannot tell whether its own cluster has been promoted and acknowledges writes already.
+    [Fact]
+    public Task A_draining_source_does_not_renew_the_recovery_point() => Play(FailoverMode.Arbiter, world =>
+    {
+        StallSwitchover(world);
+
+        Assert.InRange(world.West.Leader!.Links.Staleness!.Value.TotalSeconds, 9, 20);
+    });
+
+    [Fact]
+    public Task A_standby_that_missed_an_epoch_still_takes_over() => Play(FailoverMode.Arbiter, world =>
+    {
+        StallSwitchover(world);
+        world.Network.Cuts.Add(new(world.East, world.West));
+        Assert.Equal(3, Promote(world, world.East, isForced: true)?.Epoch);
+        world.East.Cluster.Nodes[0].Kill();
+        world.Network.Cuts.Clear();
+        world.RunFor(20_000);
+
+        Assert.Equal((GeoRole.Primary, 4), (world.West.State.Role, world.West.State.Epoch));
+    });
+
+    private static void StallSwitchover(GeoWorld world)
+    {
+        world.Network.Cuts.Add(new(world.West, world.Sites[2]));
+        Assert.Null(Promote(world, world.West, isForced: false));
+        world.RunFor(10_000);
+        Assert.Equal((GeoRole.Draining, GeoRole.Standby), (world.East.State.Role, world.West.State.Role));
+    }
+
+    private static Promotion? Promote(GeoWorld world, Site site, bool isForced)
+    {
+        Promotion? result = null;
+        GroupLinks links = site.Leader!.Links.Operator;
+        Task call = world.RunAsync(site.Leader.Process, async () =>
+            result = await (isForced ? links.FailoverAsync(GeoWorld.Link) : links.SwitchoverAsync(GeoWorld.Link)));
+        Assert.True(world.RunFor(20_000, () => call.IsCompleted));
+        return result;
+    }
+
+    // A pool thread has no synchronization context.
+    private static Task Play(FailoverMode mode, Action<GeoWorld> script) => Task.Run(() =>
+    {
+        GeoWorld world = new(new SimulationCase(GeoProfile.Draw(1) with { Nodes = 1 }, FaultPlan.None), mode);
+        world.RunFor(2_000);
+        new GeoOperator(world, new GeoClients(world)).Repair();
+        world.RunFor(5_000);
+        Assert.NotNull(world.West.Leader!.Links.Staleness);
+        script(world);
+        Assert.Null(world.Timeline.Violation);
+    });
+}
