@@ -78,8 +78,12 @@ public static class KeyValueTransactionExtensions
                 .Then(value is null
                     ? TxnOperation.Delete(bytes)
                     : TxnOperation.Put(bytes, encode(value), leaseId: read.LeaseId));
+
+            // A failover may reuse the key's revision for another value, so the write also names its history.
+            StorePosition written = read.Position with { Revision = read.ModRevision, Timestamp = default };
+            CommitOptions options = new() { Session = SessionToken.At(written) };
             TransactionResult result =
-                await store.CommitAsync(transaction, default, cancellationToken).ConfigureAwait(false);
+                await store.CommitAsync(transaction, options, cancellationToken).ConfigureAwait(false);
             if (result.EnsureCommitted().Succeeded)
             {
                 return value;

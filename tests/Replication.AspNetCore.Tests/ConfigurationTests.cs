@@ -92,6 +92,8 @@ public sealed class ConfigurationTests : Applications
     [InlineData("", "Endpoints is empty")]
     [InlineData("Endpoints:0=localhost", "Replication:Endpoints:0")]
     [InlineData("Endpoints=localhost:7001 CallTimout=1", "CallTimout")]
+    [InlineData("Endpoints=localhost:7001 LinkedCluster:Endpoint=localhost:7002", "LinkedCluster:Endpoint' is unknown")]
+    [InlineData("Endpoints=localhost:7001 LinkedCluster:ClusterId=west", "Expected a UUID")]
     public async Task A_client_is_validated_at_start(string settings, string message)
     {
         Exception error = await Assert.ThrowsAnyAsync<Exception>(

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Settings;
 using Replication.Errors;
@@ -17,8 +18,10 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
     public const int DefaultPort = 7001;
     public const int DefaultNodes = 3;
 
-    // Fixed, so that a restart opens its own directories and never those of a real cluster.
-    private static readonly Guid ClusterId = new("de7de7de-0000-4000-8000-000000000001");
+    // The prefix keeps a restart from opening a real cluster's directories. The rest is random, so that two
+    // development clusters can be linked.
+    private const string IdPrefix = "de7de7de-0000-4000-8000-";
+    private const string IdFile = "cluster-id";
 
     private readonly List<ReplicaHost> _hosts = [];
     private readonly ClusterMember[] _members = [.. addresses.Select((a, i) => new ClusterMember(new(i + 1), a))];
@@ -27,6 +30,9 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
 
     public string Root { get; } =
         path.Length == 0 ? Directory.CreateTempSubdirectory("replication-dev-").FullName : Path.GetFullPath(path);
+
+    // Directories from earlier versions have no id file, and this id.
+    private Guid ClusterId { get; set; } = new(IdPrefix + "000000000001");
 
     public static Uri[] Addresses(int firstPort, int count, string scheme = "http") =>
         [.. Enumerable.Range(firstPort, count).Select(port => new Uri($"{scheme}://127.0.0.1:{port}"))];
@@ -72,10 +78,19 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
             DirectoryInfo root = Directory.CreateDirectory(Root);
             if (!root.EnumerateFileSystemInfos().Any())
             {
+                ClusterId = new(IdPrefix + $"{Guid.NewGuid()}"[IdPrefix.Length..]);
+                using IFile file = new PhysicalFileSystem(Root).Open(IdFile, FileOpenMode.New);
+                file.Write(0, Encoding.ASCII.GetBytes($"{ClusterId}\n"));
+                file.Sync();
                 foreach (NodeId node in _members.Select(member => member.NodeId))
                 {
                     DataDirectory.Initialize(FilesOf(node), ClusterId, node, _members, Guid.NewGuid());
                 }
+            }
+            else if (root.GetFiles(IdFile) is [var saved] && File.ReadAllText(saved.FullName) is var text
+                && text.StartsWith(IdPrefix, StringComparison.Ordinal) && Guid.TryParse(text, out Guid id))
+            {
+                ClusterId = id;
             }
 
             int found = root.GetDirectories("node?").Length;

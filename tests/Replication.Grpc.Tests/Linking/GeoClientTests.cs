@@ -102,9 +102,37 @@ public sealed class GeoClientTests : TwoSiteTest
         });
     }
 
+    [Fact]
+    public async Task An_update_does_not_mistake_a_reused_revision_for_the_one_it_read()
+    {
+        await West.FollowAsync(East);
+        using GeoReplicationClient client = new(East.Options(), West.Options());
+        Partition();
+        long lost = (await East.Store.FillAsync("k")).Revision;
+        BeforeCommit store = new(client.KeyValueStore("kv"), async () =>
+        {
+            await FailOverAsync(client, "kv");
+            Assert.Equal(lost, (await West.Store.FillAsync("k", 5)).Revision);
+        });
+
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => store.UpdateAsync("k", _ => Key));
+
+        Assert.Equal((StoreError.SessionLost, 5), (error.Error, (await store.GetAsync(Key)).Value.Length));
+    }
+
     private async Task FailOverAsync(GeoReplicationClient client, string group)
     {
         await West.Client.Links(group).FailoverAsync("dr");
         await LoopbackCluster.UntilAsync(async () => await client.GetPrimaryAsync(group) == client.Clusters[1]);
+    }
+
+    private sealed class BeforeCommit(IKeyValueStore store, Func<Task> action) : DelegatingKeyValueStore(store)
+    {
+        public override async ValueTask<TransactionResult> CommitAsync(
+            KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
+        {
+            await action();
+            return await base.CommitAsync(transaction, options, cancellationToken);
+        }
     }
 }

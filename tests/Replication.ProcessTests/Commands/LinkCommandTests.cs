@@ -1,0 +1,60 @@
+using System.Text.Json.Nodes;
+using KvProcesses.Processes;
+
+namespace Replication.ProcessTests.Commands;
+
+public sealed class LinkCommandTests : ToolTestBase
+{
+    [Fact]
+    public async Task A_failover_over_tls_needs_confirmation_and_its_lost_write_is_exported()
+    {
+        string[] addresses = [.. FreePorts.Take(2).Select(port => $"127.0.0.1:{port}")];
+        await SucceedAsync("certs", "--output", PathOf("east"), "--nodes", "1");
+        await SucceedAsync("certs", "--output", PathOf("west"), "--nodes", "1", "--ca", PathOf("east"));
+        await StartNodeAsync("east", addresses[0]);
+        await StartNodeAsync("west", addresses[1]);
+        string[] east = ["--endpoints", addresses[0], "--timeout", "1min", .. Identity("east", "operator")];
+        string[] west = ["--endpoints", addresses[1], "--timeout", "1min", .. Identity("west", "operator")];
+
+        await SucceedAsync(["link", "create", "dr", "--source", addresses[0], .. west]);
+        await SucceedAsync(["put", "kept", "1", "--durability", "geo:dr", .. east]);
+        await SucceedAsync(["link", "pause", "dr", .. west]);
+        ProgramResult refused = await RunAsync(["link", "failover", "dr", .. west]);
+        Assert.Equal(2, refused.ExitCode);
+        Assert.Matches("(?s)standby.*Current RPO: .*Add --yes", refused.Error);
+        await SucceedAsync(["put", "lost", "2", .. east]);
+
+        Assert.Equal(2, (int)(await JsonAsync(["link", "failover", "dr", "--yes", .. west]))["epoch"]!);
+        Assert.Matches("report 1 .* 1 lost change", await SucceedAsync(["link", "failback", "dr", "--yes", .. east]));
+        string[] export = ["link", "divergence", "1", "--delete", "--yes", .. east, "--export"];
+        await FailAsync(2, "already exists", [.. export, PathOf("east/cluster-id")]);
+        await SucceedAsync([.. export, PathOf("lost.jsonl")]);
+
+        JsonNode change = JsonNode.Parse(Assert.Single(await File.ReadAllLinesAsync(PathOf("lost.jsonl"))))!;
+        Assert.Equal("put lost 2", $"{change["type"]} {change["key"]} {change["value"]}");
+        JsonNode status = await JsonAsync(["link", "status", .. east]);
+        Assert.Equal("standby primary []", $"{status["role"]} {status["links"]![0]!["peerRole"]} {status["reports"]}");
+    }
+
+    [Fact]
+    public Task Two_development_clusters_can_be_linked() => WithDevAsync(["--nodes", "1"], async () =>
+    {
+        string source = Connection[1];
+        await WithDevAsync(["--nodes", "1"], () => SucceedAsync("link", "create", "dr", "--source", source));
+    });
+
+    private string[] Identity(string site, string name) =>
+    [
+        "--authority", PathOf($"{site}/ca.pem"), "--certificate", PathOf($"{site}/{name}.pem"),
+        "--certificate-key", PathOf($"{site}/{name}.key"),
+    ];
+
+    private async Task StartNodeAsync(string site, string address)
+    {
+        string cluster = (await File.ReadAllTextAsync(PathOf($"{site}/cluster-id"))).Trim();
+        string[] node = ["--node-id", "1", "--cluster-id", cluster, "--data-directory", PathOf($"{site}/data"),
+            .. Identity(site, "node1")];
+        await SucceedAsync(["init", "--member", $"1={address}", .. node]);
+        await NextLineAsync(Start(["run", "--connect-timeout", "30s", "--write-timeout", "1min", .. node]));
+    }
+}
