@@ -34,7 +34,10 @@ internal static class LinkCommands
             new("failback", "Make this former primary a standby, and report lost writes.") { Name, Confirmation.Yes },
             FailbackAsync),
         DivergenceCommand.Create(),
-        Define(new("delete", "Remove a link. A standby becomes writable.") { Name, Confirmation.Yes }, DeleteAsync),
+        MergeCommands.Conflicts(),
+        Define(
+            new("delete", "Remove a link. A standby becomes writable.") { Name, Confirmation.Yes, MergeCommands.Peer },
+            DeleteAsync),
     };
 
     /// <summary>Adds the options that select a cluster and a group, and the action.</summary>
@@ -113,6 +116,11 @@ internal static class LinkCommands
 
     private static async Task DeleteAsync(ClientContext context, GroupLinks links)
     {
+        if (await MergeCommands.TryDeleteAsync(context, links))
+        {
+            return;
+        }
+
         await ConfirmAsync(context, links, (status, link) => "Deleting the link " + (status.Role == GeoRole.Primary
             ? $"stops copying to {link.Peer}, and GeoAcked writes that name it fail."
             : $"makes this copy independent and writable. It never receives the remaining writes of {link.Peer}.")

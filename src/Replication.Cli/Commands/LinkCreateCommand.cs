@@ -31,11 +31,17 @@ internal static class LinkCreateCommand
         "--arbiter-lease", "DURATION", "the primary's lease at the arbiter (10s)", text => Quantities.Duration(text));
 
     public static Command Create() => LinkCommands.Define(
-        new("create", "Make this cluster's empty store or log a standby of another cluster.")
+        new("create", "Make this cluster's empty store or log a standby of another cluster, or merge with it.")
         {
             LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease,
+            MergeCommands.Merge, MergeCommands.MaxAbsence,
         },
-        (context, links) => LinkCommands.ReportAsync(context, links.CreateAsync(DefinitionOf(context)), "created"));
+        (context, links) => LinkCommands.ReportAsync(context, CreateAsync(context, links), "created"));
+
+    private static Task CreateAsync(ClientContext context, GroupLinks links) =>
+        DefinitionOf(context) is var link && MergeCommands.LinkOf(context.Arguments, link) is { } merging
+            ? links.CreateActiveActiveAsync(merging)
+            : links.CreateAsync(link);
 
     private static Option<IReadOnlyList<string>> Addresses(string name, string description) =>
         CommandLine.Option<IReadOnlyList<string>>(name, "ADDRESSES", $"{description}, comma-separated", text =>

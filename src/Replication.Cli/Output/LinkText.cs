@@ -26,9 +26,20 @@ internal static class LinkText
 
     public static void WriteDetails(GeoStatus status)
     {
+        if (status.ActiveActive is { } merging)
+        {
+            Console.WriteLine(DataText.Printable(
+                $"Active-active link '{merging.Name}' merges {string.Join(", ", merging.Rules)}. Conflicts: "
+                + $"{merging.Conflicts}. Tombstones: {merging.Tombstones}."));
+            foreach (LinkStatus link in status.Links)
+            {
+                Console.WriteLine(DataText.Printable($"{link.Peer} is cluster {link.Peer.ClusterId}."));
+            }
+        }
+
         if (status.Links.Count == 0)
         {
-            Console.WriteLine("It has no links.");
+            Console.WriteLine(status.ActiveActive is null ? "It has no links." : "It has no peers.");
         }
         else
         {
@@ -63,6 +74,13 @@ internal static class LinkText
         ["seeding"] = status.IsSeeding,
         ["links"] = new JsonArray([.. status.Links.Select(link => ToJson(link))]),
         ["reports"] = new JsonArray([.. status.Reports.Select(report => ToJson(report))]),
+        ["activeActive"] = status.ActiveActive is not { } merging ? null : new JsonObject
+        {
+            ["name"] = merging.Name,
+            ["rules"] = new JsonArray([.. merging.Rules.Select(rule => JsonValue.Create($"{rule}"))]),
+            ["conflicts"] = merging.Conflicts,
+            ["tombstones"] = merging.Tombstones,
+        },
     };
 
     public static JsonObject ToJson(DivergenceReport report) => new()

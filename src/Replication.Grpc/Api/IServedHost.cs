@@ -58,6 +58,8 @@ internal interface IServedStore
 
     ReadConsistency DefaultConsistency { get; }
 
+    bool MergesKeys => false;
+
     /// <summary>Gets the store itself, for transactions, history and leases.</summary>
     IKeyValueStore Inner { get; }
 

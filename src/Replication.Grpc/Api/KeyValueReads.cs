@@ -56,7 +56,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         }
         catch (Exception e) when (gets.Length > 1
             && e is ArgumentException or Errors.StorageCorruptedException or { InnerException: ArgumentException }
-                or KeyValueStoreException { Error: StoreError.NotReplicated })
+                or KeyValueStoreException { Error: StoreError.NotReplicated or StoreError.NotMergeable })
         {
             return null;
         }
@@ -65,7 +65,9 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
             throw explained;
         }
 
-        if (checksTokens && !CoversTokens(results[0].Position, gets))
+        // A merged key must not make other callers' gets fall back.
+        if ((checksTokens && !CoversTokens(results[0].Position, gets))
+            || (gets.Length > 1 && store.MergesKeys && results[0].Level != consistency.Level))
         {
             return null;
         }

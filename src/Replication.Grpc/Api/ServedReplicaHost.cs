@@ -80,6 +80,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
         public ReadConsistency DefaultConsistency => store.DefaultConsistency;
 
+        public bool MergesKeys => store.MergesKeys;
+
         public IKeyValueStore Inner => store;
 
         public ValueTask<KeyValueReadResult> GetAsync(
