@@ -1,3 +1,4 @@
+using Replication.Groups;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc;
@@ -25,4 +26,7 @@ public sealed record RemoteGroupStatus
 
     /// <summary>Gets the size of the node's log in bytes.</summary>
     public required long LogBytes { get; init; }
+
+    /// <summary>Gets which region losses the group survives; empty without regions, or from an older node.</summary>
+    public IReadOnlyList<RegionLoss> RegionLosses { get; init; } = [];
 }

@@ -15,9 +15,13 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
 {
     private readonly RemoteCaller _caller;
     private readonly CopyRule? _acknowledgement;
+    private readonly string _link;
 
-    internal RemoteReplicatedLog(string name, RemoteCaller caller, CopyRule? acknowledgement = null) =>
-        (Name, _caller, _acknowledgement) = (name, caller, acknowledgement);
+    internal RemoteReplicatedLog(string name, RemoteCaller caller, WriteDurability durability = default)
+    {
+        (Name, _caller, _link) = (name, caller, durability.Link ?? "");
+        _acknowledgement = durability.Link is null ? durability.Rule.ToApi() : TxnConversions.GeoGuard;
+    }
 
     /// <summary>Gets the name of the group.</summary>
     public string Name { get; }
@@ -26,8 +30,13 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
     public RemoteReplicatedLog WithAcknowledgement(Raft.Quorums.CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
-        return new(Name, _caller, rule.ToApi());
+        return WithDurability(new WriteDurability(rule));
     }
+
+    /// <inheritdoc cref="IReplicatedLog.WithDurability"/>
+    public RemoteReplicatedLog WithDurability(WriteDurability durability) => new(Name, _caller, durability);
+
+    IReplicatedLog IReplicatedLog.WithDurability(WriteDurability durability) => WithDurability(durability);
 
     /// <inheritdoc/>
     public ValueTask<LogAppendResult> AppendAsync(
@@ -41,6 +50,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
             Value = ApiConversions.Copy(record),
             Request = request.ToApi(),
             Acknowledgement = _acknowledgement,
+            GeoLink = _link,
         };
         return WriteAsync(LogMethods.Append, message, request, cancellationToken);
     }
@@ -69,8 +79,14 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
         long before, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
-        LogTrimRequest message =
-            new() { Group = Name, Before = before, Request = request.ToApi(), Acknowledgement = _acknowledgement };
+        LogTrimRequest message = new()
+        {
+            Group = Name,
+            Before = before,
+            Request = request.ToApi(),
+            Acknowledgement = _acknowledgement,
+            GeoLink = _link,
+        };
         return WriteAsync(LogMethods.Trim, message, request, cancellationToken);
     }
 

@@ -15,7 +15,7 @@ public sealed class ReplicationClientOptions
     /// Gets the addresses of some or all nodes: <c>http://host:port</c> or <c>https://host:port</c>. At least one.
     /// </summary>
     /// <remarks>The leader and the other members are discovered through any of them. Watches and reads below
-    /// linearizable go to the first one as long as it is ready: name the nearest first.</remarks>
+    /// linearizable go to the first one until a ready node is measured to be clearly nearer.</remarks>
     public IList<Uri> Endpoints { get; private set; } = [];
 
     /// <summary>Gets or sets whether the client also uses the members and leaders that nodes name. If false, it

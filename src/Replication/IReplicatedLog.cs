@@ -6,11 +6,18 @@ namespace Replication;
 
 /// <summary>A replicated log, embedded or remote. Positions start at 1 and have no gaps. Thread-safe.</summary>
 /// <remarks>These methods return a failed write as a result, which the caller must check; the methods of
-/// <see cref="ReplicatedLogExtensions"/> throw instead. Cancelling a write does not undo it.</remarks>
+/// <see cref="ReplicatedLogExtensions"/> throw instead. Cancelling a write does not undo it. The standby of a
+/// link throws <see cref="Errors.NotPrimaryException"/> for writes and linearizable reads.</remarks>
 public interface IReplicatedLog
 {
     /// <summary>Gets the name of the log.</summary>
     string Name { get; }
+
+    /// <summary>Gets a view whose appends and trims use a durability level, in place of any earlier level or rule.
+    /// </summary>
+    /// <remarks>A write that names an unknown link throws <see cref="ArgumentException"/> and has no effect.</remarks>
+    IReplicatedLog WithDurability(WriteDurability durability) =>
+        throw new NotSupportedException($"{GetType().Name} does not support durability levels.");
 
     /// <summary>Appends a record, which is copied before the call returns.</summary>
     /// <returns>The outcome and, if committed, the record's position.</returns>
@@ -26,6 +33,7 @@ public interface IReplicatedLog
 
     /// <summary>Reads from a position, which may lie beyond the end, and follows new records until cancelled.</summary>
     /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
+    /// <exception cref="KeyValueStoreException">SessionLost: a failback replaced an earlier record.</exception>
     IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default);
 
     /// <summary>Removes all records before a position.</summary>

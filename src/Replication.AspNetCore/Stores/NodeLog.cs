@@ -6,9 +6,11 @@ using Replication.Sessions;
 namespace Replication.Stores;
 
 /// <summary>A log that can be injected before its node has started.</summary>
-internal sealed class NodeLog(ReplicationNode node, string name) : IReplicatedLog
+internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability level = default) : IReplicatedLog
 {
     public string Name => name;
+
+    public IReplicatedLog WithDurability(WriteDurability durability) => new NodeLog(node, name, durability);
 
     public async IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
@@ -33,12 +35,12 @@ internal sealed class NodeLog(ReplicationNode node, string name) : IReplicatedLo
     public async ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
-            .AppendAsync(record, request, cancellationToken).ConfigureAwait(false);
+            .WithDurability(level).AppendAsync(record, request, cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<LogAppendResult> TrimAsync(
         long before, RequestId request, CancellationToken cancellationToken) =>
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
-            .TrimAsync(before, request, cancellationToken).ConfigureAwait(false);
+            .WithDurability(level).TrimAsync(before, request, cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)

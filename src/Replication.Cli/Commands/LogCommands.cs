@@ -3,6 +3,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Kv;
 using Replication.Log;
 
 namespace Replication.Cli.Commands;
@@ -24,13 +25,24 @@ internal static class LogCommands
     private static readonly Option<bool> Follow =
         new("--follow", "-f") { Description = "wait for new records until Ctrl+C", Arity = ArgumentArity.Zero };
 
+    private static readonly Option<WriteDurability> Durability = CommandLine.Option(
+        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
+        WriteDurability.Parse);
+
+    private static readonly Option<ReadConsistency?> Consistency = CommandLine.Option<ReadConsistency?>(
+        "--consistency", "LEVEL", "linearizable (default), lease, bounded:2s or prefix; a standby serves the last two",
+        text => ReadConsistency.Parse(text));
+
     public static Command Create() => new("log", "Append to or read a replicated log.")
     {
         ClientContext.Define(
-            new("append", "Append a record and print its position.") { Name, KeyCommands.Value, KeyCommands.ValueFile },
+            new("append", "Append a record and print its position.")
+            {
+                Name, KeyCommands.Value, KeyCommands.ValueFile, Durability,
+            },
             AppendAsync, hasStore: false),
         ClientContext.Define(
-            new("read", "Print records in order.") { Name, From, Limit, Follow },
+            new("read", "Print records in order.") { Name, From, Limit, Follow, Consistency },
             context => OutputPipe.WhileOpenAsync(stop => ReadAsync(context, stop)), hasStore: false),
     };
 
@@ -38,7 +50,7 @@ internal static class LogCommands
     {
         byte[] value = KeyCommands.ValueOf(context);
         RemoteReplicatedLog log = await OpenAsync(context);
-        LogAppendResult result = await log.AppendAsync(value);
+        LogAppendResult result = await log.WithDurability(context.Arguments.GetValue(Durability)).AppendAsync(value);
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         if (context.IsJson)
         {
@@ -52,11 +64,17 @@ internal static class LogCommands
 
     private static async Task ReadAsync(ClientContext context, CancellationToken stop)
     {
+        ReadConsistency level = (context.Arguments.GetValue(Follow), context.Arguments.GetValue(Consistency)) switch
+        {
+            (false, var given) => given ?? default,
+            (true, null or { Level: ReadLevel.ConsistentPrefix }) => ReadConsistency.ConsistentPrefix,
+            _ => throw new ArgumentException("--follow prints records as a node receives them. Omit --consistency."),
+        };
         RemoteReplicatedLog log = await OpenAsync(context);
-        long from = context.Arguments.GetValue(From) ?? await OldestAsync(log);
+        long from = context.Arguments.GetValue(From) ?? await OldestAsync(log, level);
         IAsyncEnumerable<LogRecord> records = context.Arguments.GetValue(Follow)
             ? log.SubscribeAsync(from, cancellationToken: stop)
-            : log.ReadAsync(from, cancellationToken: stop);
+            : log.ReadAsync(from, level, stop);
         records = context.Arguments.GetValue(Limit) is int limit ? records.Take(limit) : records;
         try
         {
@@ -73,11 +91,11 @@ internal static class LogCommands
         }
     }
 
-    private static async Task<long> OldestAsync(RemoteReplicatedLog log)
+    private static async Task<long> OldestAsync(RemoteReplicatedLog log, ReadConsistency level)
     {
         try
         {
-            await log.ReadAsync(1).AnyAsync();
+            await log.ReadAsync(1, level).AnyAsync();
             return 1;
         }
         catch (LogTrimmedException e)

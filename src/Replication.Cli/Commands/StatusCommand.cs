@@ -1,6 +1,8 @@
 using System.CommandLine;
+using System.Text.Json;
 using Replication.Cli.Output;
 using Replication.Errors;
+using Replication.Groups;
 using Replication.Grpc;
 using Replication.Raft.Primitives;
 
@@ -31,6 +33,7 @@ internal static class StatusCommand
             Terminal.WriteTable(
                 ["Node", "Address", "Store", "Role", "Term", "Commit", "Applied"],
                 nodes.SelectMany(node => GroupsOf(node).DefaultIfEmpty().Select(group => Row(node, group))));
+            WriteRegionLosses(nodes.SelectMany(GroupsOf));
         }
 
         string[] problems =
@@ -94,6 +97,37 @@ internal static class StatusCommand
         $"{group?.Term}", $"{group?.CommitIndex}", $"{group?.AppliedIndex}",
     ];
 
+    private static void WriteRegionLosses(IEnumerable<RemoteGroupStatus> groups)
+    {
+        // The leader's membership is the newest, and its commit rule applies.
+        string[][] rows =
+        [
+            .. groups.GroupBy(group => group.Group).SelectMany(
+                views => views.MaxBy(view => (view.Term, view.Role == RaftRole.Leader, view.CommitIndex))!.RegionLosses,
+                (views, loss) => Row(views.Key, loss)),
+        ];
+        if (rows.Length > 0)
+        {
+            Console.WriteLine();
+            Terminal.WriteTable(["Store", "Lost region", "Survives", "Committed writes"], rows);
+        }
+    }
+
+    private static string[] Row(string group, RegionLoss loss) =>
+    [
+        group, loss.Region.Length > 0 ? loss.Region : "(none)",
+        loss.Outcome switch
+        {
+            RegionLossOutcome.Survives => "yes",
+            RegionLossOutcome.SurvivesIfCaughtUp => "yes, if caught up",
+            RegionLossOutcome.CommitRuleUnmet => "no: commit rule unmet",
+            RegionLossOutcome.NoMajority => "no: majority lost",
+            _ => "unknown",
+        },
+        !loss.MayLoseWrites ? "kept"
+            : loss.Outcome == RegionLossOutcome.SurvivesIfCaughtUp ? "kept, if caught up" : "may be lost",
+    ];
+
     private static void WriteJson(Response node, IEnumerable<RemoteGroupStatus> groups) => ReportLine.Write(new
     {
         node = node.Id.Value,
@@ -109,6 +143,12 @@ internal static class StatusCommand
             commitIndex = group.CommitIndex,
             appliedIndex = group.AppliedIndex,
             logBytes = group.LogBytes,
+            regionLosses = group.RegionLosses.Select(loss => new
+            {
+                region = loss.Region,
+                outcome = JsonNamingPolicy.CamelCase.ConvertName($"{loss.Outcome}"),
+                mayLoseWrites = loss.MayLoseWrites,
+            }),
         }),
     });
 

@@ -141,6 +141,15 @@ internal static class ApiConversions
         DurableIndex = status.Raft.DurableIndex.Value,
         CompactedIndex = status.Raft.CompactedIndex.Value,
         LogBytes = status.LogBytes,
+        RegionLosses =
+        {
+            status.GetRegionLosses().Select(loss => new RegionLossStatus
+            {
+                Region = loss.Region,
+                Outcome = (RegionLossStatus.Types.Outcome)loss.Outcome,
+                MayLoseWrites = loss.MayLoseWrites,
+            }),
+        },
     };
 
     private static bool IsEmpty(in KeyValueOperationResult result) =>

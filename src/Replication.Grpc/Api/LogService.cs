@@ -3,6 +3,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Log.Links;
 
 namespace Replication.Grpc.Api;
 
@@ -13,21 +14,20 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     private static readonly TimeSpan QuorumCheckInterval = TimeSpan.FromSeconds(2);
 
     public override Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context) => WriteAsync(
-        request.Group, request.Request, request.Acknowledgement,
+        request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
         log => log.CheckRecord(request.Value.Memory),
         log => log.AppendAsync(request.Value.Memory, request.Request.ToStore(), context.ShortWorkToken()));
 
     public override Task<LogWriteResponse> Trim(LogTrimRequest request, ServerCallContext context) => WriteAsync(
-        request.Group, request.Request, request.Acknowledgement,
+        request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
         _ => CheckPosition(request.Before),
         log => log.TrimAsync(request.Before, request.Request.ToStore(), context.ShortWorkToken()));
 
     public override Task<LogReadResponse> Read(LogReadRequest request, ServerCallContext context)
     {
         double maxWaitMs = Math.Clamp((context.Deadline - DateTime.UtcNow).TotalMilliseconds / 2, 0, MaxWaitMs);
-        return ReadAsync(
-            Find(request.Group), request.From, calls.ConsistencyOf(request.Level, request.Group),
-            TimeSpan.FromMilliseconds(Math.Min(request.WaitMs, maxWaitMs)), context.WorkToken());
+        TimeSpan wait = TimeSpan.FromMilliseconds(Math.Min(request.WaitMs, maxWaitMs));
+        return ReadAsync(Find(request.Group), request, wait, context.WorkToken());
     }
 
     public override async Task Subscribe(
@@ -35,14 +35,21 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     {
         ReplicatedLog log = Find(request.Group);
         CancellationToken token = context.WorkToken();
-        (long from, bool isIdle) = (request.From, false);
+        LogReadRequest next = new()
+        {
+            From = request.From,
+            Cursor = request.Cursor,
+            Level = V1.ReadLevel.ConsistentPrefix,
+            WaitMs = (uint)QuorumCheckInterval.TotalMilliseconds,
+        };
         while (true)
         {
-            // An idle log and a partitioned node look alike, but a linearizable read fails on the latter.
-            ReadConsistency level = isIdle ? ReadConsistency.Linearizable : ReadConsistency.ConsistentPrefix;
-            LogReadResponse page = await ReadAsync(log, from, level, QuorumCheckInterval, token).ConfigureAwait(false);
-            (from, isIdle) = (from + page.Records.Count, page.Records.Count == 0);
-            if (!isIdle)
+            LogReadResponse page = await ReadAsync(log, next, QuorumCheckInterval, token).ConfigureAwait(false);
+            (next.From, next.Cursor) = (next.From + page.Records.Count, page.Cursor);
+
+            // An idle log and a partitioned node look alike, but the latter cannot catch up with its cluster.
+            next.WithinCluster = page.Records.Count == 0;
+            if (page.Records.Count > 0)
             {
                 await responseStream.WriteAsync(page, token).ConfigureAwait(false);
             }
@@ -68,30 +75,63 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     private ReplicatedLog Find(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
         calls.Find(group, "replicated log", outcome, host => host.FindLog(group));
 
+    private ReadConsistency Validate(string group, LogReadRequest request)
+    {
+        ReadConsistency level = calls.ConsistencyOf(request.Level, group);
+        calls.Validate(group, WriteOutcome.Unspecified, () =>
+        {
+            CheckPosition(request.From);
+            level = request.HasMaxStalenessMs
+                ? ReadConversions.ConsistencyOf(
+                    V1.ReadLevel.BoundedStaleness, new() { MaxStalenessMs = request.MaxStalenessMs })
+                : request.WithinCluster ? ReadConsistency.ConsistentPrefix : level;
+        });
+        return level;
+    }
+
     private Task<LogReadResponse> ReadAsync(
-        ReplicatedLog log, long from, ReadConsistency consistency, TimeSpan wait, CancellationToken token) =>
+        ReplicatedLog log, LogReadRequest request, TimeSpan wait, CancellationToken token) =>
         calls.RunAsync(log.Name, WriteOutcome.Unspecified, async () =>
         {
-            calls.Validate(log.Name, WriteOutcome.Unspecified, () => CheckPosition(from));
-            long end = await log.GetEndAsync(consistency, token).ConfigureAwait(false);
-            if (from >= end && wait > TimeSpan.Zero)
+            ReadConsistency level = Validate(log.Name, request);
+            LogCursor cursor = request.Cursor is { } at ? new(at.HistoryId, at.Position, new(at.Timestamp)) : default;
+            if (request.WithinCluster || !log.Barrier.Knows(cursor))
             {
-                end = await log.WaitForRecordAsync(from, wait, time, token).ConfigureAwait(false);
+                await log.Barrier.CatchUpAsync(mayUseLease: false, token).ConfigureAwait(false);
+            }
+
+            // A reader that waits for records also waits for a standby's first copy.
+            long end = await log.GetEndAsync(level, needsData: request.WaitMs == 0, token).ConfigureAwait(false);
+            if (request.From >= end && wait > TimeSpan.Zero)
+            {
+                end = await log.WaitForRecordAsync(request.From, wait, time, token).ConfigureAwait(false);
             }
 
             List<LogRecord> page = [];
-            log.ReadPage(from, end, page);
-            return new LogReadResponse { Records = { page.Select(ItemOf) }, End = end };
+            var (history, position, timestamp) = log.ReadPage(request.From, end, page, cursor);
+            return new LogReadResponse
+            {
+                Records = { page.Select(ItemOf) },
+                End = end,
+                Cursor = new() { HistoryId = history, Position = position, Timestamp = timestamp.Value },
+            };
         });
 
     private async Task<LogWriteResponse> WriteAsync(
-        string group, RequestId? request, CopyRule? acknowledgement, Action<ReplicatedLog> check,
-        Func<ReplicatedLog, ValueTask<LogAppendResult>> write)
+        string group, RequestId? request, CopyRule? acknowledgement, string link, ServerCallContext context,
+        Action<ReplicatedLog> check, Func<ReplicatedLog, ValueTask<LogAppendResult>> write)
     {
         ReplicatedLog log = Find(group, WriteOutcome.Rejected);
         if (calls.ValidateWrite(group, request, acknowledgement, () => check(log)) is { } rule)
         {
             log = log.WithAcknowledgement(rule);
+        }
+
+        if (link.Length > 0)
+        {
+            DurabilityLevel level = new() { GeoLink = link, Copies = acknowledgement };
+            calls.Validate(group, WriteOutcome.Rejected, () => log = log.WithDurability(level.ToStore()));
+            await calls.RequireLinkAsync(group, link, context.ShortWorkToken()).ConfigureAwait(false);
         }
 
         LogAppendResult result =

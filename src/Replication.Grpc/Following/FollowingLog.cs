@@ -8,21 +8,25 @@ using Replication.Sessions;
 namespace Replication.Grpc.Following;
 
 /// <summary>A log whose calls go to the primary of two clusters.</summary>
-internal sealed class FollowingLog(string name, PrimaryCaller caller) : IReplicatedLog
+internal sealed class FollowingLog(string name, PrimaryCaller caller, WriteDurability level = default) : IReplicatedLog
 {
     public string Name => name;
+
+    public IReplicatedLog WithDurability(WriteDurability durability) => new FollowingLog(name, caller, durability);
 
     public ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken)
     {
         byte[] copy = record.ToArray();
         return caller.WriteAsync(
-            request, (at, id, end) => at.Log.AppendAsync(copy, id, end), Rejected, cancellationToken);
+            request, (at, id, end) => at.Log.WithDurability(level).AppendAsync(copy, id, end), Rejected,
+            cancellationToken);
     }
 
     public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
         caller.WriteAsync(
-            request, (at, id, end) => at.Log.TrimAsync(before, id, end), Rejected, cancellationToken);
+            request, (at, id, end) => at.Log.WithDurability(level).TrimAsync(before, id, end), Rejected,
+            cancellationToken);
 
     public IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency, CancellationToken cancellationToken)

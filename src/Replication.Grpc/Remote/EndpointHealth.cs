@@ -51,6 +51,8 @@ internal sealed class EndpointHealth(NodeProbe probe, TimeSpan connectTimeout, A
     /// <summary>Gets why the last check failed; null if it did not.</summary>
     public CallException? Failure => _failure;
 
+    public RoundTrips RoundTrips { get; } = new();
+
     /// <summary>Records a response. A busy connection may delay checks, so calls count too.</summary>
     public void Responded() => _responded.Record();
 
@@ -143,8 +145,11 @@ internal sealed class EndpointHealth(NodeProbe probe, TimeSpan connectTimeout, A
 
     private async Task ListMembersAsync()
     {
+        // The node answers this call by itself, whereas readiness includes a round trip to its leader.
+        long start = time.GetTimestamp();
         if (await probe.TryListMembersAsync().ConfigureAwait(false) is { } members)
         {
+            RoundTrips.Add(time.GetElapsedTime(start));
             Responded();
             MembersListed?.Invoke(members);
         }

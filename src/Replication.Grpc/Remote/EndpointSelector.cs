@@ -6,7 +6,6 @@ internal sealed class EndpointSelector : IDisposable
 {
     private readonly EndpointSet _endpoints;
     private readonly TimeProvider _time;
-    private readonly Endpoint _nearest;
     private readonly ITimer _timer;
     private volatile Endpoint _preferred;
     private bool _isMonitoring;
@@ -14,21 +13,24 @@ internal sealed class EndpointSelector : IDisposable
     public EndpointSelector(EndpointSet endpoints, TimeProvider time)
     {
         (_endpoints, _time) = (endpoints, time);
-        _preferred = _nearest = endpoints.All[0];
+        _preferred = endpoints.All[0];
+        Nearest = new NearestEndpoint(endpoints, time);
         _timer = time.CreateTimer(_ => CheckNodes(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
+    public NearestEndpoint Nearest { get; }
+
     /// <summary>Gets the usual node if it is known to be ready; otherwise use <see cref="ChooseAsync"/>.</summary>
-    /// <param name="isLocal">Whether the first configured node is wanted rather than the leader.</param>
+    /// <param name="isLocal">Whether the nearest node is wanted rather than the leader.</param>
     public Endpoint? TryChoose(bool isLocal)
     {
         if (isLocal)
         {
-            // Keeps it under observation, so that reads return to it when it recovers.
-            _nearest.Used.Record();
+            Nearest.Use();
         }
 
-        Endpoint usual = isLocal && !_nearest.Health.IsSuspect && !_nearest.IsAvoided ? _nearest : _preferred;
+        Endpoint usual =
+            isLocal && Nearest.Current is { Health.IsSuspect: false, IsAvoided: false } near ? near : _preferred;
         return usual.IsEligible ? usual : null;
     }
 
@@ -59,7 +61,7 @@ internal sealed class EndpointSelector : IDisposable
             chosen = await FindBestAsync(isLocal, excluded, wait.Token).ConfigureAwait(false);
         }
 
-        if (chosen is not null && !(isLocal && chosen == _nearest))
+        if (chosen is not null && !(isLocal && chosen == Nearest.Current))
         {
             Interlocked.CompareExchange(ref _preferred, chosen, before);
         }
@@ -143,7 +145,7 @@ internal sealed class EndpointSelector : IDisposable
     {
         Endpoint[] all = _endpoints.All;
         int start = Math.Max(Array.IndexOf(all, _preferred), 0);
-        Endpoint[] ordered = [isLocal ? _nearest : all[start], .. all[start..], .. all[..start]];
+        Endpoint[] ordered = [isLocal ? Nearest.Current : all[start], .. all[start..], .. all[..start]];
         return [.. ordered.Except(excluded)];
     }
 
@@ -158,6 +160,8 @@ internal sealed class EndpointSelector : IDisposable
             Interlocked.CompareExchange(ref _preferred, ready, preferred);
         }
 
+        Nearest.Update();
+        bool checksAll = ready != preferred || Nearest.IsSearching;
         foreach (Endpoint endpoint in all)
         {
             if (ready is not null && endpoint.Health.IsSilent)
@@ -165,7 +169,7 @@ internal sealed class EndpointSelector : IDisposable
                 endpoint.AbortPipelinedCalls();
             }
 
-            if (endpoint == preferred || endpoint.IsInUse || ready != preferred)
+            if (endpoint == preferred || endpoint.IsInUse || checksAll)
             {
                 _ = endpoint.Health.CheckAsync();
             }

@@ -9,8 +9,7 @@ internal enum CallKind
     /// <summary>Changes nothing, or nothing that matters twice: may always be made again.</summary>
     Read,
 
-    /// <summary>A read that every node answers by itself: the first node that the client was told of is asked first,
-    /// not the leader.</summary>
+    /// <summary>A read that every node answers by itself: the nearest node is asked first, not the leader.</summary>
     LocalRead,
 
     /// <summary>A write without a request id: again only if it surely entered no log.</summary>

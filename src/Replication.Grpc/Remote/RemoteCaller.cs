@@ -41,7 +41,7 @@ internal sealed class RemoteCaller(
         long start = time.GetTimestamp();
         RemoteResult<TResponse> result = default;
         bool isPipelined = method.IsPipelined(request);
-        Route route = new(start, Leader: null, Excluded: []);
+        Route route = new(start, Leader: null, Excluded: [], Tried: []);
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
@@ -79,6 +79,7 @@ internal sealed class RemoteCaller(
                 FailureVerdict verdict = FailureVerdict.Of(e, error, kind);
                 result = Record(result, e, error, verdict);
                 route = Redirect(route, endpoint, error, verdict);
+                route = kind == CallKind.LocalRead ? route with { Tried = [.. route.Tried.Union([endpoint])] } : route;
                 if (!verdict.MayRetry)
                 {
                     return result with { Endpoint = endpoint };
@@ -125,6 +126,11 @@ internal sealed class RemoteCaller(
 
     private ValueTask<Endpoint?> ChooseAsync(in Route route, bool isLocal, CancellationToken cancellationToken)
     {
+        if (route.Tried.Length > 0 && selector.Nearest.After(route.Tried) is { } next)
+        {
+            return new(next);
+        }
+
         if (route.Leader is { Health.IsResponsive: true } && time.GetElapsedTime(route.Start) >= TrustHintsAfter)
         {
             return new(route.Leader);
@@ -219,5 +225,6 @@ internal sealed class RemoteCaller(
     /// <param name="Start">When the call began.</param>
     /// <param name="Leader">Another node that the last failure named as the leader.</param>
     /// <param name="Excluded">The nodes that do not host the call's group, or have no room for its watch.</param>
-    private readonly record struct Route(long Start, Endpoint? Leader, Endpoint[] Excluded);
+    /// <param name="Tried">The nodes at which a local read has failed.</param>
+    private readonly record struct Route(long Start, Endpoint? Leader, Endpoint[] Excluded, Endpoint[] Tried);
 }

@@ -18,20 +18,24 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
         long from, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long? end = null;
+        LogReadRequest request = RequestOf(from, consistency);
         do
         {
-            RemoteResult<LogReadResponse> result =
-                await CallAsync(from, consistency, 0, cancellationToken).ConfigureAwait(false);
-            LogReadResponse page = result.Response ?? throw FailureOf(result, from, cancellationToken);
+            CallKind kind = request.WithinCluster ? CallKind.Read : CallKinds.Of(consistency);
+            var result = await caller.CallAsync(LogMethods.Read, request, kind, cancellationToken)
+                .ConfigureAwait(false);
+            LogReadResponse page = result.Response ?? throw FailureOf(result, request.From, cancellationToken);
             end ??= page.End;
-            if (page.Records.Count == 0 && from < end)
+            request = After(request, page);
+            if (page.Records.Count == 0 && request.From < end)
             {
-                // The read has moved to a node that lags. A linearizable read waits for it to catch up.
-                consistency = consistency != ReadConsistency.Linearizable
-                    ? ReadConsistency.Linearizable
+                // The read has moved to a node that lags, and waits for it to catch up.
+                request.Level = !request.WithinCluster && consistency != ReadConsistency.Linearizable
+                    ? Api.V1.ReadLevel.Linearizable
                     : throw new ReplicationException(
                         $"The end of log '{name}' moved back from {end} to {page.End} during the read. Check that "
-                        + "all endpoints belong to one cluster.");
+                        + "all endpoints belong to one cluster, and whether it has failed back.");
+                request.WithinCluster = true;
             }
 
             foreach (LogItem item in page.Records.TakeWhile(item => item.Position < end))
@@ -39,35 +43,40 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
                 cancellationToken.ThrowIfCancellationRequested();
                 yield return RecordOf(item);
             }
-
-            from += page.Records.Count;
         }
-        while (from < end);
+        while (request.From < end);
     }
 
     public async IAsyncEnumerable<LogRecord> SubscribeAsync(
         long from, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        LogReadRequest request = RequestOf(from, ReadConsistency.ConsistentPrefix);
+
         // The first call fails like any read, so that a wrong address does not look like an idle log.
         for (bool isFirst = true; ; isFirst = false)
         {
-            RemoteResult<LogReadResponse> result = await CallAsync(
-                from, ReadConsistency.ConsistentPrefix, isFirst ? 0 : PollMs, cancellationToken).ConfigureAwait(false);
+            // Without any wait, a standby would refuse the call until it has its first copy.
+            request.WaitMs = isFirst ? 1 : PollMs;
+            var result = await caller.CallAsync(LogMethods.Read, request, CallKind.LocalRead, cancellationToken)
+                .ConfigureAwait(false);
             if (!isFirst && IsOutage(result))
             {
                 continue;
             }
 
-            LogReadResponse page = result.Response ?? throw FailureOf(result, from, cancellationToken);
+            LogReadResponse page = result.Response ?? throw FailureOf(result, request.From, cancellationToken);
             foreach (LogItem item in page.Records)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 yield return RecordOf(item);
             }
 
-            from += page.Records.Count;
+            request = After(request, page);
         }
     }
+
+    private static LogReadRequest After(LogReadRequest request, LogReadResponse page) =>
+        new(request) { From = request.From + page.Records.Count, Cursor = page.Cursor };
 
     private static LogRecord RecordOf(LogItem item) =>
         new() { Position = item.Position, Timestamp = new(item.Timestamp), Value = item.Value.Memory };
@@ -77,12 +86,15 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
         result is { IsCancelled: false, Failure: { } failure, Error: not { Reason: RejectReason.UnknownGroup } }
         && !caller.IsDisposed && FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
 
-    private Task<RemoteResult<LogReadResponse>> CallAsync(
-        long from, ReadConsistency consistency, uint waitMs, CancellationToken cancellationToken)
+    private LogReadRequest RequestOf(long from, ReadConsistency level)
     {
-        LogReadRequest request =
-            new() { Group = name, From = from, Level = Api.ReadConversions.BasicLevelOf(consistency), WaitMs = waitMs };
-        return caller.CallAsync(LogMethods.Read, request, CallKinds.Of(consistency), cancellationToken);
+        LogReadRequest request = new() { Group = name, From = from, Level = Api.ReadConversions.BasicLevelOf(level) };
+        if (level.Level == Kv.ReadLevel.BoundedStaleness)
+        {
+            request.MaxStalenessMs = level.MaxStaleness.TotalMilliseconds;
+        }
+
+        return request;
     }
 
     private Exception FailureOf(in RemoteResult<LogReadResponse> result, long from, CancellationToken token) =>

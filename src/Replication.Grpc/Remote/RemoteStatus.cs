@@ -44,5 +44,10 @@ internal static class RemoteStatus
         CommitIndex = group.CommitIndex,
         AppliedIndex = group.Applied?.Index ?? 0,
         LogBytes = group.LogBytes,
+        RegionLosses = [.. group.RegionLosses.Select(LossOf)],
     };
+
+    private static Groups.RegionLoss LossOf(RegionLossStatus loss) => new(
+        loss.Region, Enum.IsDefined(loss.Outcome) ? (Groups.RegionLossOutcome)loss.Outcome : default,
+        loss.MayLoseWrites);
 }

@@ -1,6 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 
 namespace Replication.Groups;
 
@@ -27,4 +28,10 @@ public sealed record GroupStatus
 
     /// <summary>Gets the bytes of payload in the retained log.</summary>
     public required long LogBytes { get; init; }
+
+    internal CopyRule CommitRule { get; init; } = CopyRule.Majority;
+
+    /// <summary>Tells which region losses the group survives, by this node's membership and commit rule.</summary>
+    /// <returns>One entry per region; none if no member names a region.</returns>
+    public IReadOnlyList<RegionLoss> GetRegionLosses() => RegionLoss.Evaluate(Raft.Membership, CommitRule);
 }

@@ -70,7 +70,7 @@ internal sealed partial class ReplicaGroup : IDisposable
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
         _forwards = new ForwardedProposals(settings.BootId);
         _acknowledgements = new(_core, proposal => _guard?.MayAcknowledge(proposal.LentPayload, turn.Now) != false);
-        _board = new StatusBoard(Name);
+        _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule };
         SnapshotSettings snapshots = settings.Snapshots;
         _sender = new SnapshotSender(this, turn, origin.Files, origin.SnapshotDirectory, snapshots);
         _receiver = new SnapshotReceiver(

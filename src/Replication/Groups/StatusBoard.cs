@@ -1,6 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 
 namespace Replication.Groups;
 
@@ -19,6 +20,8 @@ internal sealed class StatusBoard
     {
         _name = name;
     }
+
+    public required CopyRule CommitRule { get; init; }
 
     /// <summary>Writes a status; called by the owner only.</summary>
     /// <param name="fields">What changed.</param>
@@ -56,6 +59,7 @@ internal sealed class StatusBoard
                 return new GroupStatus
                 {
                     Name = _name,
+                    CommitRule = CommitRule,
                     Raft = fields.Raft,
                     Peers = new ArraySegment<PeerStatus>(peers, 0, fields.PeerCount),
                     AppliedId = fields.AppliedId,

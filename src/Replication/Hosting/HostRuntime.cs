@@ -418,7 +418,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         StartsAt = _clock.Now,
         Config = _parts.Config(group.Record, _seed, _bootId),
         Machine = group.Machine,
-        Duties = group.Duties,
+        Duties = (IGroupDuties?)group.Duties ?? group.LogDuties,
         Guard = group.Guard,
         MachineQueue = _workers.CreateQueue(),
         IsUserCode = group.IsUserCode,

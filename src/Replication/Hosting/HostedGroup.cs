@@ -4,7 +4,9 @@ using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Duties;
 using Replication.Log;
+using Replication.Log.Links;
 using Replication.Log.Machine;
+using Replication.Log.Shell;
 using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -35,6 +37,9 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets the background work of a store.</summary>
     public StoreDuties? Duties { get; init; }
 
+    /// <summary>Gets the background work of a log.</summary>
+    public LogDuties? LogDuties { get; init; }
+
     /// <summary>Gets the machine of a replicated log, below its client sessions.</summary>
     public LogStateMachine? LogMachine { get; init; }
 
@@ -53,7 +58,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets the links of a running group that can have any.</summary>
     public LinkedGroup? Links { get; private set; }
 
-    public IWriteGuard? Guard => Duties?.Machine.Guard;
+    public IWriteGuard? Guard => Duties?.Machine.Guard ?? LogMachine?.Guard;
 
     /// <summary>Gets the log, if it is one and runs.</summary>
     public ReplicatedLog? Log { get; private set; }
@@ -74,7 +79,11 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         _client = client;
         if (LogMachine is not null)
         {
-            Log = new ReplicatedLog(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout);
+            Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }
+                ? new(new LinkedReplica(client, engine, new LogLinkData(Name), guard, links.NewEnvironment()),
+                    links.Stopping)
+                : null;
+            Log = new ReplicatedLog(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links);
         }
         else if (Engine is not null)
         {

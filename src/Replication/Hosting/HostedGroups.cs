@@ -121,7 +121,12 @@ internal sealed class HostedGroups : IDisposable
         }
 
         LogStateMachine log = new(engine, _definition.Directory.Files);
-        return new HostedGroup(record, new SessionedStateMachine(log)) { Engine = engine, LogMachine = log };
+        return new HostedGroup(record, new SessionedStateMachine(log))
+        {
+            Engine = engine,
+            LogMachine = log,
+            LogDuties = new(log, () => _definition.Directory.Incarnation, Random.Shared.NextInt64()),
+        };
     }
 
     /// <summary>Makes a state machine of the user's for a group that is no part of the definition.</summary>

@@ -1,8 +1,11 @@
 using System.Runtime.CompilerServices;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Kv;
+using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Log.Shell;
 using Replication.Primitives;
@@ -25,7 +28,8 @@ public sealed class ReplicatedLog : IReplicatedLog
     private readonly int _recordBytesMax;
     private readonly TimeSpan _sessionTimeout;
     private readonly CompletionReader<LogAppendResult> _resultOf;
-    private CopyRule? _acknowledgement;
+    private readonly LinkedGroup? _links;
+    private WriteDurability _durability;
 
     /// <summary>Opens the awaitable face of a log.</summary>
     /// <param name="group">Its group.</param>
@@ -33,7 +37,10 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <see cref="LogStateMachine.Published"/> is taken.</param>
     /// <param name="recordBytesMax">The largest record that this node lets through.</param>
     /// <param name="sessionTimeout">The timeout of sessions that are opened without one.</param>
-    internal ReplicatedLog(GroupClient group, LogStateMachine machine, int recordBytesMax, TimeSpan sessionTimeout)
+    /// <param name="links">Its links; null if it cannot have any.</param>
+    internal ReplicatedLog(
+        GroupClient group, LogStateMachine machine, int recordBytesMax, TimeSpan sessionTimeout,
+        LinkedGroup? links = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(recordBytesMax);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogCommandCodec.RecordBytesMax);
@@ -42,11 +49,16 @@ public sealed class ReplicatedLog : IReplicatedLog
         _recordBytesMax = recordBytesMax;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
         _resultOf = ResultOf;
+        _links = links;
+        Barrier = new LogReadBarrier(group, machine, links);
         machine.Published = _published.Raise;
+        machine.Published += links is null ? null : links.Published;
     }
 
     /// <summary>Gets the name of the group.</summary>
     public string Name => _group.Name;
+
+    internal LogReadBarrier Barrier { get; }
 
     /// <summary>Gets this log with another moment at which its writes are acknowledged: when the entry is, besides on a
     /// majority, wherever a rule asks for.</summary>
@@ -58,10 +70,20 @@ public sealed class ReplicatedLog : IReplicatedLog
     public ReplicatedLog WithAcknowledgement(CopyRule rule)
     {
         ArgumentNullException.ThrowIfNull(rule);
+        return WithDurability(new WriteDurability(rule));
+    }
+
+    /// <inheritdoc cref="IReplicatedLog.WithDurability"/>
+    public ReplicatedLog WithDurability(WriteDurability durability)
+    {
         ReplicatedLog other = (ReplicatedLog)MemberwiseClone();
-        other._acknowledgement = rule;
+        other._durability = durability.Link is null || _links is not null
+            ? durability
+            : throw new ArgumentException($"Log '{Name}' has no links: they need the built-in engine.");
         return other;
     }
+
+    IReplicatedLog IReplicatedLog.WithDurability(WriteDurability durability) => WithDurability(durability);
 
     /// <summary>Appends a record.</summary>
     /// <param name="record">Its bytes, 1 to the largest value of a store; copied before the call returns.</param>
@@ -76,7 +98,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload =
             LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
-        return _group.ProposeAsync(payload, _acknowledgement, _resultOf, cancellationToken);
+        return WriteAsync(payload, cancellationToken);
     }
 
     /// <summary>Reads records in order without gaps, up to the end of the log as it is when the read begins.</summary>
@@ -119,7 +141,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload = LogCommandCodec.TrimPayload(envelope, before, _buffer ??= new ExactBufferWriter());
-        return _group.ProposeAsync(payload, _acknowledgement, _resultOf, cancellationToken);
+        return WriteAsync(payload, cancellationToken);
     }
 
     /// <summary>Opens a client session, with whose request ids an append can be retried and is executed once (thesis
@@ -158,15 +180,13 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     /// <summary>Gets the position after the last record, once this node meets a consistency level.</summary>
-    internal async ValueTask<long> GetEndAsync(ReadConsistency consistency, CancellationToken cancellationToken)
+    internal async ValueTask<long> GetEndAsync(
+        ReadConsistency consistency, bool needsData, CancellationToken cancellationToken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        _group.ThrowIfUnreadable();
-        if (consistency.NeedsQuorumOutsideStore())
+        await Barrier.MeetAsync(consistency, cancellationToken).ConfigureAwait(false);
+        if (needsData)
         {
-            await _group.ReadIndexForManyAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
-                .ConfigureAwait(false);
-            await _group.LeaveStepAsync();
+            Barrier.RequireData();
         }
 
         _group.ThrowIfStopped();
@@ -182,7 +202,8 @@ public sealed class ReplicatedLog : IReplicatedLog
         while (true)
         {
             Task published = _published.Next();
-            long end = await GetEndAsync(ReadConsistency.ConsistentPrefix, cancellationToken).ConfigureAwait(false);
+            long end = await GetEndAsync(ReadConsistency.ConsistentPrefix, needsData: false, cancellationToken)
+                .ConfigureAwait(false);
             if (position < end || wait.IsCancellationRequested)
             {
                 return end;
@@ -197,11 +218,11 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     /// <inheritdoc cref="LogPages.Read"/>
-    internal void ReadPage(long from, long end, List<LogRecord> page)
+    internal LogCursor ReadPage(long from, long end, List<LogRecord> page, LogCursor cursor)
     {
         try
         {
-            _pages.Read(from, end, page);
+            return _pages.Read(from, end, page, cursor);
         }
         catch (ObjectDisposedException)
         {
@@ -219,11 +240,17 @@ public sealed class ReplicatedLog : IReplicatedLog
     private async IAsyncEnumerable<LogRecord> ReadPagesAsync(
         long from, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        long end = await GetEndAsync(consistency, cancellationToken).ConfigureAwait(false);
+        long end = await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
         var page = new List<LogRecord>();
+        LogCursor cursor = default;
         do
         {
-            ReadPage(from, end, page);
+            cursor = ReadPage(from, end, page, cursor);
+            if (page.Count == 0 && from < end)
+            {
+                throw _pages.Replaced(from);
+            }
+
             foreach (LogRecord record in page)
             {
                 cancellationToken.ThrowIfCancellationRequested();
@@ -240,11 +267,11 @@ public sealed class ReplicatedLog : IReplicatedLog
     {
         _group.ThrowIfUnreadable();
         var page = new List<LogRecord>();
-        while (true)
+        for (LogCursor cursor = default; ;)
         {
             cancellationToken.ThrowIfCancellationRequested();
             Task published = _published.Next();
-            ReadPage(from, long.MaxValue, page);
+            cursor = ReadPage(from, long.MaxValue, page, cursor);
             foreach (LogRecord record in page)
             {
                 cancellationToken.ThrowIfCancellationRequested();
@@ -259,6 +286,28 @@ public sealed class ReplicatedLog : IReplicatedLog
         }
     }
 
+    private ValueTask<LogAppendResult> WriteAsync(byte[] payload, CancellationToken cancellationToken) =>
+        _durability.Link is { } link
+            ? WriteGeoAckedAsync(payload, link, cancellationToken)
+            : _group.ProposeAsync(payload, _durability.Rule, _resultOf, cancellationToken);
+
+    private async ValueTask<LogAppendResult> WriteGeoAckedAsync(
+        byte[] payload, string name, CancellationToken cancellationToken)
+    {
+        Link link = await _links!.FindAsync(name, cancellationToken).ConfigureAwait(false);
+        (LogAppendResult result, StorePosition? position) =
+            await _group.ProposeAsync<(LogAppendResult, StorePosition?)>(payload, null, Read, cancellationToken)
+                .ConfigureAwait(false);
+        return position is not { } at || await _links.ConfirmAsync(link, at, cancellationToken).ConfigureAwait(false)
+            ? result
+            : result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 };
+
+        (LogAppendResult, StorePosition?) Read(in ProposalCompletion completion) =>
+            ResultOf(completion) is var local && local.Outcome == WriteOutcome.Committed
+                ? (local, LogCommandCodec.ReadLinkPosition(CommandResult.Read(completion)))
+                : (local, null);
+    }
+
     private LogAppendResult ResultOf(in ProposalCompletion completion)
     {
         var undone = new LogAppendResult
@@ -270,7 +319,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         };
         if (completion.Outcome != WriteOutcome.Committed)
         {
-            return undone;
+            return completion.Reason == RejectReason.NotPrimary ? throw _links!.Refusal() : undone;
         }
 
         CommandResult result = CommandResult.Read(completion);
@@ -279,9 +328,12 @@ public sealed class ReplicatedLog : IReplicatedLog
             return undone with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
         }
 
-        return LogCommandCodec.ReadResult(result.Body, out long position) == LogStatus.Done
-            ? undone with { Id = result.Id, DataCopies = completion.DataCopies, Position = position }
-            : throw new ReplicationException(
-                $"Log '{Name}' could not read the command of entry {completion.Id} and did not execute it.");
+        return LogCommandCodec.ReadResult(result.Body, out long position) switch
+        {
+            LogStatus.Done => undone with { Id = result.Id, DataCopies = completion.DataCopies, Position = position },
+            LogStatus.NotPrimary => throw _links!.Refusal(),
+            _ => throw new ReplicationException(
+                $"Log '{Name}' could not read the command of entry {completion.Id} and did not execute it."),
+        };
     }
 }

@@ -29,7 +29,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Storage"] = [.. Leaves, "Replication.Sessions", "Replication.StateMachines"],
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
-        ["Replication.Backup"] = [.. Groups, "Replication.Kv", "Replication.Geo"],
+        ["Replication.Backup"] = [.. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo"],
         ["Replication.Kv"] =
         [
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",
@@ -40,7 +40,11 @@ public sealed partial class FolderLayerTests
         ["Replication.Geo"] = [.. Groups, "Replication.Kv"],
         ["Replication.Coordination"] = ["Replication"],
         ["Replication.Log"] =
-            [.. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel"],
+        [
+            .. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel",
+            "Replication.Geo", "Replication.Kv.WriteDurability", "Replication.Kv.StorePosition",
+            "Replication.Kv.StoreError", "Replication.Kv.KeyValueStoreException", "Replication.Kv.History.HistoryIds",
+        ],
         ["Replication.Hosting"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",

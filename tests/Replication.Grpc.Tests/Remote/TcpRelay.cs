@@ -23,6 +23,9 @@ internal sealed class TcpRelay : IAsyncDisposable
 
     public Uri Address { get; }
 
+    /// <summary>Gets how long each chunk is held back, in either direction.</summary>
+    public TimeSpan Delay { get; init; }
+
     public bool IsFrozen { get; set; }
 
     public long ForwardedBytes => Interlocked.Read(ref _bytes);
@@ -63,6 +66,7 @@ internal sealed class TcpRelay : IAsyncDisposable
         Memory<byte> buffer = new byte[64 << 10];
         while (await from.ReceiveAsync(buffer, _stop.Token) is var count and > 0)
         {
+            await Task.Delay(Delay, _stop.Token);
             if (!IsFrozen)
             {
                 Interlocked.Add(ref _bytes, count);

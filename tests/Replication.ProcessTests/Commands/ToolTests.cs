@@ -38,8 +38,8 @@ public sealed class ToolTests : ToolTestBase
     {
         Assert.Equal("1\n", await SucceedAsync("log", "append", "events", "a\n"));
         Task<string> followed = SucceedAsync("log", "read", "--follow", "events", "--limit", "2");
-        Assert.Equal("1\ta\\n\n", await SucceedAsync("log", "read", "events"));
-        Assert.Equal("2\n", await SucceedAsync("log", "append", "events", "read"));
+        Assert.Equal("1\ta\\n\n", await SucceedAsync("log", "read", "events", "--consistency", "bounded:1s"));
+        Assert.Equal("2\n", await SucceedAsync("log", "append", "events", "read", "--durability", "all"));
         Assert.Equal("1\ta\\n\n2\tread\n", await followed);
 
         Process piped = Start("log", "read", "events", "--follow");
@@ -52,6 +52,7 @@ public sealed class ToolTests : ToolTestBase
         JsonNode record = JsonNode.Parse(await SucceedAsync("log", "read", "events", "--json"))!;
         Assert.Equal((2, "read"), ((int)record["position"]!, (string?)record["value"]));
         await FailAsync(11, "Use --from 2", "log", "read", "events", "--from", "1");
+        await FailAsync(2, "no link 'dr'", "log", "append", "events", "a", "--durability", "geo:dr");
         await FailAsync(2, "no replicated log 'kv'", "log", "append", "kv", "a");
     });
 

@@ -176,6 +176,23 @@ public sealed class RestoreTests : BackupTestBase
     }
 
     [Fact]
+    public async Task A_log_restored_from_its_standby_keeps_the_timestamps_in_format_1()
+    {
+        await using Sites sites = new();
+        (Site primary, Site standby) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await primary.AppendManyAsync(3);
+        await standby.FollowLogAsync(primary);
+        await standby.Host.BackupAsync(Location);
+
+        // The second backup is written in format 1.
+        await (await RestoreAsync()).BackupAsync(Location);
+        ReplicaHost host = await RestoreAsync();
+
+        Assert.Equal(await primary.Log().RecordsAsync(), await host.ReplicatedLog(LogSites.Name).RecordsAsync());
+        Assert.Equal(4, await host.ReplicatedLog(LogSites.Name).AppendStringAsync("own"));
+    }
+
+    [Fact]
     public async Task A_restored_node_needs_no_bootstrap_and_refuses_the_old_incarnation()
     {
         InMemoryFileSystem disk = new();

@@ -4,6 +4,7 @@ using Replication.Geo.State;
 using Replication.Groups;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -94,7 +95,8 @@ internal sealed class GroupRestore(
 
         installation.Run(
             id, reader.Timestamp, AttachmentAt(reader.Timestamp),
-            reader.Records().Where(record => record.Space == KeySpace.User || (isStore && IsStoreRow(record))));
+            reader.Records().Where(record => record.Space == KeySpace.User || (isStore && IsStoreRow(record)))
+                .Select(record => isStore ? record : LogKeys.WithoutLinkState(record)));
         installation.Completed();
         return head;
     }

@@ -9,7 +9,7 @@ internal interface ILinkedData
 {
     GroupKind Kind { get; }
 
-    /// <summary>Makes sure that the group has a <see cref="GroupHead"/> on this node.</summary>
+    /// <summary>Makes sure that the group can apply link commands on this node.</summary>
     ValueTask PrepareAsync(CancellationToken cancellationToken);
 
     bool IsEmpty(EngineSnapshot state);

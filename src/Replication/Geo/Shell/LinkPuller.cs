@@ -51,7 +51,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
     private async Task CopyAsync(
         GroupHead head, Link link, PeerState source, CopyPipeline pipeline, CancellationToken cancellationToken)
     {
-        LinkPosition cursor = new(head.Epochs, head.Revision, head.Progress.Closed);
+        LinkPosition cursor = new(head.Epochs, head.Revision, head.Progress.Closed) { FirstKept = head.FirstKept };
         bool hasDiverged = head.HasData && LinkRules.CommonRevision(cursor, source.Position.Epochs) < head.Revision;
         if (!source.Ships)
         {

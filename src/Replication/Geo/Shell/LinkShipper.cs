@@ -37,6 +37,13 @@ internal sealed class LinkShipper(LinkedReplica replica)
     public async IAsyncEnumerable<LinkMessage> StreamChangesAsync(
         Link link, LinkPosition cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        if (replica.Head is { FirstKept: long first } log && first > cursor.FirstKept && first <= cursor.Revision + 1)
+        {
+            // A full standby refuses records, so the trim that makes room travels alone.
+            Require(log, link, cursor);
+            yield return LinkMessage.Reply with { Position = cursor with { FirstKept = first } };
+        }
+
         for (Instant confirmAt = replica.Group.Now + Heartbeat; ;)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -109,7 +116,8 @@ internal sealed class LinkShipper(LinkedReplica replica)
             throw new LinkException(LinkError.WrongState, $"The source no longer ships link '{link.Name}'.");
         }
 
-        if (head.Check(position.Point) != StoreError.None)
+        // A former primary may have trimmed records that its successor keeps.
+        if (head.Check(position.Point) != StoreError.None || position.FirstKept > head.FirstKept)
         {
             throw Gone(position);
         }
@@ -118,5 +126,6 @@ internal sealed class LinkShipper(LinkedReplica replica)
     private LinkException Gone(LinkPosition position) => new(
         LinkError.Compacted,
         $"The source no longer has the history of '{replica.Group.Name}' after revision {position.Revision}. If this "
-        + "repeats, raise MaxHeldHistoryBytes there or speed up the link.");
+        + $"repeats, {(position.FirstKept is null ? "raise MaxHeldHistoryBytes" : "trim later")} there or speed up the "
+        + "link.");
 }

@@ -53,7 +53,7 @@ internal sealed class LinkedReplica(
     public int BatchBytes => engine.MaxRecordBytes / 8;
 
     public static LinkPosition PositionOf(EngineSnapshot state, GroupHead head) =>
-        new(head.Epochs, head.Revision, head.ClockAt(state.Timestamp).Value);
+        new(head.Epochs, head.Revision, head.ClockAt(state.Timestamp).Value) { FirstKept = head.FirstKept };
 
     public long NextRandom() => Interlocked.Add(ref _random, unchecked((long)0x9E3779B97F4A7C15)) & long.MaxValue;
 

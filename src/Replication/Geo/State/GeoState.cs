@@ -79,6 +79,9 @@ internal sealed record SeedProgress(LinkPosition At, byte[]? Next = null);
 /// <summary>A revision, the history that leads to it, and a timestamp through which it has every change.</summary>
 internal sealed record LinkPosition(HistoryEpoch[] Epochs, long Revision, long Closed)
 {
+    /// <summary>Gets the first position that a log keeps; null for a store. Trims take no revision.</summary>
+    public long? FirstKept { get; init; }
+
     [JsonIgnore]
     public StorePosition Point => new(0, Epochs[^1].HistoryId, Revision, new HybridTimestamp(Closed));
 }

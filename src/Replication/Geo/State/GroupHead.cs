@@ -31,6 +31,9 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets whether the group holds a whole state, which a new standby does not.</summary>
     public bool HasData => IsPrimary || Progress.IsSeeded;
 
+    /// <summary>Gets the first position that a log keeps; null for a store.</summary>
+    public virtual long? FirstKept => null;
+
     public virtual int Format => Geo.Version == 0 ? 2 : LinkCommand.Format;
 
     public abstract byte[] Encode();

@@ -2,6 +2,8 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Kv;
+using Replication.Log.Links;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;
@@ -24,6 +26,9 @@ internal enum LogStatus : byte
 
     /// <summary>The command could not be read; nothing was changed.</summary>
     Malformed = 1,
+
+    /// <summary>The cluster is not the primary; nothing was changed.</summary>
+    NotPrimary = 2,
 }
 
 /// <summary>Commands and results of a log: format version and kind, then the record itself, or the position as
@@ -83,8 +88,8 @@ internal static class LogCommandCodec
         if (command[0] != Version)
         {
             throw new NewerFormatException(
-                $"An entry holds a log command of format {command[0]}; this release supports format {Version}. Upgrade "
-                + "this node.");
+                $"An entry holds a log command of format {command[0]} that this node cannot apply. Upgrade "
+                + "this node; a linked log also needs the built-in engine.");
         }
 
         if (command.Length <= HeadBytes)
@@ -102,11 +107,18 @@ internal static class LogCommandCodec
         };
     }
 
-    public static void WriteResult(IBufferWriter<byte> destination, LogStatus status, long position)
+    /// <summary>Writes a result. A linked log adds its history id and its last position.</summary>
+    public static void WriteResult(IBufferWriter<byte> destination, LogStatus status, long position, LogHead? head)
     {
         var writer = new MessagePackWriter(destination);
         writer.Write((byte)status);
         writer.Write(position);
+        if (head is not null)
+        {
+            writer.Write(head.HistoryId);
+            writer.Write(head.Revision);
+        }
+
         writer.Flush();
     }
 
@@ -117,6 +129,16 @@ internal static class LogCommandCodec
         var status = (LogStatus)reader.ReadByte();
         position = reader.ReadInt64();
         return status;
+    }
+
+    /// <summary>Reads what a standby must reach to have a write. Every copy has those from before the first link.
+    /// </summary>
+    public static StorePosition ReadLinkPosition(in CommandResult result)
+    {
+        var reader = new StrictReader(result.Body);
+        reader.ReadByte();
+        reader.ReadInt64();
+        return reader.End ? default : new(0, reader.ReadInt64(), reader.ReadInt64(), result.Timestamp);
     }
 
     private static bool TryReadPosition(ReadOnlySpan<byte> bytes, out long position)

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Replication.Primitives;
 using Replication.Storage.Engine;
 
 namespace Replication.Log.Machine;
@@ -29,6 +30,16 @@ internal static class LogKeys
     }
 
     public static long PositionOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[1..]);
+
+    /// <summary>A record from another cluster keeps its timestamp in the numbers of its key.</summary>
+    public static KeyRevisions CopiedAt(HybridTimestamp timestamp) => new(0, timestamp.Value, 0, 0);
+
+    public static HybridTimestamp TimestampOf(in KeyValueRecord record) =>
+        record.Revisions.IsEmpty ? record.Timestamp : new(record.Revisions.Mod);
+
+    /// <summary>Converts a record to format 1, whose keys have no such numbers.</summary>
+    public static KeyValueRecord WithoutLinkState(in KeyValueRecord record) =>
+        record with { Timestamp = TimestampOf(record), Revisions = default };
 
     /// <summary>Reads the bounds of a log from one state.</summary>
     public static LogBounds ReadBounds(IKeyValueSnapshot snapshot) =>

@@ -2,6 +2,9 @@ using System.Buffers;
 using System.Runtime.InteropServices;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Geo.State;
+using Replication.Log.Links;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
@@ -25,11 +28,14 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     private static readonly byte[] EmptyTrim =
         LogCommandCodec.TrimPayload(CommandEnvelope.ForCommand(default), before: 1, new ExactBufferWriter());
 
+    private static readonly byte[] Upkeep = default(LogUpkeep).ToPayload();
+
     private readonly byte[] _bounds = new byte[LogKeys.BoundsBytes];
     private readonly byte[] _keys = new byte[LogKeys.RecordKeyBytes * (RemovalsPerEntry + 1)];
     private readonly List<KeyValueMutation> _changes = [];
     private readonly KeyValueStateFiles _states;
     private LogBounds _state;
+    private LogHead? _head;
     private byte[] _record = [];
 
     /// <summary>Takes up an engine; owns it from now on.</summary>
@@ -38,12 +44,31 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public LogStateMachine(IKeyValueEngine engine, IFileSystem files)
     {
         Engine = engine;
-        _states = new KeyValueStateFiles(engine, files, KeyValueStateKind.Log);
+        _states = new KeyValueStateFiles(engine, files, KeyValueStateKind.Log)
+        {
+            DecodeMetadata = engine is IRevisionEngine ? LogHead.Decode : null,
+        };
         _state = AppliedBounds();
+        LinkEngine = engine as IRevisionEngine;
+        Guard = LinkEngine is null ? null : new(LinkEngine, command => command.Span is [LogCommandCodec.Version, ..]);
+        if (LinkEngine is { CheckpointMetadata.IsEmpty: false })
+        {
+            _head = LogHead.Decode(LinkEngine.CheckpointMetadata);
+            Publish();
+        }
     }
 
     /// <summary>Gets the engine, for readers.</summary>
     public IKeyValueEngine Engine { get; }
+
+    /// <summary>Gets the engine if it supports links.</summary>
+    public IRevisionEngine? LinkEngine { get; }
+
+    /// <summary>Gets the guard for the group; null if the engine cannot have links.</summary>
+    public PrimaryGuard? Guard { get; }
+
+    /// <summary>Gets the published head; null if the log never had a link. Thread-safe.</summary>
+    public LogHead? PublishedHead => (LogHead?)LinkEngine?.PublishedMetadata;
 
     /// <summary>Gets or sets what to call after each publish, on the applier.</summary>
     public Action? Published { get; set; }
@@ -67,16 +92,24 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public bool HasReclaimableSpace => Engine.HasReclaimableSpace;
 
     /// <inheritdoc/>
-    public PendingCleanup Cleanup =>
-        new(EmptyTrim, (_state.First - _state.FirstStored + RemovalsPerEntry - 1) / RemovalsPerEntry);
+    public PendingCleanup Cleanup => new(
+        _head is null ? EmptyTrim : Upkeep,
+        (_state.First - _state.FirstStored + RemovalsPerEntry - 1) / RemovalsPerEntry);
 
     // What is malformed is answered as such, by every release alike.
     /// <inheritdoc/>
     public bool CanApply(ReadOnlyMemory<byte> command) =>
-        command.IsEmpty || command.Span[0] is 0 or > MessagePackCode.MaxFixInt or LogCommandCodec.Version;
+        command.IsEmpty || command.Span[0] is 0 or > MessagePackCode.MaxFixInt or LogCommandCodec.Version
+        || IsForLinks(command.Span);
 
     /// <inheritdoc/>
-    public bool AddsData(ReadOnlyMemory<byte> command) => command.Span is not [_, (byte)LogCommandKind.Trim, ..];
+    public bool AddsData(ReadOnlyMemory<byte> command) => LinkCommand.IsOne(command.Span)
+        ? LinkCommand.AddsData(command.Span) && LinkCommand.TryRead(command) is { Payload.IsEmpty: false }
+        : command.Span is not [_, (byte)LogCommandKind.Trim, ..] && LogUpkeep.TryRead(command.Span) is null;
+
+    /// <inheritdoc/>
+    public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
+        LinkCommand.IsOne(command.Span) && LinkCommand.MayBlock(command.Span);
 
     /// <inheritdoc/>
     public bool AddsKeys(ReadOnlyMemory<byte> command) => AddsData(command);
@@ -85,10 +118,17 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {
         _changes.Clear();
-        if (!LogCommandCodec.TryRead(command, out LogCommandKind kind, out ReadOnlySpan<byte> record, out long before))
+        if (IsForLinks(command))
+        {
+            ApplyForLinks(context, command.ToArray(), result);
+            return;
+        }
+
+        bool isValid = LogCommandCodec.TryRead(command, out var kind, out ReadOnlySpan<byte> record, out long before);
+        if (!isValid || _head is { IsPrimary: false })
         {
             Engine.Apply(context, []);
-            LogCommandCodec.WriteResult(result, LogStatus.Malformed, 0);
+            LogCommandCodec.WriteResult(result, isValid ? LogStatus.NotPrimary : LogStatus.Malformed, 0, _head);
             return;
         }
 
@@ -97,6 +137,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         {
             position = _state.Next;
             AddRecord(record);
+            _head?.WrittenThrough = context.Timestamp.Value;
         }
         else
         {
@@ -105,23 +146,33 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             _state = _state with { First = position };
         }
 
-        RemoveTrimmed();
-        _state.Write(_bounds);
-        _changes.Add(new KeyValueMutation(LogKeys.Bounds, _bounds, IsDelete: false));
-        Engine.Apply(context, CollectionsMarshal.AsSpan(_changes));
-        LogCommandCodec.WriteResult(result, LogStatus.Done, position);
+        if (_head is null)
+        {
+            Engine.Apply(context, FinishChanges());
+        }
+        else
+        {
+            Engine.Apply(context, []);
+            WriteLinked(_head);
+        }
+
+        LogCommandCodec.WriteResult(result, LogStatus.Done, position, _head);
     }
 
     /// <inheritdoc/>
     public void Publish()
     {
+        ShareHead();
         Engine.Publish();
         Published?.Invoke();
     }
 
     /// <inheritdoc/>
-    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment) =>
-        Engine.CaptureCheckpoint(id, attachment);
+    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment)
+    {
+        ShareHead();
+        return Engine.CaptureCheckpoint(id, attachment);
+    }
 
     /// <inheritdoc/>
     public IBackgroundWork CaptureExport(
@@ -135,12 +186,64 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null) =>
         _states.CaptureInstall(path, check, () =>
         {
+            _head = PublishedHead is { } head ? head with { } : null;
             _state = AppliedBounds();
             Published?.Invoke();
         });
 
     /// <inheritdoc/>
     public void Dispose() => Engine.Dispose();
+
+    private void ShareHead() => LinkEngine?.Metadata = _head is null ? null : _head with { };
+
+    private bool IsForLinks(ReadOnlySpan<byte> command) =>
+        LinkEngine is not null && (LinkCommand.IsOne(command) || LogUpkeep.TryRead(command) is not null);
+
+    private void ApplyForLinks(in ApplyContext context, byte[] command, IBufferWriter<byte> result)
+    {
+        HybridTimestamp previous = LinkEngine!.AppliedTimestamp;
+        Engine.Apply(context, []);
+        if (LogUpkeep.TryRead(command) is { } upkeep)
+        {
+            // A recovered standby still holds a prefix of its source's history.
+            if (_head is { IsPrimary: true } && upkeep.Incarnation > _head.Incarnation)
+            {
+                _head.BeginEpoch(upkeep.Random, previous);
+            }
+
+            _head?.Incarnation = Math.Max(_head.Incarnation, upkeep.Incarnation);
+        }
+        else if ((_head ?? LogHead.TryCreate(LinkCommand.TryRead(command), _state, context.Timestamp)) is { } head)
+        {
+            // A first link that is refused leaves the log in format 1.
+            new LogLinkMachine(LinkEngine, head).Execute(context, command, result);
+            (_head, _state) = (head.Geo.Version > 0 ? head : null, head.Bounds);
+        }
+
+        if (_head is not null)
+        {
+            WriteLinked(_head);
+        }
+    }
+
+    // An engine with metadata takes mutations one by one.
+    private void WriteLinked(LogHead head)
+    {
+        foreach (ref readonly KeyValueMutation change in FinishChanges())
+        {
+            LinkEngine!.Write(KeySpace.User, change, default);
+        }
+
+        head.Bounds = _state;
+    }
+
+    private Span<KeyValueMutation> FinishChanges()
+    {
+        RemoveTrimmed();
+        _state.Write(_bounds);
+        _changes.Add(new KeyValueMutation(LogKeys.Bounds, _bounds, IsDelete: false));
+        return CollectionsMarshal.AsSpan(_changes);
+    }
 
     private LogBounds AppliedBounds() => Engine.TryGetApplied(LogKeys.Bounds.Span, out KeyValueRecord record)
         ? LogBounds.Read(record.Value.Span)

@@ -1,10 +1,13 @@
 using Replication.Errors;
+using Replication.Kv;
+using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Log.Shell;
 
-/// <summary>Reads a log in pages, each from one state. Records never change, so pages of different states fit
+/// <summary>Reads a log in pages, each from one state. A cursor makes sure that pages of different states fit
 /// together.</summary>
 internal sealed class LogPages
 {
@@ -35,12 +38,31 @@ internal sealed class LogPages
     /// <param name="end">Where to end at the latest, excluded.</param>
     /// <param name="page">Receives the records in place of what it held; none if the log ends before
     /// <paramref name="from"/>.</param>
+    /// <param name="cursor">What the previous page returned; default for the first page.</param>
+    /// <exception cref="KeyValueStoreException">The cursor's record was replaced.</exception>
     /// <exception cref="LogTrimmedException">The first position was given up.</exception>
-    public void Read(long from, long end, List<LogRecord> page)
+    public LogCursor Read(long from, long end, List<LogRecord> page, LogCursor cursor)
     {
         page.Clear();
         using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
         LogBounds bounds = LogKeys.ReadBounds(snapshot);
+        var head = (LogHead?)(snapshot as EngineSnapshot)?.Metadata;
+        if (!cursor.IsIn(head))
+        {
+            throw Replaced(cursor.Position);
+        }
+
+        Fill(snapshot, bounds, from, end, page);
+        return cursor.MoveTo(Math.Min(from + page.Count, bounds.Next) - 1, page.LastOrDefault().Timestamp, head);
+    }
+
+    public KeyValueStoreException Replaced(long position) => new(
+        StoreError.SessionLost,
+        $"Record {position} of log '{_name}' was lost in a failover or recovery, and its position is reused. Read "
+        + "again from the first lost position, which a failback's divergence report names.");
+
+    private void Fill(IKeyValueSnapshot snapshot, LogBounds bounds, long from, long end, List<LogRecord> page)
+    {
         if (from < bounds.First)
         {
             throw new LogTrimmedException(_name, from, bounds.First);
@@ -62,7 +84,7 @@ internal sealed class LogPages
                 break;
             }
 
-            page.Add(new LogRecord { Position = position, Timestamp = record.Timestamp, Value = record.Value });
+            page.Add(new() { Position = position, Timestamp = LogKeys.TimestampOf(record), Value = record.Value });
             bytes += record.Value.Length;
             if (bytes >= BytesMax)
             {
