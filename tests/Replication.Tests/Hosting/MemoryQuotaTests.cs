@@ -50,6 +50,8 @@ public sealed class MemoryQuotaTests
         follower = await cluster.StartNodeAsync(small = follower.NodeId.Value);
         await cluster.LeaderAsync();
 
+        // The leader asks for the members' limits at most once a second.
+        await Task.Delay(TimeSpan.FromSeconds(1.1));
         Assert.InRange(await FillAsync(follower.KeyValueStore(Store)), 15_000, 35_000);
 
         await cluster.StopNodeAsync(follower);
