@@ -25,7 +25,9 @@ public sealed class PackagedServiceTests : IDisposable
     public async Task A_service_built_from_the_packages_survives_the_loss_of_its_leader()
     {
         await RunAsync("git", "clone", "--depth=1", new Uri(Tool.RepositoryRoot).AbsoluteUri, At("clone"));
-        await RunAsync("dotnet", "pack", At("clone/Replication.sln"), "-o", At("feed"), $"-p:Version={_version}");
+        await RunAsync(
+            "dotnet", "pack", At("clone/Replication.sln"), "-o", At("feed"), $"-p:Version={_version}",
+            "-p:RunAnalyzers=false");
         Array.ForEach(Directory.GetDirectories(At("clone/src")), project => CheckPackage(Path.GetFileName(project)));
         Directory.Delete(At("clone"), recursive: true);
         await InstallAsync();
