@@ -50,7 +50,7 @@ public static class KeyValueJsonExtensions
         this IKeyValueStore store, string key, Func<T?, T?> update, JsonTypeInfo<T> typeInfo,
         CancellationToken cancellationToken = default) =>
         store.UpdateDecodedAsync(
-            key, update, bytes => JsonSerializer.Deserialize(bytes.Span, typeInfo),
+            key, update, bytes => Parse(key, bytes, typeInfo),
             value => JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), cancellationToken);
 
     /// <summary>Reads a JSON value at the default level. Returns the default if the key is absent.</summary>
@@ -71,7 +71,7 @@ public static class KeyValueJsonExtensions
         this IKeyValueReader reader, string key, JsonTypeInfo<T> typeInfo, ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
         reader.GetDecodedAsync(
-            key, value => JsonSerializer.Deserialize(value.Span, typeInfo), consistency, cancellationToken);
+            key, value => Parse(key, value, typeInfo), consistency, cancellationToken);
 
     /// <summary>Enumerates the keys that start with a prefix, with their JSON values.</summary>
     /// <remarks>All keys come from one revision, if the store has revisions.</remarks>
@@ -80,5 +80,19 @@ public static class KeyValueJsonExtensions
         this IKeyValueReader reader, string prefix = "", ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
         reader.EnumerateAsync(prefix, consistency, cancellationToken).Select(
-            item => KeyValuePair.Create(Decode(item.Key), JsonSerializer.Deserialize(item.Value.Span, Json<T>())));
+            item => KeyValuePair.Create(Decode(item.Key), Parse(Decode(item.Key), item.Value, Json<T>())));
+
+    private static T? Parse<T>(string key, ReadOnlyMemory<byte> value, JsonTypeInfo<T> typeInfo)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(value.Span, typeInfo);
+        }
+        catch (JsonException error)
+        {
+            throw new JsonException(
+                $"The value of key '{key}' is not JSON for {typeof(T).Name}: {error.Message}", error.Path,
+                error.LineNumber, error.BytePositionInLine, error);
+        }
+    }
 }

@@ -74,7 +74,8 @@ internal static class StoreOptions
         {
             // jq prints the quotes unless it is given -r.
             return text.Split(',', StringSplitOptions.TrimEntries).Select(part => SessionToken.Parse(part.Trim('"')))
-                .Aggregate((merged, token) => merged.Merge(token));
+                .Aggregate((merged, token) => merged.Merge(token)) is { IsEmpty: false } all ? all
+                : throw new FormatException("The token is empty. Give that of an earlier result, or omit --session.");
         }
         catch (InvalidOperationException e)
         {

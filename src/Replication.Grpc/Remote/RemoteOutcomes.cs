@@ -92,7 +92,8 @@ internal static class RemoteOutcomes
         return new QuorumUnavailableException(
             isRefused
                 ? $"The call to '{group}' was refused: {detail}."
-                : $"No node could answer for '{group}' in time; last error: {detail}.",
+                : $"No node could answer for '{group}' in time; last error: {detail}. Check the endpoints, and "
+                    + "that a majority of the nodes is running.",
             ReasonOf(result.Error),
             new NodeId(result.Error?.Leader?.NodeId ?? 0));
     }

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Hashing;
+using System.Text.Json.Serialization;
 using Replication.Codecs;
 using Replication.Kv.History;
 using Replication.Primitives;
@@ -10,6 +11,7 @@ namespace Replication.Kv;
 
 /// <summary>What a user has written and seen, in up to 32 stores. Pass it to
 /// <see cref="ReadConsistency.Session"/> to read at least that. Immutable.</summary>
+[JsonConverter(typeof(SessionTokenJsonConverter))]
 public sealed class SessionToken : IEquatable<SessionToken>
 {
     /// <summary>The most stores in a token.</summary>

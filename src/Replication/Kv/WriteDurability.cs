@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json.Serialization;
 using Replication.Groups;
 using Replication.Raft.Quorums;
 
@@ -7,6 +8,7 @@ namespace Replication.Kv;
 /// <summary>Where a write must be flushed before it is acknowledged. The default is <see cref="Quorum"/>.</summary>
 /// <remarks>A write is visible once it is committed. If the further copies are not confirmed in time, it ends as
 /// Indeterminate. If the members could never provide them, it is rejected with CopyRuleUnmet.</remarks>
+[JsonConverter(typeof(WriteDurabilityJsonConverter))]
 public readonly record struct WriteDurability
 {
     internal WriteDurability(CopyRule? rule) => Rule = rule;

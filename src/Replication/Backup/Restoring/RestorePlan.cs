@@ -1,4 +1,3 @@
-using System.Globalization;
 using Replication.Backup.Format;
 using Replication.Primitives;
 
@@ -57,9 +56,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         return new(copies[full], copies[(full + 1)..]);
     }
 
-    private static string Format(long timestamp) => DateTimeOffset
-        .FromUnixTimeMilliseconds(Math.Max(0, new HybridTimestamp(timestamp).UnixMilliseconds))
-        .ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
+    private static string Format(long timestamp) => new HybridTimestamp(timestamp).ToUtcText();
 
     private static BackupException Invalid(string message) => new(BackupError.Invalid, message);
 

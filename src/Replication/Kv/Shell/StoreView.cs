@@ -162,6 +162,7 @@ internal readonly struct StoreView
         at = at with { Revision = Math.Max(at.Revision, revision) };
         return isIncluded(at) && at.Revision >= head.OldestRevision ? at : throw StoreErrors.Of(
             store, StoreError.Compacted, head.OldestRevision,
-            revision > 0 ? $"revision {revision}" : $"the state at timestamp {timestamp.Value}");
+            revision > 0 ? $"revision {revision}"
+            : $"the time {timestamp.ToUtcText()} is before the store's first revision or");
     }
 }

@@ -74,7 +74,7 @@ internal sealed class StoreWriter(LocalReplica replica)
             await replica.Links!.CatchUpWithPrimaryAsync(after, cancellationToken).ConfigureAwait(false);
             if (replica.LogTime < after)
             {
-                throw StoreErrors.Of(replica.Name, StoreError.FutureTimestamp, 0, $"timestamp {after.Value}");
+                throw StoreErrors.Of(replica.Name, StoreError.FutureTimestamp, 0, $"the time {after.ToUtcText()}");
             }
 
             return;
@@ -83,7 +83,7 @@ internal sealed class StoreWriter(LocalReplica replica)
         try
         {
             StoreCommand tick = StoreCommand.Of(StoreCommandKind.Tick) with { After = new() { Timestamp = after } };
-            await ExecuteAsync(tick, $"timestamp {after.Value}", cancellationToken).ConfigureAwait(false);
+            await ExecuteAsync(tick, $"the time {after.ToUtcText()}", cancellationToken).ConfigureAwait(false);
         }
         catch (WriteFailedException error)
         {
