@@ -43,6 +43,18 @@ public sealed class BackupFailureTests : BackupTestBase
     }
 
     [Fact]
+    public async Task A_location_refuses_a_backup_of_an_unrelated_cluster()
+    {
+        await WriteTwoBackupsAsync();
+        Source = await StartNewAsync();
+        await Store.PutAsync("k", "foreign");
+
+        await FailsAsync(BackupError.Invalid, "unrelated stores", BackUpAsync());
+
+        Assert.Equal("b", await (await RestoreAsync()).KeyValueStore("kv").GetStringAsync("k"));
+    }
+
+    [Fact]
     public async Task Bad_requests_change_nothing()
     {
         InMemoryFileSystem disk = new();

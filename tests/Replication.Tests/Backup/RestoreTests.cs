@@ -6,6 +6,7 @@ using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Geo;
+using Replication.Tests.Geo.Merging;
 using Replication.Tests.Hosting;
 using Replication.Tests.StateMachines;
 
@@ -190,6 +191,23 @@ public sealed class RestoreTests : BackupTestBase
 
         Assert.Equal(await primary.Log().RecordsAsync(), await host.ReplicatedLog(LogSites.Name).RecordsAsync());
         Assert.Equal(4, await host.ReplicatedLog(LogSites.Name).AppendStringAsync("own"));
+    }
+
+    [Fact]
+    public async Task An_active_active_store_is_restored_with_plain_keys()
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await ActiveActiveTests.JoinAsync(west, east);
+        await east.Store.IncrementAsync("c", 2);
+        await east.Host.BackupAsync(Location);
+        await west.Store.IncrementAsync("c", 5);
+        await ActiveActiveTests.ExpectAsync("c=7", east);
+        await east.Host.BackupAsync(Location, new() { Incremental = true });
+
+        KeyValueStore store = (await RestoreAsync()).KeyValueStore(HostCluster.Store);
+
+        Assert.Equal(("7", 8), (await store.GetStringAsync("c"), await store.IncrementAsync("c")));
     }
 
     [Fact]

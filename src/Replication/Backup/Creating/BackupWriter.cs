@@ -1,6 +1,7 @@
 using System.Buffers;
 using Replication.Backup.Format;
 using Replication.Errors;
+using Replication.Kv.History;
 using Replication.Kv.Machine;
 
 namespace Replication.Backup.Creating;
@@ -56,6 +57,8 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
                     new(name, _id, options.HoldDuration, after?.HistoryId ?? 0, after?.Revision ?? 0);
                 groups.Add(await CopyAsync(request, token).ConfigureAwait(false));
             }
+
+            RequireSameSource(previous, groups);
         }
         catch
         {
@@ -77,6 +80,25 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
         }
 
         return manifest.ToInfo();
+    }
+
+    // A restore takes the newest backup, so one from the wrong cluster would hide the right ones.
+    private void RequireSameSource(Manifest? previous, List<GroupCopy> groups)
+    {
+        bool[] matches =
+        [
+            .. from copy in groups
+               let before = previous?.Find(copy.State.Name)?.State.HistoryId ?? 0
+               where before != 0 && copy.State.HistoryId != 0
+               select HistoryIds.LineageOf(before) == HistoryIds.LineageOf(copy.State.HistoryId),
+        ];
+        if (matches.Length > 0 && !matches.Contains(true))
+        {
+            throw new BackupException(
+                BackupError.Invalid,
+                $"Backup {previous!.Number} in '{storage}' holds unrelated stores with the same names. Check the "
+                + "endpoints, or use a new location for this cluster.");
+        }
     }
 
     private Task ReleaseAsync(IEnumerable<string> stores, long holdId) =>

@@ -168,7 +168,7 @@ public sealed class ActiveActiveTests
         await ExpectAsync("r=1", west);
     }
 
-    private static async Task JoinAsync(Site site, Site source, Func<ActiveActiveLink, ActiveActiveLink>? change = null)
+    internal static async Task JoinAsync(Site site, Site source, Func<ActiveActiveLink, ActiveActiveLink>? change = null)
     {
         ActiveActiveLink link = new(Link, source.Address, MergeReplica.Rules) { Target = site.Address };
         await site.Links.CreateActiveActiveAsync(change?.Invoke(link) ?? link);
@@ -177,7 +177,7 @@ public sealed class ActiveActiveTests
     private static async Task FailsAsync(LinkError error, Task call) =>
         Assert.Equal(error, (await Assert.ThrowsAsync<LinkException>(() => call)).Error);
 
-    private static Task ExpectAsync(string keys, params Site[] sites) =>
+    internal static Task ExpectAsync(string keys, params Site[] sites) =>
         Task.WhenAll(sites.Select(site => UntilAsync(async () => keys == string.Join(' ', await site.Store
             .EnumerateAsync("", Local).Select(item => $"{Text(item.Key)}={Text(item.Value)}").ToArrayAsync()))));
 }
