@@ -6,6 +6,8 @@ using Replication.Geo.Shell;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
 using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
@@ -23,6 +25,28 @@ internal sealed class Sites : IAsyncDisposable
             founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid());
         await cluster.LeaderAsync();
         return _sites[name] = new Site(name, cluster);
+    }
+
+    /// <summary>Starts a one-node cluster in a real directory, which may be new. It is cut off at first.</summary>
+    public async Task<Site> OpenAsync(string root, string name, TimeProvider time)
+    {
+        PhysicalFileSystem disk = new(Path.Combine(root, name));
+        if (!DataDirectory.IsInitialized(disk))
+        {
+            DataDirectory.Initialize(disk, Guid.NewGuid(), new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        }
+
+        HostCluster cluster = new()
+        {
+            Id = IdentityFile.Read(disk).Identity.ClusterId,
+            Time = time,
+            Configure = options => options.CheckpointLogBytes = 64 << 10,
+            Define = definition => definition.LinkTransport = new Network(this, name),
+        };
+        _sites[name] = new Site(name, cluster) { IsCutOff = true };
+        ReplicaHost host = await cluster.StartNodeAsync(1, disk);
+        await Task.WhenAll(host.Groups.Select(async group => await host.ReadBarrierAsync(group)));
+        return _sites[name];
     }
 
     public async ValueTask DisposeAsync()

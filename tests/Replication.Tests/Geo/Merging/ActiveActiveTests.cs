@@ -168,7 +168,8 @@ public sealed class ActiveActiveTests
         await ExpectAsync("r=1", west);
     }
 
-    internal static async Task JoinAsync(Site site, Site source, Func<ActiveActiveLink, ActiveActiveLink>? change = null)
+    internal static async Task JoinAsync(
+        Site site, Site source, Func<ActiveActiveLink, ActiveActiveLink>? change = null)
     {
         ActiveActiveLink link = new(Link, source.Address, MergeReplica.Rules) { Target = site.Address };
         await site.Links.CreateActiveActiveAsync(change?.Invoke(link) ?? link);

@@ -72,6 +72,9 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
         // Every node has now announced support once, but that of the rolled-back node must no longer count.
         await RestartAsync(last, Current);
         await AssertRevisionsWaitForAsync(first, asked: second);
+        await using LoadedCluster standby = await LoadedCluster.InitializeWithAsync(Current, []);
+        await standby.Nodes.StartAllAsync();
+        Assert.Matches($"nodes?:? {first}", (await Assert.ThrowsAnyAsync<Exception>(() => LinkAsync(standby))).Message);
 
         // One node that disables revisions keeps rollback possible.
         await StopAsync(last);
@@ -100,6 +103,25 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
         output.WriteLine($"{_cluster.Acknowledged} overwrites and {inserted.Count} inserts were acknowledged.");
         await Assert.AllAsync(_cluster.Nodes.NodeIds, node => AssertHistoryAsync(node, start));
         await AssertReleaseCannotJoinAsync();
+
+        await LinkAsync(standby);
+        await LoadedCluster.EventuallyAsync("the standby has the released data", async () =>
+            await Record.ExceptionAsync(async () => Assert.Equal(inserted[0], await standby.Client.Store.GetStringAsync(
+                inserted[0], ReadConsistency.ConsistentPrefix))) is null);
+    }
+
+    private async Task LinkAsync(LoadedCluster standby)
+    {
+        // An old leader does not know the link service at all.
+        while (await _cluster.LeaderAsync() is var leader && _cluster.Nodes[leader].Launch.Assembly == _released)
+        {
+            await RestartAsync(leader, _released);
+        }
+
+        Uri source = _cluster.Nodes.Addresses[await _cluster.LeaderAsync()];
+        Uri target = standby.Nodes.Addresses[await standby.LeaderAsync()];
+        using ReplicationClient client = new(new() { Endpoints = { target } });
+        await client.Links(ClusterClient.Group).CreateAsync(new("dr", new([source])));
     }
 
     private async Task AssertRevisionsWaitForAsync(int node, int asked)
