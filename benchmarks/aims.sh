@@ -7,7 +7,7 @@ output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
-    transactions-scans watchers read-levels overwrites
+    puts-gets transactions-scans watchers read-levels overwrites
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -66,6 +66,7 @@ recovery() {
 for name in "$@"; do
     case $name in
         puts) puts --clients 1x1,256,4x1x64 --warm-up 54 ;;
+        puts-gets) gets --systems replication,etcd --clients 1,256,4x64 --warm-up 54 ;;
         puts-thrifty) puts --clients 1x1,256,4x1x64 --warm-up 54 --thrifty-delay 4 ;;
         flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 54 --flush-time 1000 ;;
         flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 54 --flush-time 5000 ;;
