@@ -25,6 +25,9 @@ internal sealed record ClusterSpec(int Nodes, string Directory, NodeProgram Prog
     /// hit.</summary>
     public bool HasSnapshots { get; init; }
 
+    /// <summary>Gets what file names add to a node's number, so that clusters can share a directory.</summary>
+    public int NodeOffset { get; init; }
+
     /// <summary>Gets whether a node is a witness.</summary>
     public bool IsWitness(int node) => node > Nodes - Witnesses;
 

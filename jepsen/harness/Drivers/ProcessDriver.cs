@@ -76,11 +76,11 @@ internal sealed class ProcessDriver : IClusterDriver
     public Uri HttpAddressOf(int node) => _placement.HttpAddressOf(node);
 
     /// <inheritdoc/>
-    public string LogOf(int node) => Path.Combine(_spec.Directory, $"node{node}.log");
+    public string LogOf(int node) => Path.Combine(_spec.Directory, $"node{_spec.NodeOffset + node}.log");
 
     /// <inheritdoc/>
     public string DataOf(int node) =>
-        Disks?.DataOf(node) ?? Path.Combine(_spec.Directory, $"node{node}");
+        Disks?.DataOf(node) ?? Path.Combine(_spec.Directory, $"node{_spec.NodeOffset + node}");
 
     /// <inheritdoc/>
     public async Task SetUpAsync()

@@ -1,6 +1,7 @@
 using Harness.Workloads;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
+using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Checkers.Linearizability;
 using Replication.Testing.Checkers.Logs;
 using Replication.Testing.Checkers.Stores;
@@ -20,6 +21,7 @@ internal static class HarnessChecks
         checks.Add("contiguity", (history, _) => Verdict.All(
             LogCheck.Contiguity(history), LogFreshness.Check(history)));
         checks.Add("exactly-once", (history, _) => CounterCheck.ExactlyOnce(history));
+        checks.Add("geo-forced-failover", (history, _) => GeoCheck.Check(history, isSinglePrimary: false));
         checks.Add("leases-and-locks", (history, _) => Verdict.All(
             StoreCheck.Leases(history), StoreCheck.Locks(history), StoreCheck.Reads(history)));
         checks.Add("stock", (history, _) => LinearizabilityChecker.Check(history, new StockModel()));

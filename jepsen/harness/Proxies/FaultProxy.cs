@@ -9,8 +9,7 @@ internal sealed class FaultProxy : IAsyncDisposable
     private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     private readonly HashSet<ProxiedConnection> _connections = [];
     private readonly CancellationTokenSource _ended = new();
-    private readonly Link _forward;
-    private readonly Link _backward;
+    private readonly Func<Socket, (Link Forward, Link Backward)?> _linksOf;
     private readonly int _target;
     private readonly Task _accepting;
 
@@ -20,10 +19,16 @@ internal sealed class FaultProxy : IAsyncDisposable
     /// <param name="forward">From who dials to the node.</param>
     /// <param name="backward">From the node to who dials.</param>
     public FaultProxy(int port, int target, Link forward, Link backward)
+        : this(port, target, _ => (forward, backward))
+    {
+    }
+
+    /// <summary>Listens on loopback for callers with different links.</summary>
+    /// <param name="linksOf">Gets the links of an accepted connection; null resets it.</param>
+    public FaultProxy(int port, int target, Func<Socket, (Link Forward, Link Backward)?> linksOf)
     {
         _target = target;
-        _forward = forward;
-        _backward = backward;
+        _linksOf = linksOf;
         _listener.Bind(new IPEndPoint(IPAddress.Loopback, port));
         _listener.Listen(128);
         _accepting = AcceptAsync();
@@ -72,11 +77,14 @@ internal sealed class FaultProxy : IAsyncDisposable
     private async Task CarryAsync(Socket dialler)
     {
         Socket target = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        Link forward, backward;
         try
         {
+            (forward, backward) = _linksOf(dialler) ?? throw new SocketException((int)SocketError.ConnectionRefused);
+
             // A handshake needs both ways.
-            await _forward.PassAsync(_ended.Token).ConfigureAwait(false);
-            await _backward.PassAsync(_ended.Token).ConfigureAwait(false);
+            await forward.PassAsync(_ended.Token).ConfigureAwait(false);
+            await backward.PassAsync(_ended.Token).ConfigureAwait(false);
             await target.ConnectAsync(IPAddress.Loopback, _target, _ended.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException)
@@ -97,7 +105,7 @@ internal sealed class FaultProxy : IAsyncDisposable
             _connections.Add(connection);
         }
 
-        await connection.RunAsync(_forward, _backward).ConfigureAwait(false);
+        await connection.RunAsync(forward, backward).ConfigureAwait(false);
         lock (_connections)
         {
             _connections.Remove(connection);

@@ -10,6 +10,7 @@ internal sealed class Link
     private int _cuts;
     private long _held;
     private long _delayTicks;
+    private long _latencyTicks;
 
     /// <summary>Gets whether nothing passes.</summary>
     public bool IsCut
@@ -32,6 +33,16 @@ internal sealed class Link
         get => new(Interlocked.Read(ref _delayTicks));
         set => Interlocked.Exchange(ref _delayTicks, value.Ticks);
     }
+
+    /// <summary>Gets or sets a further delay that is no fault, and does not count in <see cref="Held"/>.</summary>
+    public TimeSpan Latency
+    {
+        get => new(Interlocked.Read(ref _latencyTicks));
+        set => Interlocked.Exchange(ref _latencyTicks, value.Ticks);
+    }
+
+    /// <summary>Gets how many chunks of up to 64 KiB each connection can have in transit.</summary>
+    public int MaxChunks { get; init; } = 64;
 
     /// <summary>Cuts the way; each cut needs its <see cref="Heal"/>.</summary>
     public void Cut()

@@ -10,7 +10,6 @@ namespace Harness.Proxies;
 internal sealed class ProxiedConnection : IDisposable
 {
     private const int ChunkBytes = 64 << 10;
-    private const int ChunksMax = 64;
     private readonly Socket _dialler;
     private readonly Socket _target;
     private readonly CancellationTokenSource _ended = new();
@@ -64,7 +63,7 @@ internal sealed class ProxiedConnection : IDisposable
 
     private async Task CarryAsync(Socket from, Socket to, Link link)
     {
-        Channel<Chunk> queue = Channel.CreateBounded<Chunk>(ChunksMax);
+        Channel<Chunk> queue = Channel.CreateBounded<Chunk>(link.MaxChunks);
         await Task.WhenAll(ReadAsync(from, link, queue.Writer), WriteAsync(to, link, queue.Reader))
             .ConfigureAwait(false);
     }
@@ -88,6 +87,7 @@ internal sealed class ProxiedConnection : IDisposable
                     link.NoteHeld();
                 }
 
+                delay += link.Latency;
                 await queue.WriteAsync(new Chunk(buffer, read, Stopwatch.GetTimestamp(), delay), _ended.Token)
                     .ConfigureAwait(false);
             }

@@ -17,14 +17,15 @@ internal sealed record Aftermath(Verdict Recovery, Verdict LastReads, Verdict No
     private static readonly TimeSpan ReadTimeout = TimeSpan.FromMinutes(2);
 
     /// <summary>Waits for the recovery of a cluster that is healed, and reads everything.</summary>
-    public static async Task<Aftermath> OfAsync(
-        IClusterDriver driver, IWorkload workload, Load load, NemesisLoop nemesis)
+    public static async Task<Aftermath> OfAsync(IDeployment deployment, Load load, NemesisLoop nemesis)
     {
-        Verdict recovery = await RecoveryAsync(driver, nemesis).ConfigureAwait(false);
+        Verdict[] each = await Task.WhenAll(deployment.Clusters.Select(driver => RecoveryAsync(driver, nemesis)));
+        Verdict recovery = each.FirstOrDefault(verdict => verdict.Validity != Validity.Valid, each[0]);
         Verdict lastReads = recovery.Validity == Validity.Valid
-            ? await ReadAllAsync(workload, load.Reader).ConfigureAwait(false)
+            ? await ReadAllAsync(deployment.Workload, load.Reader).ConfigureAwait(false)
             : Verdict.Unknown("Nothing was read: the cluster had not come back.");
-        string[] objections = [.. nemesis.Objections, .. await driver.CrashesAsync().ConfigureAwait(false)];
+        var crashes = await Task.WhenAll(deployment.Clusters.Select(driver => driver.CrashesAsync()));
+        string[] objections = [.. nemesis.Objections, .. crashes.SelectMany(lines => lines)];
         return new Aftermath(
             recovery, lastReads,
             objections.Length > 0 ? Verdict.Invalid(string.Join('\n', objections))

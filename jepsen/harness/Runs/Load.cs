@@ -16,7 +16,7 @@ internal sealed class Load : IDisposable
     private static readonly TimeSpan PauseAfterUnknown = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan AfterTheLastFault = TimeSpan.FromSeconds(3);
     private readonly TestOptions _options;
-    private readonly IClusterDriver _driver;
+    private readonly IDeployment _deployment;
     private readonly IWorkload _workload;
     private readonly Recorder _recorder;
     private readonly List<WorkloadClient> _clients;
@@ -24,18 +24,17 @@ internal sealed class Load : IDisposable
 
     /// <summary>Creates clients; nothing is dialled yet.</summary>
     /// <param name="options">What the run was asked for.</param>
-    /// <param name="driver">Has the cluster.</param>
-    /// <param name="workload">What they do.</param>
+    /// <param name="deployment">Has the clusters and the workload.</param>
     /// <param name="recorder">Where their operations go.</param>
     /// <param name="random">Gives each its own.</param>
-    public Load(
-        TestOptions options, IClusterDriver driver, IWorkload workload, Recorder recorder, SplitMix64 random)
+    public Load(TestOptions options, IDeployment deployment, Recorder recorder, SplitMix64 random)
     {
         _options = options;
-        _driver = driver;
-        _workload = workload;
+        _deployment = deployment;
+        _workload = deployment.Workload;
         _recorder = recorder;
         _clients = [.. Enumerable.Range(0, options.Clients).Select(i => Client(i, random))];
+        IClusterDriver driver = deployment.LoadedClusters[0];
         Reader = new WorkloadClient(
             options.Clients * ReaderRounds, options.Clients, new ClientTargets(driver.Nodes, driver), recorder,
             new(random.Next()));
@@ -59,7 +58,7 @@ internal sealed class Load : IDisposable
         using CancellationTokenSource stop = new();
         Task[] working =
         [
-            new NodeWatch(_driver, _recorder).RunAsync(stop.Token),
+            new NodeWatch(_deployment.Clusters, _recorder).RunAsync(stop.Token),
             .. _clients.Select(client => WorkAsync(client, timeIsUp, stop.Token, interrupted)),
         ];
         await nemesis.RunAsync(timeIsUp.Token, interrupted).ConfigureAwait(false);
@@ -82,9 +81,11 @@ internal sealed class Load : IDisposable
     // Every second client knows all nodes, the others one each: both ways to the leader are used.
     private WorkloadClient Client(int number, SplitMix64 random)
     {
-        int own = number / 2 % _driver.Nodes.Count;
+        (int local, int cluster) = Math.DivRem(number, _deployment.LoadedClusters.Count);
+        IClusterDriver driver = _deployment.LoadedClusters[cluster];
+        int own = local / 2 % driver.Nodes.Count;
         ClientTargets targets =
-            number % 2 == 0 ? new(_driver.Nodes, _driver) { Nearest = own } : new([_driver.Nodes[own]], _driver);
+            local % 2 == 0 ? new(driver.Nodes, driver) { Nearest = own } : new([driver.Nodes[own]], driver);
         return new WorkloadClient(number, _options.Clients, targets, _recorder, new(random.Next()));
     }
 

@@ -7,7 +7,7 @@ namespace Harness.Runs;
 
 /// <summary>Asks each node again and again what it is, past all faults of the network, and takes changes
 /// down.</summary>
-internal sealed class NodeWatch(IClusterDriver driver, Recorder recorder)
+internal sealed class NodeWatch(IReadOnlyList<IClusterDriver> clusters, Recorder recorder)
 {
     /// <summary>The name of its events; the value is a list of role and term.</summary>
     public const string Function = "state";
@@ -15,9 +15,11 @@ internal sealed class NodeWatch(IClusterDriver driver, Recorder recorder)
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Watches until it is stopped.</summary>
-    public Task RunAsync(CancellationToken stop) => Task.WhenAll(driver.Nodes.Select(node => WatchAsync(node, stop)));
+    public Task RunAsync(CancellationToken stop) => Task.WhenAll(clusters
+        .SelectMany(driver => driver.Nodes.Select(node => (Driver: driver, Node: node)))
+        .Select((each, i) => WatchAsync(each.Driver, each.Node, i + 1, stop)));
 
-    private async Task WatchAsync(int node, CancellationToken stop)
+    private async Task WatchAsync(IClusterDriver driver, int node, int number, CancellationToken stop)
     {
         (string Role, long Term) known = default;
         while (!stop.IsCancellationRequested)
@@ -33,7 +35,7 @@ internal sealed class NodeWatch(IClusterDriver driver, Recorder recorder)
                     Type = HistoryEventType.Info,
                     Process = HistoryValue.FromText("watch"),
                     F = Function,
-                    Node = node,
+                    Node = number,
                     Value = HistoryValue.FromList(HistoryValue.FromText(now.Role), now.Term),
                 });
             }

@@ -27,6 +27,8 @@ internal sealed record TestOptions
 
     public string Workload { get; init; } = "register";
 
+    public bool HasArbiter { get; init; }
+
     public string Level { get; init; } = "linearizable";
 
     public string Client { get; init; } = "sound";
@@ -51,7 +53,8 @@ internal sealed record TestOptions
     public string Command => string.Create(CultureInfo.InvariantCulture,
         $"dotnet run -c Release --project jepsen/harness -- test --driver {Driver} --nodes {Nodes}"
         + $"{(Witnesses == 0 ? "" : $" --witnesses {Witnesses}")}{(Learners == 0 ? "" : $" --learners {Learners}")}"
-        + $" --workload {Workload} --level {Level} --client {Client} --nemesis {NemesisText}"
+        + $" --workload {Workload}{(HasArbiter ? " --arbiter" : "")}"
+        + $" --level {Level} --client {Client} --nemesis {NemesisText}"
         + $" --time {Seconds} --seed {Seed} --clients {Clients} --rate {Rate}"
         + $"{(OkMinimum is null ? "" : " --ok-minimum ")}{OkMinimum}{(Program is null ? "" : " --program ")}{Program}");
 
@@ -59,16 +62,19 @@ internal sealed record TestOptions
     public string NemesisText => Nemeses.Count == 0 ? "none" : string.Join(',', Nemeses);
 
     /// <summary>Gets whether a nemesis makes members need snapshots.</summary>
-    public bool HasSnapshots => Nemeses.Any(NemesisTable.NeedsSnapshots);
+    public bool HasSnapshots => Nemeses.Intersect(NemesisTable.Names).Any(NemesisTable.NeedsSnapshots);
 
     public static Command Define() => new("test", Description)
     {
         Symbols.Choice("--driver", "Where nodes run. All but processes need root. etcd and redis run those systems, "
             + "as controls for the harness.", DriverTable.Names, Defaults.Driver),
-        Symbols.Number("--nodes", "Nodes.", 1, 9, Defaults.Nodes),
+        Symbols.Number("--nodes", "Nodes per cluster. Workloads with several clusters default to 3.", 1, 9,
+            Defaults.Nodes),
         Symbols.Number("--witnesses", "The last nodes vote without data; fewer than half of the votes.", 0, 4, 0),
         Symbols.Number("--learners", "The last nodes before the witnesses have no vote.", 0, 8, 0),
-        Symbols.Choice("--workload", "What clients do.", WorkloadTable.Names, Defaults.Workload),
+        Symbols.Choice("--workload", "What clients do.", [.. WorkloadTable.Names, .. DeploymentTable.Workloads],
+            Defaults.Workload),
+        Symbols.Flag("--arbiter", "Gives the link of the geo workload an arbiter in a third region."),
         Symbols.Choice("--level", "Read level; not for counter, lease or watch. consistent-prefix must fail the check.",
             ReadLevels.Names, Defaults.Level),
         Symbols.Choice("--client", "A careless client must fail the check (counter: retries without a request id; "
@@ -76,7 +82,8 @@ internal sealed record TestOptions
         Symbols.Text("--nemesis", "names", $"Comma-separated faults, or none: {string.Join(", ", NemesisTable.Names)}. "
             + "slow and reset need the processes driver; unplug and lossy need namespaces or docker; disk-error and "
             + "slow-disk need strace; disk-full and power loss need root; clock and drift need libfaketime; snapshot "
-            + "faults need three votes and a workload other than log or sizes.", Defaults.NemesisText),
+            + "faults need three votes and a workload other than log or sizes." + DeploymentTable.NemesisHelp,
+            Defaults.NemesisText),
         Symbols.Number("--time", "Seconds during which faults begin. Then each nemesis that has not acted does so "
             + "once. The load lasts until the last fault is healed.", 5, 3600, Defaults.Seconds),
         Symbols.OptionalNumber("--seed", "Seed of operations and faults (default: random, printed).", 0, int.MaxValue),
@@ -96,16 +103,19 @@ internal sealed record TestOptions
     /// <exception cref="FormatException">A nemesis is unknown, or options conflict.</exception>
     public static TestOptions From(ParseResult line)
     {
+        IReadOnlyList<string>? own = DeploymentTable.NemesesOf(line.GetRequiredValue<string>("--workload"));
         TestOptions options = new()
         {
             Driver = line.GetRequiredValue<string>("--driver"),
-            Nodes = line.GetValue<int>("--nodes"),
+            Nodes = own is not null && IsOmitted("--nodes") ? 3 : line.GetValue<int>("--nodes"),
             Witnesses = line.GetValue<int>("--witnesses"),
             Learners = line.GetValue<int>("--learners"),
             Workload = line.GetRequiredValue<string>("--workload"),
+            HasArbiter = line.GetValue<bool>("--arbiter"),
             Level = line.GetRequiredValue<string>("--level"),
             Client = line.GetRequiredValue<string>("--client"),
-            Nemeses = ParseNemeses(line.GetRequiredValue<string>("--nemesis")),
+            Nemeses = own is not null && IsOmitted("--nemesis") ? own
+                : ParseNemeses(line.GetRequiredValue<string>("--nemesis"), own ?? NemesisTable.Names),
             Seconds = line.GetValue<int>("--time"),
             Clients = line.GetValue<int>("--clients"),
             Rate = line.GetValue<int>("--rate"),
@@ -114,9 +124,21 @@ internal sealed record TestOptions
             Output = line.GetValue<string>("--output"),
         };
         return options.Checked() with { Seed = (ulong?)line.GetValue<int?>("--seed") ?? options.Seed };
+
+        bool IsOmitted(string name) => line.GetResult(name) is not { Tokens.Count: > 0 };
     }
 
     private TestOptions Checked() =>
+        Output?.Contains(' ', StringComparison.Ordinal) == true
+            ? throw new FormatException($"--output is \"{Output}\": a path without blanks is expected.")
+        : HasArbiter && Workload != "geo"
+            ? throw new FormatException($"--arbiter needs --workload geo, not {Workload}.")
+        : !DeploymentTable.Workloads.Contains(Workload) ? CheckedForOneCluster()
+        : DeploymentTable.ProblemOf(this) is { } problem
+            ? throw new FormatException($"The workload {Workload} {problem}.")
+        : this;
+
+    private TestOptions CheckedForOneCluster() =>
         Nemeses.FirstOrDefault(name => !NemesisTable.CanActOn(name, Driver)) is { } unable
             ? throw new FormatException($"--nemesis {unable}: the driver {Driver} can't do that.")
         : Nemeses.FirstOrDefault(name => NemesisTable.NodesMinOf(name) > Nodes) is { } lonely
@@ -127,8 +149,6 @@ internal sealed record TestOptions
         : HasSnapshots && (Workload is "log" or "sizes" || Nodes - Learners < 3)
             ? throw new FormatException(
                 $"--nemesis {NemesisText}: it takes three votes, and another workload than log or sizes.")
-        : Output?.Contains(' ', StringComparison.Ordinal) == true
-            ? throw new FormatException($"--output is \"{Output}\": a path without blanks is expected.")
         : Driver is "etcd" or "redis" && (Workload != "register" || Program is not null)
             ? throw new FormatException(
                 $"--driver {Driver}: there is the workload register only, and no other program.")
@@ -141,6 +161,6 @@ internal sealed record TestOptions
             ? throw new FormatException($"--client {Client}: the workload {Workload} has no such clients.")
         : this;
 
-    private static IReadOnlyList<string> ParseNemeses(string value) => value == "none" ? []
-        : [.. value.Split(',').Select(name => Symbols.ToChoice("--nemesis", name, NemesisTable.Names))];
+    private static IReadOnlyList<string> ParseNemeses(string value, IReadOnlyCollection<string> names) =>
+        value == "none" ? [] : [.. value.Split(',').Select(name => Symbols.ToChoice("--nemesis", name, names))];
 }

@@ -20,11 +20,9 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
     public async Task<TestResult> RunAsync(CancellationToken interrupted = default)
     {
         say(options.Command);
-        IWorkload workload = WorkloadTable.Make(
-            options.Workload, new WorkloadSettings(
-                options.Level, options.Client == "sound", options.Driver));
         using Recorder recorder = new(Path.Combine(directory, "history.jsonl"));
-        Observed observed = await ObserveAsync(workload, recorder, interrupted).ConfigureAwait(false);
+        Observed observed = await ObserveAsync(recorder, interrupted).ConfigureAwait(false);
+        IWorkload workload = observed.Workload;
 
         // The cluster is gone: what follows takes all of the machine.
         History history = History.FromEvents(recorder.Events());
@@ -43,49 +41,33 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
         };
     }
 
-    private async Task<Observed> ObserveAsync(IWorkload workload, Recorder recorder, CancellationToken interrupted)
+    private async Task<Observed> ObserveAsync(Recorder recorder, CancellationToken interrupted)
     {
-        NodeProgram program = options.Program is { } assembly
-            ? workload.Program with { Assembly = assembly } : workload.Program;
-        await using IClusterDriver driver = DriverTable.Make(
-            options.Driver, new ClusterSpec(options.Nodes, directory, program)
-            {
-                Witnesses = options.Witnesses,
-                Learners = options.Learners,
-                HasFakeClocks = options.Nemeses.Any(NemesisTable.SetsClocks),
-                HasLeases = options.Level == ReadLevels.ByLease,
-                HasOwnDisks = options.Nemeses.Any(NemesisTable.NeedsDisks),
-                HasSnapshots = options.HasSnapshots,
-            });
-        await driver.SetUpAsync().ConfigureAwait(false);
-        await Task.WhenAll(driver.Nodes.Select(driver.StartAsync)).ConfigureAwait(false);
-        for (int learner = options.Nodes - options.Witnesses; learner > FoundersOf(options); learner--)
-        {
-            await driver.Members!.ChangeAsync(learner, removed: null).ConfigureAwait(false);
-        }
-
+        await using IDeployment deployment = DeploymentTable.Make(options, directory);
+        await deployment.StartAsync().ConfigureAwait(false);
         interrupted.ThrowIfCancellationRequested();
-        if (!await ClusterView.SettlesAsync(driver, SettleTimeout).WaitAsync(interrupted).ConfigureAwait(false))
+        foreach (IClusterDriver driver in deployment.Clusters)
         {
-            throw new TimeoutException($"No leader within {SettleTimeout.TotalSeconds} s.");
+            if (!await ClusterView.SettlesAsync(driver, SettleTimeout).WaitAsync(interrupted).ConfigureAwait(false))
+            {
+                throw new TimeoutException($"No leader within {SettleTimeout.TotalSeconds} s.");
+            }
         }
 
-        NemesisLoop nemesis = new(
-            [.. options.Nemeses.Select(name => NemesisTable.Make(name, driver))], recorder, new(_random.Next()));
-        using Load load = new(options, driver, workload, recorder, _random);
-        await workload.PrepareAsync(load.Reader, interrupted).ConfigureAwait(false);
+        NemesisLoop nemesis = new([.. options.Nemeses.Select(deployment.MakeNemesis)], recorder, new(_random.Next()));
+        using Load load = new(options, deployment, recorder, _random);
+        await deployment.Workload.PrepareAsync(load.Reader, interrupted).ConfigureAwait(false);
         await load.RunAsync(nemesis, interrupted).ConfigureAwait(false);
         interrupted.ThrowIfCancellationRequested();
         long loadedUntil = recorder.Now;
-        Aftermath aftermath = await Aftermath.OfAsync(driver, workload, load, nemesis)
+        Aftermath aftermath = await Aftermath.OfAsync(deployment, load, nemesis)
             .WaitAsync(interrupted).ConfigureAwait(false);
         SnapshotCount? snapshots = options.HasSnapshots
-            ? SnapshotCount.Of(new SnapshotTraces(driver).CountInstalled(), nemesis.Faults) : null;
-        return new Observed(nemesis.Faults, aftermath, loadedUntil, snapshots);
+            ? SnapshotCount.Of(new SnapshotTraces(deployment.Clusters[0]).CountInstalled(), nemesis.Faults) : null;
+        return new Observed(deployment.Workload, nemesis.Faults, aftermath, loadedUntil, snapshots);
     }
 
-    private static int FoundersOf(TestOptions options) => options.Nodes - options.Witnesses - options.Learners;
-
     private sealed record Observed(
-        IReadOnlyList<FaultRecord> Faults, Aftermath Aftermath, long LoadedUntil, SnapshotCount? Snapshots);
+        IWorkload Workload, IReadOnlyList<FaultRecord> Faults, Aftermath Aftermath, long LoadedUntil,
+        SnapshotCount? Snapshots);
 }

@@ -30,6 +30,7 @@ public sealed class CampaignTests
         IReadOnlyList<string> Nemeses(params string[] files) =>
         [
             .. files.SelectMany(file => CampaignPlan.Read(Path.Combine(folder, file)))
+                .Where(run => WorkloadTable.Names.Contains(run.Options.Workload))
                 .SelectMany(run => run.Options.Nemeses).Distinct().Order(StringComparer.Ordinal),
         ];
         Assert.Equal(NemesisTable.Names, Nemeses("ci.json", "containers.json"));

@@ -9,6 +9,7 @@ public sealed class TestOptionsTests
     [InlineData("--workload bank --client careless --nemesis kill,pause --nodes 3 --seed 7")]
     [InlineData("--driver docker --level consistent-prefix --time 61 --clients 5 --rate 77 --ok-minimum 123")]
     [InlineData("--driver processes --program /a/b.dll")]
+    [InlineData("--workload geo --arbiter")]
     public void The_command_of_a_run_makes_the_same_run(string line)
     {
         TestOptions options = Parse(line);
@@ -59,6 +60,12 @@ public sealed class TestOptionsTests
     [InlineData("--workload log --nemesis snapshot-kill", "another workload than log")]
     [InlineData("--nodes 3 --learners 1 --nemesis snapshot-kill", "it takes three votes")]
     [InlineData("--workload register --client careless", "no such clients")]
+    [InlineData("--arbiter", "needs --workload geo")]
+    [InlineData("--nemesis failover", "--nemesis is \"failover\"")]
+    [InlineData("--workload geo --nemesis pause", "one of region-cut")]
+    [InlineData("--workload geo --driver docker", "needs --driver processes")]
+    [InlineData("--workload geo --nodes 1", "needs 3 nodes for leader-kill")]
+    [InlineData("--workload geo --rate 5000", "Lower --time 60 or --rate 5000")]
     public void What_can_not_be_is_refused_by_name(string line, string words)
     {
         FormatException refused = Assert.Throws<FormatException>(() => Parse(line));

@@ -1,0 +1,50 @@
+using Harness.Geo;
+
+namespace Harness.Runs;
+
+/// <summary>The workloads that run on several clusters. Each has its own nemeses.</summary>
+internal static class DeploymentTable
+{
+    // A geo read lists all keys in one page, and a cluster keeps at most 64 divergence reports.
+    private const int MaxOperations = 30_000;
+    private const int MaxSeconds = 300;
+
+    // Each cluster needs a client of each kind.
+    private const int MinClients = 6;
+
+    private static readonly SortedDictionary<string, Entry> Entries = new(StringComparer.Ordinal)
+    {
+        ["geo"] = new(
+            (options, directory) => new GeoDeployment(options, directory),
+            ["region-cut", "one-way-cut", "leader-kill", "compaction", "failover", "switchover"]),
+    };
+
+    public static IReadOnlyCollection<string> Workloads => Entries.Keys;
+
+    public static string NemesisHelp => string.Concat(Entries.Select(entry =>
+        $" The workload {entry.Key} has its own, and uses all by default: {string.Join(", ", entry.Value.Nemeses)}."));
+
+    /// <summary>Gets a workload's own nemeses; null if it runs on one cluster.</summary>
+    public static IReadOnlyList<string>? NemesesOf(string workload) => Entries.GetValueOrDefault(workload)?.Nemeses;
+
+    public static IDeployment Make(TestOptions options, string directory) =>
+        Entries.GetValueOrDefault(options.Workload)?.Make(options, directory) ?? new SingleCluster(options, directory);
+
+    /// <summary>Says why one of <see cref="Workloads"/> cannot run with these options; null if it can.</summary>
+    public static string? ProblemOf(TestOptions options) => options switch
+    {
+        { Driver: not "processes" } => $"needs --driver processes, not {options.Driver}",
+        { Witnesses: > 0 } or { Learners: > 0 } => "takes no --witnesses or --learners",
+        { Level: not "linearizable" } => "chooses its own read levels. Omit --level",
+        { Client: not "sound" } => $"has no {options.Client} clients",
+        { Clients: < MinClients } => $"needs at least {MinClients} clients, not {options.Clients}",
+        { Nodes: < 3 } when options.Nemeses.Contains("leader-kill") =>
+            $"needs 3 nodes for leader-kill, not {options.Nodes}",
+        _ when options.Seconds > MaxSeconds || options.Seconds * options.Rate > MaxOperations =>
+            $"allows at most {MaxSeconds} s and {MaxOperations} operations. Lower --time {options.Seconds} or "
+            + $"--rate {options.Rate}",
+        _ => null,
+    };
+
+    private sealed record Entry(Func<TestOptions, string, IDeployment> Make, string[] Nemeses);
+}

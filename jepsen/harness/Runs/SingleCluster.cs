@@ -1,0 +1,47 @@
+using Harness.Drivers;
+using Harness.Nemeses;
+using Harness.Workloads;
+
+namespace Harness.Runs;
+
+/// <summary>One cluster on any driver.</summary>
+internal sealed class SingleCluster : IDeployment
+{
+    private readonly ClusterSpec _spec;
+    private readonly IClusterDriver _driver;
+
+    public SingleCluster(TestOptions options, string directory)
+    {
+        Workload = WorkloadTable.Make(
+            options.Workload, new WorkloadSettings(options.Level, options.Client == "sound", options.Driver));
+        NodeProgram program = Workload.Program with { Assembly = options.Program ?? Workload.Program.Assembly };
+        _spec = new ClusterSpec(options.Nodes, directory, program)
+        {
+            Witnesses = options.Witnesses,
+            Learners = options.Learners,
+            HasFakeClocks = options.Nemeses.Any(NemesisTable.SetsClocks),
+            HasLeases = options.Level == ReadLevels.ByLease,
+            HasOwnDisks = options.Nemeses.Any(NemesisTable.NeedsDisks),
+            HasSnapshots = options.HasSnapshots,
+        };
+        _driver = DriverTable.Make(options.Driver, _spec);
+    }
+
+    public IReadOnlyList<IClusterDriver> Clusters => [_driver];
+
+    public IWorkload Workload { get; }
+
+    public async Task StartAsync()
+    {
+        await _driver.SetUpAsync();
+        await Task.WhenAll(_driver.Nodes.Select(_driver.StartAsync));
+        foreach (int learner in _driver.Nodes.Where(_spec.IsLearner).Reverse())
+        {
+            await _driver.Members!.ChangeAsync(learner, removed: null);
+        }
+    }
+
+    public INemesis MakeNemesis(string name) => NemesisTable.Make(name, _driver);
+
+    public ValueTask DisposeAsync() => _driver.DisposeAsync();
+}
