@@ -7,7 +7,7 @@ output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
-    puts-gets transactions-scans watchers read-levels overwrites
+    puts-gets transactions-scans watchers read-levels overwrites geo
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -88,6 +88,7 @@ for name in "$@"; do
         failover-thrifty) failover --systems replication --failover-clients 1 --thrifty-delay 4 ;;
         half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
         half-hour-large) busy 12 --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
+        geo) printed Replication.Load geo ;;
         memory) printed Replication.Embedded memory ;;
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;

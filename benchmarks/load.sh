@@ -4,11 +4,11 @@
 # Options are those of Replication.Load: see dotnet run -c Release --project benchmarks/Replication.Load -- --help
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-if ! command -v etcd > /dev/null || ! command -v redis-server > /dev/null; then
+if ! command -v etcd > /dev/null || ! command -v etcdctl > /dev/null || ! command -v redis-server > /dev/null; then
     as_root=()
     ((EUID == 0)) || as_root=(sudo -n)
     "${as_root[@]}" apt-get update -q
-    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends etcd-server redis-server
+    "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends etcd-server etcd-client redis-server
 
     # The package starts a server of its own, which would run beside what is measured.
     "${as_root[@]}" service redis-server stop || true

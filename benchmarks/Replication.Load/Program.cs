@@ -3,10 +3,12 @@ using System.Globalization;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Load;
+using Replication.Load.Geo;
 using Replication.Tooling;
 
 RootCommand command = LoadOptions.Define();
 command.SetAction(line => RunAsync(LoadOptions.From(line)));
+command.Add(GeoBenchmark.Define());
 return CommandRunner.Run(command, args);
 
 async Task<int> RunAsync(LoadOptions options)

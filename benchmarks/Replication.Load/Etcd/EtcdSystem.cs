@@ -147,7 +147,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         }
     }
 
-    private async Task<EtcdProcess> WaitForLeaderAsync()
+    public async Task<EtcdProcess> WaitForLeaderAsync()
     {
         long began = Stopwatch.GetTimestamp();
         while (Stopwatch.GetElapsedTime(began) < Patience)
