@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace Replication.Primitives;
 
 /// <summary>Log time: the leader's clock on each entry, strictly rising along a group's log.</summary>
@@ -41,8 +39,4 @@ public readonly record struct HybridTimestamp(long Value) : IComparable<HybridTi
 
     /// <inheritdoc/>
     public int CompareTo(HybridTimestamp other) => Value.CompareTo(other.Value);
-
-    /// <summary>Formats the time for messages, in ISO 8601.</summary>
-    internal string ToUtcText() => DateTimeOffset.FromUnixTimeMilliseconds(Math.Max(0, UnixMilliseconds))
-        .ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
 }

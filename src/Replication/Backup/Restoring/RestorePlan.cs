@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Kv.Shell;
 using Replication.Primitives;
 
 namespace Replication.Backup.Restoring;
