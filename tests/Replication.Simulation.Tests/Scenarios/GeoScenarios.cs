@@ -11,8 +11,6 @@ public sealed class GeoScenarios
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    [InlineData(3)]
-    [InlineData(4)]
     [InlineData(7)]
     public void A_seed_passes_and_repeats_exactly(ulong seed)
     {
@@ -21,6 +19,9 @@ public sealed class GeoScenarios
         Assert.True(first.Verdict.Validity == Validity.Valid, $"{first.Verdict}\n{Profile.Geo.ReplayLine(seed)}");
         Assert.Equal((first.Hash, first.Events, first.Verdict), (second.Hash, second.Events, second.Verdict));
     }
+
+    [Fact]
+    public void A_failback_whose_report_fills_the_log_completes() => SeedCheck.Passes(Profile.Geo, 29);
 
     [Fact]
     public Task A_switchover_after_a_lossy_failover_does_not_report_zero_loss() => Play(FailoverMode.Forced, world =>

@@ -9,9 +9,13 @@ internal sealed class CopyPipeline(LinkedReplica replica, GroupHead start)
 {
     private const int MaxCommands = 64;
     private const int MaxBatches = 8;
+    private const int MaxResends = 50;
 
-    private readonly Queue<(Task<ProposalCompletion> Task, int Bytes)> _inFlight = new();
+    private static readonly TimeSpan ResendDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly Queue<(Task<ProposalCompletion> Task, LinkCommand Command)> _inFlight = new();
     private long _bytes;
+    private int _resends;
 
     /// <summary>Gets the progress after the commands sent so far.</summary>
     public CopyProgress Progress { get; private set; } = start.Progress;
@@ -31,7 +35,7 @@ internal sealed class CopyPipeline(LinkedReplica replica, GroupHead start)
         long stamp = Progress.Stamp;
         Progress = (progress ?? Progress) with { Stamp = replica.NextRandom() };
         command = command with { Stamp = stamp, Progress = Progress };
-        _inFlight.Enqueue((replica.ProposeAsync(command).AsTask(), command.Payload.Length));
+        _inFlight.Enqueue((replica.ProposeAsync(command).AsTask(), command));
         _bytes += command.Payload.Length;
         await DrainAsync(MaxCommands).ConfigureAwait(false);
     }
@@ -43,17 +47,36 @@ internal sealed class CopyPipeline(LinkedReplica replica, GroupHead start)
         while (_inFlight.TryPeek(out var first)
             && (first.Task.IsCompleted || _inFlight.Count > keep || _bytes > (long)MaxBatches * replica.BatchBytes))
         {
-            _bytes -= _inFlight.Dequeue().Bytes;
             if (!first.Task.IsCompleted)
             {
                 await first.Task.ConfigureAwait(false);
                 await replica.Group.LeaveStepAsync();
             }
 
-            if (!replica.TookEffect(await first.Task.ConfigureAwait(false)))
+            ProposalCompletion completion = await first.Task.ConfigureAwait(false);
+            if (completion.Reason == RejectReason.LogFull && _resends++ < MaxResends)
+            {
+                await ResendAsync().ConfigureAwait(false);
+                continue;
+            }
+
+            _resends = 0;
+            _bytes -= _inFlight.Dequeue().Command.Payload.Length;
+            if (!replica.TookEffect(completion))
             {
                 throw new LinkException(LinkError.Unavailable, "A batch no longer fitted the standby's state.");
             }
+        }
+    }
+
+    // A report or a large revision starts over after a failure, so one that fills the log must outlast a checkpoint.
+    private async Task ResendAsync()
+    {
+        await replica.Group.DelayAsync(ResendDelay, CancellationToken.None).ConfigureAwait(false);
+        for (int left = _inFlight.Count; left > 0; left--)
+        {
+            LinkCommand command = _inFlight.Dequeue().Command;
+            _inFlight.Enqueue((replica.ProposeAsync(command).AsTask(), command));
         }
     }
 }
