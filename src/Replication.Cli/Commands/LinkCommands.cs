@@ -26,7 +26,7 @@ internal static class LinkCommands
             (context, links) => ReportAsync(context, links.ResumeAsync(NameOf(context)), "resumed")),
         Define(
             new("switchover", "Make this standby the primary without losing a write.") { Name },
-            (context, links) => PromoteAsync(context, links.SwitchoverAsync(NameOf(context)))),
+            (context, links) => PromoteAsync(context, links, () => links.SwitchoverAsync(NameOf(context)))),
         Define(
             new("failover", "Make this standby the primary now. Can lose writes.") { Name, Confirmation.Yes },
             FailoverAsync),
@@ -82,13 +82,24 @@ internal static class LinkCommands
         }
     }
 
-    private static async Task PromoteAsync(ClientContext context, Task<Promotion> work)
+    private static async Task PromoteAsync(ClientContext context, GroupLinks links, Func<Task<Promotion>> promote)
     {
-        (long epoch, long cut, TimeSpan? rpo) = await Terminal.WithProgressAsync("Promoting", work);
+        GeoStatus before = await links.GetStatusAsync();
+        (long epoch, long cut, TimeSpan? rpo) = await Terminal.WithProgressAsync("Promoting", promote());
+        bool isChanged = before.Role != GeoRole.Primary || before.Epoch != epoch;
         context.Print(
-            $"This cluster is the primary of '{GroupOf(context)}' in epoch {epoch}, after revision {cut}. "
-            + $"RPO: {LinkText.Duration(rpo)}.",
-            new JsonObject { ["epoch"] = epoch, ["cut"] = cut, ["rpoMs"] = LinkText.Milliseconds(rpo) });
+            isChanged
+                ? $"This cluster is the primary of '{GroupOf(context)}' in epoch {epoch}, after revision {cut}. "
+                    + $"RPO: {LinkText.Duration(rpo)}."
+                : $"Nothing changed: this cluster is already the primary of '{GroupOf(context)}' in epoch {epoch}, "
+                    + $"after revision {cut}. To promote the standby, give its --endpoints.",
+            new JsonObject
+            {
+                ["epoch"] = epoch,
+                ["cut"] = cut,
+                ["rpoMs"] = LinkText.Milliseconds(rpo),
+                ["changed"] = isChanged,
+            });
     }
 
     private static async Task FailoverAsync(ClientContext context, GroupLinks links)
@@ -99,7 +110,7 @@ internal static class LinkCommands
                 + "a later failback there lists them. "
                 + (link.Arbiter is null ? "That cluster accepts writes until it hears from this one. " : "")
                 + "If both clusters are reachable, use 'link switchover', which loses nothing.");
-        await PromoteAsync(context, links.FailoverAsync(NameOf(context)));
+        await PromoteAsync(context, links, () => links.FailoverAsync(NameOf(context)));
     }
 
     private static async Task FailbackAsync(ClientContext context, GroupLinks links)

@@ -123,13 +123,23 @@ internal static class LinkText
         link.Name,
         $"{link.Peer}",
         NameOf(link.PeerRole) ?? "unknown",
-        link.IsPaused ? "paused" : link.Error is not null ? "failing" : link.SinceContact is null ? "waiting" : "ok",
+        StateOf(link),
         link.Lag is { } lag ? $"{lag}" : "unknown",
         Duration(link.Rpo),
         Duration(link.SinceContact),
         link.Prefix.IsEmpty ? "-" : DataText.Escape(link.Prefix.Span),
         link.Arbiter?.Cluster.ToString() ?? "-",
     ];
+
+    // A hub does not dial its edges, so an absent one causes no error there.
+    private static string StateOf(LinkStatus link) => link switch
+    {
+        { IsPaused: true } => "paused",
+        { Error: not null } => "failing",
+        { SinceContact: null } => "waiting",
+        { SinceContact.TotalSeconds: > 10 } => "silent",
+        _ => "ok",
+    };
 
     private static string? NameOf(GeoRole? role) => role?.ToString().ToLowerInvariant();
 

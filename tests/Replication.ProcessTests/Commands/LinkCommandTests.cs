@@ -18,13 +18,15 @@ public sealed class LinkCommandTests : ToolTestBase
 
         await SucceedAsync(["link", "create", "dr", "--source", addresses[0], .. west]);
         await SucceedAsync(["put", "kept", "1", "--durability", "geo:dr", .. east]);
+        Assert.Matches("^Nothing changed", await SucceedAsync(["link", "switchover", "dr", .. east]));
         await SucceedAsync(["link", "pause", "dr", .. west]);
         ProgramResult refused = await RunAsync(["link", "failover", "dr", .. west]);
         Assert.Equal(2, refused.ExitCode);
         Assert.Matches("(?s)standby.*Current RPO: .*Add --yes", refused.Error);
         await SucceedAsync(["put", "lost", "2", .. east]);
 
-        Assert.Equal(2, (int)(await JsonAsync(["link", "failover", "dr", "--yes", .. west]))["epoch"]!);
+        JsonNode promotion = await JsonAsync(["link", "failover", "dr", "--yes", .. west]);
+        Assert.Equal((2, true), ((int)promotion["epoch"]!, (bool)promotion["changed"]!));
         Assert.Matches("report 1 .* 1 lost change", await SucceedAsync(["link", "failback", "dr", "--yes", .. east]));
         string[] export = ["link", "divergence", "1", "--delete", "--yes", .. east, "--export"];
         await FailAsync(2, "already exists", [.. export, PathOf("east/cluster-id")]);

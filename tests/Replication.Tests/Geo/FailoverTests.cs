@@ -37,10 +37,33 @@ public sealed class FailoverTests
         await east.CatchUpAsync(west);
         await edge.CatchUpAsync(west);
         Assert.Equal(Assert.Single(await west.DumpAsync()), Assert.Single(await edge.DumpAsync("n")));
+        Assert.Equal(Site.Link, Assert.Single(east.Status.Links).Name);
 
         Assert.Equal(3, (await east.Links.SwitchoverAsync(Site.Link)).Epoch);
         Assert.Equal(count + 2, await east.Store.IncrementAsync("n"));
         Assert.Null(await east.Store.GetLeaseAsync(lease.Id));
+    }
+
+    [Fact]
+    public async Task A_recreated_edge_follows_a_primary_that_still_has_its_earlier_link()
+    {
+        await using Sites sites = new();
+        Site[] all = await Task.WhenAll(sites.AddAsync("east"), sites.AddAsync("west"), sites.AddAsync("edge"));
+        (Site east, Site west, Site edge) = (all[0], all[1], all[2]);
+        LinkDefinition link = edge.From(east, "edge") with { Prefix = HostCluster.Bytes("n") };
+        await west.FollowAsync(east);
+        await edge.FollowAsync(east, link);
+        edge.IsCutOff = true;
+        await edge.Links.DeleteAsync("edge");
+        await west.Links.SwitchoverAsync(Site.Link);
+        edge.IsCutOff = false;
+        await edge.FollowAsync(west, link with { Source = west.Address });
+
+        await east.Links.SwitchoverAsync(Site.Link);
+        await east.Store.IncrementAsync("n");
+
+        await edge.CatchUpAsync(east);
+        Assert.Equal("1", await edge.Store.GetStringAsync("n", ReadConsistency.ConsistentPrefix));
     }
 
     [Theory]
@@ -79,6 +102,9 @@ public sealed class FailoverTests
             .Select(change => (change.Revision, HostCluster.Text(change.Key), change.IsDelete)).ToArrayAsync());
         await west.Store.PutAsync("newer", "1", durability: WriteDurability.GeoAcked(Site.Link));
         Assert.Equal(await west.DumpAsync(), await east.DumpAsync());
+        await east.Links.SwitchoverAsync(Site.Link);
+        await west.Links.SwitchoverAsync(Site.Link);
+        Assert.Null(await east.Links.FailbackAsync(Site.Link));
         await east.Links.DeleteDivergenceAsync(1);
         Assert.Empty(east.Status.Reports);
     }

@@ -133,6 +133,21 @@ public sealed class LinkTests
         Assert.Empty(east.Status.Links);
     }
 
+    [Fact]
+    public async Task A_new_link_does_not_report_the_recovery_point_of_a_deleted_one()
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await east.Store.IncrementAsync("n");
+        await west.FollowAsync(east, west.From(east) with { Prefix = HostCluster.Bytes("other") });
+        await west.Links.DeleteAsync(Site.Link);
+        west.OnMessage = _ => throw new ReplicationException("The snapshot does not arrive.");
+
+        await west.Links.CreateAsync(west.From(east));
+
+        Assert.Null(Assert.Single(west.Status.Links).Rpo);
+    }
+
     internal static async Task<StoreError> ErrorAsync(Task call) =>
         (await Assert.ThrowsAsync<KeyValueStoreException>(() => call)).Error;
 

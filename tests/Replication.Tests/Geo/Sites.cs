@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -63,6 +64,7 @@ internal sealed class Sites : IAsyncDisposable
             ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken)
         {
             await Task.Yield();
+            await sites._sites[from].OnCall(LinkMessage.Decode(request));
             ReadOnlyMemory<byte> reply = await Reach(cluster, group).CallAsync(request, Caller, cancellationToken);
             Reach(cluster, group);
             return reply;
@@ -102,6 +104,9 @@ internal sealed class Site(string name, HostCluster cluster)
 
     /// <summary>Gets or sets what runs before this site receives a message of a stream.</summary>
     public Func<ReadOnlyMemory<byte>, Task> OnMessage { get; set; } = _ => Task.CompletedTask;
+
+    /// <summary>Gets or sets what runs before this site sends a call.</summary>
+    public Func<LinkMessage, Task> OnCall { get; set; } = _ => Task.CompletedTask;
 
     public ReplicaHost Host => HostOf(HostCluster.Store)!;
 

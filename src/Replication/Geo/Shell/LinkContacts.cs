@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;
@@ -67,6 +68,22 @@ internal sealed class LinkContacts(LinkedReplica replica)
     public async ValueTask<PeerState> ProbeAsync(Link link, CancellationToken cancellationToken, long timestamp = 0) =>
         (await CallAsync(link, new(LinkCall.Probe, link.Name) { Number = timestamp }, cancellationToken)
             .ConfigureAwait(false)).Sender!;
+
+    /// <summary>Removes the other end of a link, if it is reachable. A link that has moved to a new primary gives that
+    /// primary's epoch.</summary>
+    public async Task UnregisterAsync(Link link, CancellationToken cancellationToken, long movedInEpoch = 0)
+    {
+        try
+        {
+            LinkMessage request = new(LinkCall.Unregister, link.Name) { LinkId = link.Id, Number = movedInEpoch };
+            await CallAsync(link.Peer, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
+        }
+        catch (LinkException error)
+        {
+            // The other cluster may be gone for good. If not, its status still lists the link.
+            replica.Environment.Logger.LinkFails(replica.Group.Name, error.Message);
+        }
+    }
 
     public IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
         Link link, LinkMessage request, CancellationToken cancellationToken) => Transport.StreamAsync(

@@ -186,9 +186,16 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 $"Neither cluster is the primary: {link.Peer} is {source.Role}. Fail over to one.");
         }
 
-        link = link with { Peer = primary };
-        LinkMessage request = new(LinkCall.Register, link.Name) { End = link.Reversed() };
-        await contacts.CallAsync(primary, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
-        await replica.TrySetAsync(state.With(link), cancellationToken).ConfigureAwait(false);
+        Link moved = link with { Peer = primary };
+        LinkMessage request = new(LinkCall.Register, link.Name) { End = moved.Reversed() };
+        LinkMessage reply =
+            await contacts.CallAsync(primary, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
+
+        // The new primary keeps the id of an earlier link of this name.
+        moved = moved with { Id = reply.LinkId };
+        if (await replica.TrySetAsync(state.With(moved), cancellationToken).ConfigureAwait(false))
+        {
+            await contacts.UnregisterAsync(link, cancellationToken, reply.Sender!.Epoch).ConfigureAwait(false);
+        }
     }
 }

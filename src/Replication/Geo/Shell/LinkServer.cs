@@ -157,6 +157,9 @@ internal sealed class LinkServer(
                         : null,
                     cancellationToken).ConfigureAwait(false);
                 break;
+            case LinkCall.Unregister when request.Number > 0 && request.Number < replica.State.Epoch:
+                // The request is late, and the link may have moved back here.
+                break;
             case LinkCall.Unregister:
                 await setup.RemoveAsync(link, cancellationToken).ConfigureAwait(false);
                 break;

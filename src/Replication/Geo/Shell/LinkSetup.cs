@@ -40,7 +40,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         }
         catch (LinkException error) when (error.Error != LinkError.Unavailable)
         {
-            await UnregisterAsync(link, cancellationToken).ConfigureAwait(false);
+            await contacts.UnregisterAsync(link, cancellationToken).ConfigureAwait(false);
             throw;
         }
     }
@@ -103,7 +103,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             throw new LinkException(LinkError.Unavailable, "The link changed meanwhile. Check its status and retry.");
         }
 
-        await UnregisterAsync(link, cancellationToken).ConfigureAwait(false);
+        await contacts.UnregisterAsync(link, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Removes a link that does not lead to this cluster's primary.</summary>
@@ -123,20 +123,6 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         catch (LinkException error)
         {
             // Deleting the link is the remedy for a lost arbiter, so it must work without one.
-            replica.Environment.Logger.LinkFails(Group, error.Message);
-        }
-    }
-
-    private async Task UnregisterAsync(Link link, CancellationToken cancellationToken)
-    {
-        try
-        {
-            LinkMessage request = new(LinkCall.Unregister, link.Name) { LinkId = link.Id };
-            await contacts.CallAsync(link.Peer, Group, request, cancellationToken).ConfigureAwait(false);
-        }
-        catch (LinkException error)
-        {
-            // The other cluster may be gone for good. If not, its status shows that the link is unknown here.
             replica.Environment.Logger.LinkFails(Group, error.Message);
         }
     }

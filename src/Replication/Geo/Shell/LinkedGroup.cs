@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Replication.Errors;
 using Replication.Geo.Merging.Shell;
 using Replication.Geo.State;
@@ -11,8 +12,7 @@ namespace Replication.Geo.Shell;
 /// Nothing runs until the group has a link.</summary>
 internal sealed class LinkedGroup
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
-
+    private readonly ConcurrentDictionary<long, Confirmations> _confirmations = new(concurrencyLevel: 1, capacity: 0);
     private readonly LinkedReplica _replica;
     private readonly LinkContacts _contacts;
     private readonly LinkLoops _loops;
@@ -100,6 +100,12 @@ internal sealed class LinkedGroup
                     link.IsPaused ? TimeSpan.Zero : _replica.Environment.ReadTimeout, cancellationToken)
                     .ConfigureAwait(false))
             {
+                if (source.Role == GeoRole.Draining)
+                {
+                    // This cluster may have taken over already, unknown to the source and to this node.
+                    await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                }
+
                 return;
             }
         }
@@ -119,32 +125,8 @@ internal sealed class LinkedGroup
         _replica.State.Find(name) ?? (await _replica.CatchUpAsync(cancellationToken).ConfigureAwait(false)).Find(name)
         ?? throw new ArgumentException($"'{_replica.Group.Name}' has no link '{name}' to acknowledge the write.");
 
-    /// <summary>Waits until the other cluster has committed a position. Returns false if that remains unknown; never
-    /// throws, because the write is already committed here.</summary>
-    public async ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken)
-    {
-        LinkMessage request = new(LinkCall.AwaitPosition, link.Name) { Awaited = position };
-        Instant deadline = _replica.Group.Now + _replica.Environment.WriteTimeout;
-        while (_replica.Group.Now < deadline && _replica.State.Role != GeoRole.Fenced)
-        {
-            try
-            {
-                if ((await _contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false)).IsDone)
-                {
-                    return true;
-                }
-            }
-            catch (LinkException error) when (error.Error == LinkError.Unavailable)
-            {
-                await _replica.Group.DelayAsync(RetryDelay, CancellationToken.None).ConfigureAwait(false);
-            }
-            catch (Exception error) when (
-                error is ReplicationException or OperationCanceledException or ObjectDisposedException)
-            {
-                break;
-            }
-        }
-
-        return false;
-    }
+    /// <inheritdoc cref="Confirmations.WaitAsync"/>
+    public ValueTask<bool> ConfirmAsync(Link link, StorePosition position, CancellationToken cancellationToken) =>
+        _confirmations.GetOrAdd(link.Id, _ => new(_replica, _contacts, _stop))
+            .WaitAsync(link, position, cancellationToken);
 }

@@ -15,7 +15,8 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
     private Instant? _provenAt;
 
     /// <summary>Gets the bound for a state captured after this call; null if unknown or not a standby.</summary>
-    public TimeSpan? Age => replica.State.Role == GeoRole.Standby && ProvenAt is { } at ? replica.Since(at) : null;
+    public TimeSpan? Age =>
+        replica.Head is { Geo.Role: GeoRole.Standby, HasData: true } && ProvenAt is { } at ? replica.Since(at) : null;
 
     public Instant? ProvenAt
     {

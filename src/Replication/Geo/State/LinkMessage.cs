@@ -99,7 +99,7 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
 
     public Guid? Peer { get; init; }
 
-    /// <summary>Gets a report's id, or the timestamp that a probe asks the source to reach.</summary>
+    /// <summary>Gets a report's id, an epoch, or the timestamp that a probe asks the source to reach.</summary>
     public long Number { get; init; }
 
     public long Row { get; init; }

@@ -39,6 +39,7 @@ internal static class LinkRules
         Epoch = epoch,
         SourceName = null,
         IsFailingBack = false,
+        FailbackReportId = 0,
         Links = Array.ConvertAll(state.Links, link => link with { IsPaused = false }),
     };
 
