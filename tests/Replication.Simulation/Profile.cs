@@ -41,6 +41,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Geo { get; } = new("geo", GeoProfile.Draw);
 
+    public static Profile Mesh { get; } = new("mesh", GeoProfile.DrawMesh);
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
@@ -55,7 +57,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("machines", FeatureProfiles.Machines), 3),
         (new("limits", FeatureProfiles.Limits), 2),
         (new("elections", FeatureProfiles.Elections), 2),
-        (History, 4), (Geo, 1),
+        (History, 3), (Mesh, 1), (Geo, 1),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

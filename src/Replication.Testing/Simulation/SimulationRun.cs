@@ -50,6 +50,11 @@ internal static class SimulationRun
                 return GeoRun.Execute(run, trace, recording);
             }
 
+            if (run.Config.Subject == SubjectKind.Mesh)
+            {
+                return MeshRun.Execute(run, trace, recording);
+            }
+
             subject ??= run.Config.Subject switch
             {
                 SubjectKind.Machine => new StateMachineSubject<CounterMachine>(new CounterMachineWorkload()),

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
@@ -9,14 +10,16 @@ namespace Replication.Simulation.Tests.Scenarios;
 public sealed class GeoScenarios
 {
     [Theory]
-    [InlineData(1)]
-    [InlineData(2)]
-    [InlineData(7)]
-    public void A_seed_passes_and_repeats_exactly(ulong seed)
+    [InlineData("geo", 1)]
+    [InlineData("geo", 2)]
+    [InlineData("geo", 7)]
+    [InlineData("mesh", 1)]
+    public void A_seed_passes_and_repeats_exactly(string name, ulong seed)
     {
-        (SimulationResult first, SimulationResult second) = (Profile.Geo.Run(seed), Profile.Geo.Run(seed));
+        Profile profile = Profile.Named(name);
+        (SimulationResult first, SimulationResult second) = (profile.Run(seed), profile.Run(seed));
 
-        Assert.True(first.Verdict.Validity == Validity.Valid, $"{first.Verdict}\n{Profile.Geo.ReplayLine(seed)}");
+        Assert.True(first.Verdict.Validity == Validity.Valid, $"{first.Verdict}\n{profile.ReplayLine(seed)}");
         Assert.Equal((first.Hash, first.Events, first.Verdict), (second.Hash, second.Events, second.Verdict));
     }
 
@@ -43,6 +46,20 @@ public sealed class GeoScenarios
 
         Assert.InRange(world.West.Leader!.Links.Staleness!.Value.TotalSeconds, 9, 20);
     });
+
+    [Fact]
+    public Task A_draining_source_does_not_prove_a_minority_node_current() => Play(FailoverMode.Arbiter, world =>
+    {
+        StallSwitchover(world);
+        world.West.Cluster.Nodes[0].Kill();
+        world.West.Cluster.Nodes[1].Kill();
+        SiteNode node = Assert.Single(world.West.Running);
+
+        Task read = world.RunAsync(node.Process, () => Assert.ThrowsAsync<QuorumUnavailableException>(
+            () => node.Links.CatchUpWithPrimaryAsync(default, CancellationToken.None).AsTask()));
+
+        Assert.True(world.RunFor(20_000, () => read.IsCompleted));
+    }, nodes: 3);
 
     [Fact]
     public Task A_standby_that_missed_an_epoch_still_takes_over() => Play(FailoverMode.Arbiter, world =>
@@ -76,9 +93,9 @@ public sealed class GeoScenarios
     }
 
     // A pool thread has no synchronization context.
-    private static Task Play(FailoverMode mode, Action<GeoWorld> script) => Task.Run(() =>
+    private static Task Play(FailoverMode mode, Action<GeoWorld> script, int nodes = 1) => Task.Run(() =>
     {
-        GeoWorld world = new(new SimulationCase(GeoProfile.Draw(1) with { Nodes = 1 }, FaultPlan.None), mode);
+        GeoWorld world = new(new SimulationCase(GeoProfile.Draw(1) with { Nodes = nodes }, FaultPlan.None), mode);
         world.RunFor(2_000);
         new GeoOperator(world, new GeoClients(world)).Repair();
         world.RunFor(5_000);

@@ -39,7 +39,7 @@ internal sealed class GeoClients(GeoWorld world)
         bool isLinked = world.West.State.Version > 0;
         Site site = isLinked ? world.Ends[world.Random.Below(2)] : world.East;
         bool isPrimary = site.State.Role == GeoRole.Primary;
-        if (site.Pick(leaderChance: 0.3) is { Machine.PublishedHead: { } head } node)
+        if (site.Pick(leaderChance: 0.3) is { Machine.PublishedHead: { } } node)
         {
             if (world.Random.Chance(isPrimary ? 0.75 : 0.1))
             {
@@ -51,22 +51,27 @@ internal sealed class GeoClients(GeoWorld world)
                 Read(node, "read", site, isStrong ? ReadConsistency.Linearizable : ReadConsistency.ConsistentPrefix);
             }
 
-            if (head is { Geo.Role: GeoRole.Standby, HasData: true })
-            {
-                Record(node, "rpo", async () =>
-                {
-                    TimeSpan? rpo = node.Links.Staleness;
-                    KeyValuePage page = await node.Store
-                        .ReadRangeAsync(Written with { Limit = 1 }, ReadConsistency.Eventual).ConfigureAwait(false);
-                    return GeoValues.Rpo(page.Position, rpo);
-                });
-            }
+            SampleRpo(node);
         }
 
         if (world.Timeline.Now < end)
         {
             long mean = 1000 / world.East.Cluster.Config.OperationsPerSecond;
             world.After(1 + world.Random.Exponential(mean), () => RunUntil(end));
+        }
+    }
+
+    public void SampleRpo(SiteNode node)
+    {
+        if (node.Machine.PublishedHead is { Geo.Role: GeoRole.Standby, HasData: true })
+        {
+            Record(node, "rpo", async () =>
+            {
+                TimeSpan? rpo = node.Links.Staleness;
+                KeyValuePage page = await node.Store
+                    .ReadRangeAsync(Written with { Limit = 1 }, ReadConsistency.Eventual).ConfigureAwait(false);
+                return GeoValues.Rpo(page.Position, rpo);
+            });
         }
     }
 

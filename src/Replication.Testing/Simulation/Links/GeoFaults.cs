@@ -23,7 +23,7 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
         bool isDraining = world.Find(GeoRole.Draining) is not null;
         if (world.Random.Chance(0.02))
         {
-            Cut();
+            Cut(world);
         }
 
         if (world.Random.Chance(0.025))
@@ -41,7 +41,14 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
             bool isSeeding = NoteSeeding(site);
             if (world.Random.Chance(isSeeding ? 0.08 : isDraining ? 0.03 : 0.003))
             {
-                Crash(site.Pick(leaderChance: isSeeding ? 0 : 1)?.Process.Node);
+                SimulatedNode? node = site.Pick(leaderChance: isSeeding ? 0 : 1)?.Process.Node;
+                if (node?.IsLeader == true && site.State is { Version: > 0, Role: GeoRole.Primary or GeoRole.Standby })
+                {
+                    site.Cluster.Probes.Reached(
+                        site.State.Role == GeoRole.Primary ? Probe.PrimaryLeaderKilled : Probe.StandbyLeaderKilled);
+                }
+
+                Crash(world, node);
             }
 
             if (site.State.Role == GeoRole.Primary && world.Random.Chance(0.015)
@@ -72,9 +79,9 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
         return isSeeding;
     }
 
-    private void Cut()
+    public static void Cut(GeoWorld world)
     {
-        Site site = world.Ends[world.Random.Below(2)];
+        Site site = world.Ends[world.Random.Below(world.Ends.Count)];
         int kind = world.Random.Below(5);
         long milliseconds = world.Random.Between(300, 5_000);
         foreach (Site other in world.Sites.Where(other => other != site && world.Random.Chance(0.8)))
@@ -96,7 +103,7 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
         }
     }
 
-    private void Crash(SimulatedNode? node)
+    public static void Crash(GeoWorld world, SimulatedNode? node)
     {
         if (node is null)
         {

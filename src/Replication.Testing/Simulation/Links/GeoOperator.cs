@@ -12,15 +12,15 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
     {
         if (world.West.State.Version == 0)
         {
-            Call(world.West, "create", links => links.CreateAsync(world.Definition));
+            Call(world, world.West, "create", links => links.CreateAsync(world.Definition));
         }
         else if (world.Ends.FirstOrDefault(site => site.State.Source?.IsPaused == true) is { } paused)
         {
-            Call(paused, "resume", links => links.ResumeAsync(GeoWorld.Link));
+            Call(world, paused, "resume", links => links.ResumeAsync(GeoWorld.Link));
         }
         else if (world.Find(GeoRole.Primary) is not null)
         {
-            Call(world.Find(GeoRole.Fenced), "failback", links => links.FailbackAsync(GeoWorld.Link));
+            Call(world, world.Find(GeoRole.Fenced), "failback", links => links.FailbackAsync(GeoWorld.Link));
         }
         else if (world.Find(GeoRole.Standby) is null)
         {
@@ -28,7 +28,8 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
         }
     }
 
-    public void Pause() => Call(world.Find(GeoRole.Standby), "pause", links => links.PauseAsync(GeoWorld.Link));
+    public void Pause() =>
+        Call(world, world.Find(GeoRole.Standby), "pause", links => links.PauseAsync(GeoWorld.Link));
 
     /// <summary>Fails or switches over to a site. What a standby reports is checked like any other RPO.</summary>
     public void Promote(Site? site, bool isForced)
@@ -51,7 +52,7 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
         });
     }
 
-    private void Call(Site? site, string name, Func<GroupLinks, Task> command)
+    public static void Call(GeoWorld world, Site? site, string name, Func<GroupLinks, Task> command)
     {
         if (site?.Pick(leaderChance: 0.5) is { } node)
         {

@@ -48,6 +48,18 @@ internal static class GeoProfile
         };
     }
 
+    /// <summary>Draws a <see cref="MeshRun"/>. Its clocks stay close, because a large skew pauses the link.</summary>
+    public static SimulationConfig DrawMesh(ulong seed)
+    {
+        SimulationConfig config = Draw(seed);
+        return config with
+        {
+            Subject = SubjectKind.Mesh,
+            ClockDriftPartsPerMillion = 50,
+            Faults = config.Faults & ~FaultClasses.Clocks,
+        };
+    }
+
     public static FailoverMode ModeOf(ulong seed) =>
         seed % 7 == 0 ? FailoverMode.None : seed % 2 == 0 ? FailoverMode.Arbiter : FailoverMode.Forced;
 }

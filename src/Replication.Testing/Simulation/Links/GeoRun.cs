@@ -4,7 +4,6 @@ using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Geo;
 using Replication.Testing.Histories;
 using Replication.Testing.Simulation.Pages;
-using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Links;
@@ -43,12 +42,7 @@ internal sealed class GeoRun
 
     private void InjectFaults(long end)
     {
-        foreach (Site site in _world.Sites)
-        {
-            site.Cluster.Injector.Begin();
-        }
-
-        _world.Network.FaultRate = _world.Random.LogBetween(1, 30) / 1000.0;
+        _world.BeginFaults();
         _clients.RunUntil(end);
 
         // The first snapshot should have something to copy.
@@ -63,14 +57,7 @@ internal sealed class GeoRun
     private void Heal()
     {
         long healedAt = Timeline.Now;
-        _world.Network.Cuts.Clear();
-        _world.Network.FaultRate = 0;
-        foreach (Site site in _world.Sites)
-        {
-            site.Cluster.Write("heal");
-            site.Cluster.Injector.HealAll();
-        }
-
+        _world.Heal();
         for (int second = 0; second < HealingSeconds && Timeline.Violation is null; second++)
         {
             _operator.Repair();
@@ -108,6 +95,7 @@ internal sealed class GeoRun
             foreach (SiteNode node in site.Running)
             {
                 _clients.Read(node, "final", site, ReadConsistency.ConsistentPrefix);
+                _clients.SampleRpo(node);
             }
         }
 
@@ -123,23 +111,6 @@ internal sealed class GeoRun
             _world.East.Cluster.Violate(rule, detail);
         }
 
-        SimulatedCluster[] clusters = [.. _world.Sites.Select(site => site.Cluster)];
-        ProbeCounts probes = new();
-        Array.ForEach(clusters, cluster => probes.Add(cluster.Probes));
-        return new SimulationResult
-        {
-            Case = run,
-            Violation = Timeline.Violation,
-            Verdict = Timeline.Violation is { } violation ? Verdict.Invalid(violation.ToString()) : verdict,
-            Hash = Timeline.Hash,
-            Events = Timeline.EventCount,
-            Nanoseconds = Timeline.Now,
-            Probes = probes,
-            Effects = clusters.Select(cluster => cluster.Injector.Effects)
-                .Aggregate((sum, next) => [.. sum.Zip(next, (left, right) => left + right)]),
-            Elections = clusters.Sum(cluster => cluster.Groups[0].Oracle.Elections),
-            Operations = _clients.Records,
-            Waiting = [],
-        };
+        return _world.ResultOf(run, verdict, _clients.Records);
     }
 }

@@ -1,13 +1,17 @@
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Testing.Checkers;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Subjects;
+using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation.Links;
 
-/// <summary>Two clusters, and optionally an arbiter, on one timeline with a network between them.</summary>
+/// <summary>Linked clusters, and optionally an arbiter, on one timeline with a network between them.</summary>
 internal sealed class GeoWorld
 {
     public const string Link = "dr";
@@ -27,7 +31,9 @@ internal sealed class GeoWorld
             Nodes = Random.Chance(0.3) ? run.Config.Nodes : 1,
             FaultIntervalMilliseconds = 2 * run.Config.FaultIntervalMilliseconds,
         };
-        Ends = [East, West];
+        Ends = run.Config.Subject == SubjectKind.Mesh && run.Config.Seed % 3 != 0
+            ? [East, West, Derive("north", third)]
+            : [East, West];
         Sites = mode == FailoverMode.Arbiter ? [East, West, Derive("arbiter", third)] : Ends;
         TimeSpan lease = TimeSpan.FromMilliseconds(Random.Between(1_500, 3_000));
         Definition = new LinkDefinition(Link, East.Address)
@@ -61,7 +67,7 @@ internal sealed class GeoWorld
 
     public Site West { get; }
 
-    /// <summary>Gets the two ends of the link.</summary>
+    /// <summary>Gets the ends of the link. Only an active-active link can have three.</summary>
     public IReadOnlyList<Site> Ends { get; }
 
     /// <summary>Gets the ends, followed by the arbiter if there is one.</summary>
@@ -94,5 +100,49 @@ internal sealed class GeoWorld
         {
             East.Cluster.Violate("unexpected-error", $"node {process.Node.Number}: {error}", error);
         }
+    }
+
+    public void BeginFaults()
+    {
+        foreach (Site site in Sites)
+        {
+            site.Cluster.Injector.Begin();
+        }
+
+        Network.FaultRate = Random.LogBetween(1, 30) / 1000.0;
+    }
+
+    public void Heal()
+    {
+        Network.Cuts.Clear();
+        Network.FaultRate = 0;
+        foreach (Site site in Sites)
+        {
+            site.Cluster.Write("heal");
+            site.Cluster.Injector.HealAll();
+        }
+    }
+
+    /// <summary>Sums up the sites. A violation overrides the verdict.</summary>
+    public SimulationResult ResultOf(SimulationCase run, Verdict verdict, IReadOnlyList<OperationRecord> operations)
+    {
+        SimulatedCluster[] clusters = [.. Sites.Select(site => site.Cluster)];
+        ProbeCounts probes = new();
+        Array.ForEach(clusters, cluster => probes.Add(cluster.Probes));
+        return new SimulationResult
+        {
+            Case = run,
+            Violation = Timeline.Violation,
+            Verdict = Timeline.Violation is { } violation ? Verdict.Invalid(violation.ToString()) : verdict,
+            Hash = Timeline.Hash,
+            Events = Timeline.EventCount,
+            Nanoseconds = Timeline.Now,
+            Probes = probes,
+            Effects = clusters.Select(cluster => cluster.Injector.Effects)
+                .Aggregate((sum, next) => [.. sum.Zip(next, (left, right) => left + right)]),
+            Elections = clusters.Sum(cluster => cluster.Groups[0].Oracle.Elections),
+            Operations = operations,
+            Waiting = [],
+        };
     }
 }

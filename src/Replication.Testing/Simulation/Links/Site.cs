@@ -107,6 +107,8 @@ internal sealed class Site
             (GeoRole.Draining, GeoRole.Standby) => Probe.SwitchedOver,
             (GeoRole.Primary, GeoRole.Fenced) => Probe.PrimaryFenced,
             (GeoRole.Fenced, GeoRole.Standby) => Probe.FailedBack,
+            (GeoRole.Standby, GeoRole.Primary) when _world.Mode == FailoverMode.Forced
+                && _world.Find(GeoRole.Primary)?.Leader is not null => Probe.FailedOverFromLivePrimary,
             _ => null,
         };
         State = head.Geo;

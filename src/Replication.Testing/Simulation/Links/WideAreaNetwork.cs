@@ -27,7 +27,7 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
     {
         if (Cuts.Contains(new RegionCut(from, to)) || (!isReply && Cuts.Contains(new RegionCut(from, to, true))))
         {
-            from.Cluster.Probes.Reached(Probe.RegionCut);
+            from.Cluster.Probes.Reached(Cuts.Contains(new(to, from)) ? Probe.RegionCut : Probe.RegionCutOneWay);
             return null;
         }
 

@@ -252,8 +252,20 @@ internal enum Probe
     /// <summary>A tentative write was reported as lost.</summary>
     TentativeLost,
 
-    /// <summary>A message between two clusters was lost to a cut.</summary>
+    /// <summary>A message between two clusters was lost to a cut in both directions.</summary>
     RegionCut,
+
+    /// <summary>A message between two clusters was lost to a cut in one direction.</summary>
+    RegionCutOneWay,
+
+    /// <summary>The leader of a linked primary crashed.</summary>
+    PrimaryLeaderKilled,
+
+    /// <summary>The leader of a standby crashed.</summary>
+    StandbyLeaderKilled,
+
+    /// <summary>A standby was promoted without an arbiter while the primary had a leader.</summary>
+    FailedOverFromLivePrimary,
 
     /// <summary>A call to another cluster was sent twice.</summary>
     LinkCallRepeated,

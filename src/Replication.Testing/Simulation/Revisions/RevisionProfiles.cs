@@ -42,7 +42,8 @@ internal static class RevisionProfiles
     /// <summary>Turns revisions on, if the run has a store on the built-in engine.</summary>
     public static SimulationConfig WithRevisions(SimulationConfig config)
     {
-        if (config.Subject is SubjectKind.Log or SubjectKind.Machine or SubjectKind.Geo || config.HasCustomEngine)
+        if (config.Subject is SubjectKind.Log or SubjectKind.Machine or SubjectKind.Geo or SubjectKind.Mesh
+            || config.HasCustomEngine)
         {
             return config;
         }

@@ -21,7 +21,7 @@ internal static class Shrinker
         options ??= new ShrinkOptions();
         run ??= static smaller => SimulationRun.Execute(smaller);
         ShrinkSearch search = new(run, options, failed);
-        if (failed.Config.Subject == Subjects.SubjectKind.Geo)
+        if (failed.Config.Subject is Subjects.SubjectKind.Geo or Subjects.SubjectKind.Mesh)
         {
             // Its operations and most of its faults follow from the seed, not from the plan.
             return new ShrinkResult(failed, 0);

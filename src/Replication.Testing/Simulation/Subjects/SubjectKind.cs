@@ -14,4 +14,7 @@ internal enum SubjectKind
 
     /// <summary>A store that is linked to another cluster, in a <see cref="Links.GeoRun"/>.</summary>
     Geo,
+
+    /// <summary>A store with an active-active link, in a <see cref="Links.MeshRun"/>.</summary>
+    Mesh,
 }
