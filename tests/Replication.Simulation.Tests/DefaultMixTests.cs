@@ -42,6 +42,9 @@ public sealed class DefaultMixTests
         nameof(ReplicaHostOptions.CommitRuleSection), nameof(ReplicaHostOptions.GroupCommitRulesSection),
         nameof(ReplicaHostOptions.StoreDefaults), nameof(ReplicaHostOptions.StoreOverrides),
 
+        // A preset for timeouts that the simulator varies one by one.
+        nameof(ReplicaHostOptions.Timing),
+
         // Simulated clients name the level of every read, and watch by polling the change feed.
         nameof(KeyValueStoreOptions.DefaultConsistency), nameof(KeyValueStoreOptions.MaxWatchers),
 
