@@ -9,6 +9,7 @@ public sealed class ProjectLayerTests
     {
         ["Replication.Raft"] = [],
         ["Replication"] = ["Replication.Raft"],
+        ["Replication.Access"] = ["Replication"],
         ["Replication.Faster"] = ["Replication", "Replication.Raft"],
         ["Replication.Grpc"] = ["Replication", "Replication.Raft"],
         ["Replication.Testing"] = ["Replication", "Replication.Raft"],

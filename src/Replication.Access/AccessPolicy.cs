@@ -1,0 +1,128 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography;
+using System.Text;
+using Replication.Access.Rules;
+using Replication.Access.Yaml;
+using Replication.Kv;
+
+namespace Replication.Access;
+
+/// <summary>Evaluates a policy file. What no rule allows is denied. Immutable and thread-safe.</summary>
+public sealed class AccessPolicy
+{
+    /// <summary>The store name for an operation on the whole node. Only rules for <c>"*"</c> allow it, and the
+    /// restrictions of every store apply to it.</summary>
+    public const string AllStores = "*";
+
+    private const int MaxProfiles = 4096;
+
+    private readonly ConcurrentDictionary<string, RightsProfile> _profiles = new();
+    private readonly HashSet<string> _stores;
+
+    private AccessPolicy(string text, string source)
+    {
+        Document = PolicyParser.Parse(YamlValue.Parse(text, source));
+        Source = source;
+        Fingerprint = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, 8);
+        _stores =
+        [
+            AllStores, "", .. Document.Rules.SelectMany(rule => rule.Scope.Stores),
+            .. Document.Residency.SelectMany(rule => rule.Scope.Stores),
+        ];
+    }
+
+    /// <summary>Gets the first 16 hexadecimal digits of the text's SHA-256 hash.</summary>
+    public string Fingerprint { get; }
+
+    internal string Source { get; }
+
+    internal PolicyDocument Document { get; }
+
+    /// <summary>Reads a policy file.</summary>
+    /// <exception cref="YamlFileException">The file is unreadable or invalid.</exception>
+    public static AccessPolicy Load(string path) => new(YamlReader.ReadFile(path), path);
+
+    /// <summary>Parses a policy.</summary>
+    /// <param name="text">The YAML text.</param>
+    /// <param name="source">Its name in messages.</param>
+    /// <exception cref="YamlFileException">The policy is invalid.</exception>
+    public static AccessPolicy Parse(string text, string source = "policy") =>
+        new(text ?? throw new ArgumentNullException(nameof(text)), source);
+
+    /// <summary>Tells whether a caller's certificate is listed under <c>gateways</c>.</summary>
+    public bool IsGateway(Principal principal)
+    {
+        ArgumentNullException.ThrowIfNull(principal);
+        return Document.Gateways.Any(principal.HasName) && IsTrusted(principal);
+    }
+
+    /// <summary>Gets a caller's rights in a store, log or state machine. Repeated calls do not allocate.</summary>
+    public StoreRights RightsOf(Principal principal, string store) => ProfileOf(principal).In(store);
+
+    /// <summary>Tells whether a region may store every key of a range. Null is an unknown region.</summary>
+    public bool AllowsPlacement(string store, KeyRange range, string? region) =>
+        ResidencyOf(store, range).All(rule => ResidencyRule.Permits(rule.Placement, region));
+
+    /// <summary>Tells whether a region may receive every key of a range. Null is an unknown region.</summary>
+    public bool AllowsEgress(string store, KeyRange range, string? region) =>
+        ResidencyOf(store, range).All(rule => ResidencyRule.Permits(rule.Egress, region));
+
+    /// <summary>Describes the rules that apply to a caller in a range, one per line, for people.</summary>
+    public IReadOnlyList<string> Explain(Principal principal, string store, KeyRange range)
+    {
+        AccessRule[] rules = ProfileOf(principal).Rules;
+        return
+        [
+            !principal.IsAuthenticated ? "The caller has no credentials, so no rule applies."
+            : !IsTrusted(principal) ? "The gateway is not listed, so no rule applies."
+            : $"{principal} matches the principals: {string.Join(", ", NamesOf(principal))}",
+            .. rules.Where(rule => rule.Scope.Restricts(store) && rule.Scope.Overlaps(range)).Select(rule => Line(
+                rule.Scope,
+                rule.Allow == 0 ? null : $"allow {DisplayText.Of(rule.Allow)}",
+                rule.Deny == 0 ? null : $"deny {DisplayText.Of(rule.Deny)}",
+                rule.Mask is [] ? null : List("mask", rule.Mask), rule.Audit ? "audit" : null)),
+            .. ResidencyOf(store, range).Select(rule => Line(
+                rule.Scope, List("placement", rule.Placement), List("egress", rule.Egress),
+                rule.MaySendTo(principal) ? null : "egress to this caller is forbidden", rule.Audit ? "audit" : null)),
+        ];
+
+        static string? List(string name, string[]? items) =>
+            items is null ? null : $"{name} [{string.Join(", ", items)}]";
+
+        string Line(RuleScope scope, params string?[] effects) =>
+            $"{Source}:{scope.Line}: {string.Join("; ", effects.OfType<string>())}";
+    }
+
+    internal bool Names(string store) => _stores.Contains(store);
+
+    private bool IsTrusted(Principal principal) =>
+        principal.IsAuthenticated && (principal.Gateway is not { } gateway || IsGateway(gateway));
+
+    private IEnumerable<ResidencyRule> ResidencyOf(string store, KeyRange range) =>
+        Document.Residency.Where(rule => rule.Scope.Restricts(store) && rule.Scope.Overlaps(range));
+
+    private IEnumerable<string> NamesOf(Principal principal) => Document.Principals
+        .Where(named => named.Value.Any(pattern => pattern.Matches(principal))).Select(named => named.Key)
+        .Append(PolicyParser.Everyone);
+
+    private RightsProfile ProfileOf(Principal principal)
+    {
+        ArgumentNullException.ThrowIfNull(principal);
+        return principal.Profile is { } known && known.Policy == this ? known : principal.Profile = Match(principal);
+    }
+
+    private RightsProfile Match(Principal principal)
+    {
+        HashSet<string> names = IsTrusted(principal) ? [.. NamesOf(principal)] : [];
+        var rules = Document.Rules.Index().Where(rule => names.Overlaps(rule.Item.Principals)).ToList();
+        var unmet = Document.Residency.Index().Where(rule => !rule.Item.MaySendTo(principal)).ToList();
+        string key = string.Join(',', rules.Select(rule => rule.Index).Concat(unmet.Select(rule => ~rule.Index)));
+        if (!_profiles.ContainsKey(key) && _profiles.Count >= MaxProfiles)
+        {
+            _profiles.Clear();
+        }
+
+        return _profiles.GetOrAdd(
+            key, _ => new(this, [.. rules.Select(rule => rule.Item)], [.. unmet.Select(rule => rule.Item)]));
+    }
+}

@@ -1,0 +1,97 @@
+using System.Text;
+using System.Threading.Channels;
+using Microsoft.Extensions.Logging;
+using Replication.Log;
+using Replication.Primitives;
+
+namespace Replication.Access.Auditing;
+
+/// <summary>Appends queued events to a replicated log in order, and trims it.</summary>
+internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<long> reportDropped) : IAsyncDisposable
+{
+    public const int Capacity = 4096;
+
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(1);
+
+    private readonly Channel<AuditEvent> _queue = Channel.CreateBounded<AuditEvent>(Capacity);
+    private readonly CancellationTokenSource _stop = new();
+    private Task _running = Task.CompletedTask;
+    private long _dropped;
+    private long _firstKept = 1;
+
+    public void Enqueue(AuditEvent entry)
+    {
+        // Half of the queue is reserved for administrative actions and policy changes.
+        bool isFrequent = entry.Kind is AuditKind.Denied or AuditKind.Unauthenticated or AuditKind.Allowed;
+        if ((isFrequent && _queue.Reader.Count >= Capacity / 2) || !_queue.Writer.TryWrite(entry))
+        {
+            Interlocked.Add(ref _dropped, entry.Count);
+        }
+    }
+
+    public void Start(string name, Func<IReplicatedLog> open, int maxRecords) =>
+        _running = Task.Run(() => RunAsync(name, open, maxRecords));
+
+    public async ValueTask DisposeAsync()
+    {
+        _queue.Writer.TryComplete();
+        _stop.CancelAfter(DrainTime);
+        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stop.Dispose();
+    }
+
+    private async Task RunAsync(string name, Func<IReplicatedLog> open, int maxRecords)
+    {
+        long written = 0;
+        await foreach (AuditEvent entry in _queue.Reader.ReadAllAsync(_stop.Token).ConfigureAwait(false))
+        {
+            _stop.Token.ThrowIfCancellationRequested();
+            byte[] record = Encoding.UTF8.GetBytes(entry.ToJson());
+            long position = await CommitAsync(name, () => open().AppendAsync(record, default, _stop.Token))
+                .ConfigureAwait(false);
+            long before = position + 1 - maxRecords;
+            if (before - _firstKept > maxRecords / 10)
+            {
+                _firstKept = await CommitAsync(name, () => open().TrimAsync(before, default, _stop.Token))
+                    .ConfigureAwait(false);
+            }
+
+            if ((++written % Capacity == 0 || _queue.Reader.Count == 0)
+                && Interlocked.Exchange(ref _dropped, 0) is > 0 and long dropped)
+            {
+                reportDropped(dropped);
+            }
+        }
+    }
+
+    private async Task<long> CommitAsync(string name, Func<ValueTask<LogAppendResult>> write)
+    {
+        for (long attempt = 1; ; attempt++)
+        {
+            string reason;
+            try
+            {
+                LogAppendResult result = await write().ConfigureAwait(false);
+                if (result.Outcome == WriteOutcome.Committed)
+                {
+                    return result.Position;
+                }
+
+                reason = $"The write ended as {result.Outcome} ({result.Reason}).";
+            }
+            catch (Exception e) when (!_stop.IsCancellationRequested)
+            {
+                reason = e.Message;
+            }
+
+            // Warn once per outage, but not for an ordinary start or election.
+            if (attempt == 5)
+            {
+                AuditMessages.Unavailable(logger, name, reason);
+            }
+
+            await Task.Delay(RetryDelay, time, _stop.Token).ConfigureAwait(false);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using Replication.Access.Rules;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Primitives;
+
+namespace Replication.Access.Filtering;
+
+/// <summary>Lease ids are easy to guess, so using a lease needs a right on every key that is attached to it.</summary>
+internal static class LeaseCheck
+{
+    /// <summary>Requires one of the rights on each key of the leases, as of a linearizable read.</summary>
+    public static async ValueTask DemandAsync(
+        AccessCheck check, AccessRights rights, IKeyValueStore store, long[] leases, CancellationToken token)
+    {
+        if (leases is [] || (check.Rights.Common(KeyRange.All) & rights) != 0)
+        {
+            return;
+        }
+
+        check.Any(rights, KeyRange.All);
+        throw check.Deny($"lease {leases[0]}", "using a lease needs rights on all keys");
+    }
+
+    /// <summary>Returns a rejection if there is no quorum for the check, as the write itself would.</summary>
+    public static async ValueTask<TransactionResult?> BeforeWriteAsync(
+        AccessCheck check, IKeyValueStore store, long[] leases, CancellationToken token)
+    {
+        try
+        {
+            await DemandAsync(check, AccessRights.Write, store, leases, token).ConfigureAwait(false);
+            return null;
+        }
+        catch (QuorumUnavailableException e)
+        {
+            return new() { Outcome = WriteOutcome.Rejected, Reason = e.Reason, Leader = e.Leader };
+        }
+    }
+
+    public static void ThrowIfRejected(TransactionResult? rejection) => rejection?.EnsureCommitted();
+}

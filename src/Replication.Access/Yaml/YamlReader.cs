@@ -1,0 +1,135 @@
+using System.Text;
+using YamlDotNet.Core;
+using YamlDotNet.Core.Events;
+
+namespace Replication.Access.Yaml;
+
+/// <summary>Builds nodes from the parser's events, with bounds on depth and on what aliases expand to.</summary>
+internal sealed class YamlReader(string text, string source)
+{
+    private const int MaxFileChars = 4 << 20;
+    private const int MaxDepth = 32;
+    private const int MaxNodes = 1_000_000;
+
+    private readonly Parser _parser = new(new StringReader(text.TrimStart('\uFEFF')));
+    private readonly Dictionary<AnchorName, (YamlValue Value, int Nodes)> _anchors = [];
+    private int _nodes;
+    private int _line = 1;
+
+    /// <summary>Reads UTF-8, or the encoding that a byte order mark names.</summary>
+    public static string ReadFile(string path)
+    {
+        StringBuilder content = new();
+        try
+        {
+            using StreamReader reader = new(
+                new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete));
+            Span<char> buffer = stackalloc char[1024];
+            while (content.Length <= MaxFileChars && reader.Read(buffer) is > 0 and int count)
+            {
+                content.Append(buffer[..count]);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new YamlFileException(path, 0, $"Cannot read the file. {e.Message}");
+        }
+
+        return content.Length <= MaxFileChars
+            ? content.ToString()
+            : throw new YamlFileException(path, 0, "The file is larger than the limit of 4 MiB.");
+    }
+
+    public YamlValue ReadDocument()
+    {
+        if (text.AsSpan().IndexOfAny('\uFFFD', '\0') is >= 0 and int invalid)
+        {
+            _line += text.AsSpan(0, invalid).Count('\n');
+            throw Error("The file is not valid UTF-8 text. Save it as UTF-8.");
+        }
+
+        try
+        {
+            _parser.Consume<StreamStart>();
+            YamlValue root = _parser.TryConsume<DocumentStart>(out _) ? Read(0) : throw Error("The file is empty.");
+            _parser.Consume<DocumentEnd>();
+            return Next() is StreamEnd ? root : throw Error("A second document starts here. Remove the '---'.");
+        }
+        catch (Exception e) when (e is YamlException or InvalidOperationException or FormatException
+            or EndOfStreamException or (ArgumentException and not YamlFileException))
+        {
+            // The parser does not report every syntax error as a YamlException.
+            _line = Math.Max(_line, (int)((e as YamlException)?.Start.Line ?? 0));
+            throw Error($"Invalid YAML. {(e as YamlException)?.Message ?? "The structure is incomplete."} "
+                + "Check brackets and indentation (no tabs), and put \"*\" in quotes.");
+        }
+    }
+
+    private ParsingEvent Next()
+    {
+        ParsingEvent next = _parser.Consume<ParsingEvent>();
+        _line = (int)next.Start.Line;
+        return next;
+    }
+
+    private YamlValue Read(int depth)
+    {
+        ParsingEvent next = Next();
+        (int line, int before) = (_line, _nodes++);
+        if (depth > MaxDepth || _nodes > MaxNodes)
+        {
+            throw Error($"The file has more than {MaxDepth} levels or {MaxNodes} values.");
+        }
+
+        YamlValue value = next switch
+        {
+            AnchorAlias alias => Resolve(alias.Value),
+            NodeEvent { Tag.IsEmpty: false } => throw Error("Tags are not supported. Quote text that starts with '!'."),
+            Scalar { Style: ScalarStyle.Plain, Value: "" or "~" or "null" or "Null" or "NULL" } =>
+                new(source, line, null),
+            Scalar scalar => new(source, line, scalar.Value, scalar.Style == ScalarStyle.Plain),
+            SequenceStart => new(source, line, ReadItems(depth + 1)),
+            MappingStart => new(source, line, ReadPairs(depth + 1)),
+            _ => throw Error("Invalid YAML. A value is missing."),
+        };
+        if (next is NodeEvent { Anchor.IsEmpty: false } anchored)
+        {
+            _anchors[anchored.Anchor] = (value, _nodes - before);
+        }
+
+        return value;
+    }
+
+    private YamlValue Resolve(AnchorName name)
+    {
+        (YamlValue? value, int nodes) = _anchors.GetValueOrDefault(name);
+        _nodes += nodes;
+        return value ?? throw Error($"The alias '*{name}' has no anchor. Quote text that starts with '*'.");
+    }
+
+    private List<YamlValue> ReadItems(int depth)
+    {
+        List<YamlValue> items = [];
+        while (!_parser.TryConsume<SequenceEnd>(out _))
+        {
+            items.Add(Read(depth));
+        }
+
+        return items;
+    }
+
+    private List<(YamlValue, YamlValue)> ReadPairs(int depth)
+    {
+        List<(YamlValue, YamlValue)> pairs = [];
+        HashSet<string> keys = [];
+        while (!_parser.TryConsume<MappingEnd>(out _))
+        {
+            YamlValue key = Read(depth);
+            pairs.Add((key, keys.Add(key.Text) ? Read(depth) : throw Error($"The key '{key.Text}' appears twice.")));
+        }
+
+        return pairs;
+    }
+
+    private YamlFileException Error(string message) => new(source, _line, message);
+}

@@ -1,0 +1,123 @@
+using System.Reflection;
+using Replication.Kv;
+
+namespace Replication.Access.Tests;
+
+public sealed class AuthorizedStoreTests : IAsyncLifetime
+{
+    private TestCluster Cluster { get; } = new();
+
+    private AccessController Access { get; } = new(PolicyOf(
+        "prefixes: own/, allow: [read, write]", "prefixes: drop/, allow: write",
+        "prefixes: masked/, allow: read, mask: pin"));
+
+    private KeyValueStore Real { get; set; } = null!;
+
+    private AuthorizedStore Store => new(Real, Access, Ana);
+
+    public async Task InitializeAsync() => Real = (await Cluster.StartNodeAsync()).KeyValueStore("kv");
+
+    public async Task DisposeAsync()
+    {
+        await Access.DisposeAsync();
+        await Cluster.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Every_method_denies_a_caller_without_credentials()
+    {
+        object[] samples =
+            [new KeyValueBatch(), new KeyValueTransaction(), new RangeQuery(default), new ChangeQuery(default)];
+        AuthorizedStore store = new(Real, Access, Principal.Anonymous);
+        MethodInfo[] methods =
+            [.. store.GetType().GetMethods().Where(m => m.Name.EndsWith("Async", StringComparison.Ordinal))];
+        Assert.NotEmpty(methods);
+        await Assert.AllAsync(methods, method => Assert.ThrowsAsync<AccessDeniedException>(async () =>
+        {
+            object result = method.Invoke(
+                store, BindingFlags.DoNotWrapExceptions, null,
+                [.. method.GetParameters().Select(p => samples.FirstOrDefault(p.ParameterType.IsInstanceOfType))],
+                null)!;
+            await (result is IAsyncEnumerable<ChangeBatch> watch
+                ? watch.AnyAsync().AsTask()
+                : (Task)result.GetType().GetMethod("AsTask")!.Invoke(result, null)!);
+        }));
+    }
+
+    [Fact]
+    public async Task Reading_and_writing_are_separate_rights()
+    {
+        await Store.WriteAsync(new KeyValueBatch().Put(Bytes("drop/1"), Bytes("1")).Put(Bytes("drop/2"), Bytes("2")));
+        Assert.Equal(2, (await Real.ReadRangeAsync(new(KeyRange.All))).Count);
+
+        await DeniedAsync(() => Store.PutAsync(Bytes("masked/1"), Bytes("{}")));
+        await DeniedAsync(() => Store.AppendAsync(Bytes("drop/1"), Bytes("0")));
+        await DeniedAsync(() => Store.CompareAndSetAsync(Bytes("drop/1"), null, Bytes("0")));
+        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.Increment("drop/1"))));
+        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.DeleteRange(KeyRange.Prefix("drop/")))));
+        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.Put("own/1", "")).Else(TxnOperation.Delete("x"))));
+        Assert.False((await Store.WriteAsync(new KeyValueBatch().Delete(Bytes("drop/1")))).Operations[0].Found);
+        Assert.Equal(0, (await Store.CommitAsync(Txn(TxnOperation.Delete("drop/2")))).Results[0].Count);
+        Assert.Equal(0, (await Real.ReadRangeAsync(new(KeyRange.All))).Count);
+    }
+
+    [Fact]
+    public async Task The_size_of_masked_fields_does_not_end_a_page()
+    {
+        for (int i = 0; i < 5; i++)
+        {
+            await Real.PutAsync(Bytes($"masked/{i}"), Bytes($"{{\"pin\":\"{new string('1', 900_000)}\"}}"));
+        }
+
+        KeyValuePage page = await Store.ReadRangeAsync(new(KeyRange.All));
+
+        Assert.Equal(Enumerable.Repeat("{}", 5), page.Items.Select(item => Text(item.Value)));
+        Assert.Equal((false, ReadLevel.Linearizable), (page.HasMore, page.Level));
+    }
+
+    [Fact]
+    public async Task A_lease_with_keys_of_others_cannot_be_used()
+    {
+        long theirs = (await Real.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        await Real.CommitAsync(Txn(TxnOperation.Put("secret", "1", leaseId: theirs)));
+
+        Assert.DoesNotContain("secret", (await DeniedAsync(() => Store.RevokeLeaseAsync(theirs))).Message);
+        await DeniedAsync(() => Store.KeepAliveAsync(theirs));
+        await DeniedAsync(() => Store.GetLeaseAsync(theirs));
+        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.Put("own/1", "1", leaseId: theirs))));
+        await DeniedAsync(() => Store.WriteTentativeAsync(Txn(TxnOperation.Put("own/1", "1", leaseId: theirs))));
+
+        long own = (await Store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        Assert.True((await Store.CommitAsync(Txn(TxnOperation.Put("own/1", "1", leaseId: own)))).Succeeded);
+        Assert.NotNull(await Store.KeepAliveAsync(own));
+        Assert.True(await Store.RevokeLeaseAsync(own));
+        Assert.Equal("secret", Text(Assert.Single((await Real.ReadRangeAsync(new(KeyRange.All))).Items).Key));
+    }
+
+    [Fact]
+    public async Task An_open_watch_follows_the_policy_and_ends_while_idle()
+    {
+        await using var watch = Store.WatchAsync(new ChangeQuery(KeyRange.All)).GetAsyncEnumerator();
+        await watch.MoveNextAsync();
+
+        Assert.Equal("masked/1 {}", await NextAsync("secret", "masked/1"));
+        Access.Update(PolicyOf("prefixes: secret, allow: read"));
+        Assert.Equal("""secret {"pin":1}""", await NextAsync("masked/1", "secret"));
+
+        Task<AccessDeniedException> ended = DeniedAsync(watch.MoveNextAsync);
+        Access.Update(PolicyOf("allow: write"));
+        await ended;
+
+        async Task<string> NextAsync(string hidden, string visible)
+        {
+            await Real.PutAsync(Bytes(hidden), Bytes("{}"));
+            Task<bool> next = watch.MoveNextAsync().AsTask();
+            await Real.PutAsync(Bytes(visible), Bytes("""{"pin":1}"""));
+            await next.WaitAsync(TestCluster.Patience);
+            KeyValueItem item = Assert.Single(watch.Current.Changes).Item;
+            return $"{Text(item.Key)} {Text(item.Value)}";
+        }
+    }
+
+    private static KeyValueTransaction Txn(TxnOperation operation) => new KeyValueTransaction().Then(operation);
+}
