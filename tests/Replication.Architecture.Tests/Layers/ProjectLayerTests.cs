@@ -10,6 +10,7 @@ public sealed class ProjectLayerTests
         ["Replication.Raft"] = [],
         ["Replication"] = ["Replication.Raft"],
         ["Replication.Access"] = ["Replication"],
+        ["Replication.Federation"] = ["Replication.Access"],
         ["Replication.Faster"] = ["Replication", "Replication.Raft"],
         ["Replication.Grpc"] = ["Replication", "Replication.Raft"],
         ["Replication.Testing"] = ["Replication", "Replication.Raft"],

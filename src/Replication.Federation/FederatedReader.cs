@@ -1,0 +1,187 @@
+using System.Runtime.CompilerServices;
+using Replication.Access;
+using Replication.Federation.Routing;
+using Replication.Federation.Scanning;
+using Replication.Kv;
+
+namespace Replication.Federation;
+
+/// <summary>Reads several stores and databases as one ordered keyspace. Thread-safe.</summary>
+/// <remarks>Levels hold per mount; there is no snapshot across mounts. A read throws
+/// <see cref="FederatedReadException"/> if a mount that it needs cannot be read, <see cref="AccessDeniedException"/>
+/// if the policy forbids it, and <see cref="KeyValueStoreException"/> for a revision or session that a store does not
+/// have. The caller leaves keys unchanged while it uses the result.</remarks>
+public sealed class FederatedReader : IAsyncDisposable
+{
+    private const int MultiGetConcurrency = 32;
+
+    private readonly Dictionary<string, IsolatedSource> _sources;
+    private readonly MountTable _mounts;
+    private readonly Router _router;
+    private readonly AccessController? _access;
+    private readonly string _store;
+    private bool _isDisposed;
+
+    /// <summary>Creates a reader. It contacts no source.</summary>
+    /// <exception cref="ArgumentException">There is no mount, or mounts conflict.</exception>
+    public FederatedReader(Action<FederationOptions> configure)
+        : this(Configure(configure))
+    {
+    }
+
+    internal FederatedReader(FederationOptions options)
+    {
+        if (options.Mounts.Count == 0)
+        {
+            throw new ArgumentException("The federation has no mounts. Add a source, and mount it at a prefix.");
+        }
+
+        if (options.Mounts.Select(mount => mount.FindConflict(options.Mounts)).OfType<string>().FirstOrDefault()
+            is { } conflict)
+        {
+            throw new ArgumentException(conflict);
+        }
+
+        _sources = options.Sources.ToDictionary(pair => pair.Key, pair => new IsolatedSource(pair.Value, options));
+        _mounts = new([.. options.Mounts.Select(mount => new Mount(
+            mount, Array.ConvertAll(mount.Sources, source => _sources[source.Name]), options.HedgeBudget))]);
+        (_router, _access, _store) = (new(_mounts, options), options.Access, options.Store);
+    }
+
+    /// <summary>Reads a key. A key outside every mount is absent.</summary>
+    public ValueTask<FederatedValue> GetAsync(
+        StoreBytes key, FederatedReadOptions options = default, CancellationToken cancellationToken = default) =>
+        ReadAsync(key.Memory, options, Authorize(key, options, "get"), cancellationToken);
+
+    /// <summary>Reads keys, 32 at a time, and returns them in the same order. They do not share one state.</summary>
+    public async ValueTask<IReadOnlyList<FederatedValue>> MultiGetAsync(
+        IReadOnlyList<StoreBytes> keys, FederatedReadOptions options = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(keys);
+        StoreRights?[] rights = [.. keys.Select(key => Authorize(key, options, "get"))];
+        MountTable.CheckRevision(options.Consistency, keys.SelectMany(key => _mounts.Find(key.Memory)));
+        var values = new FederatedValue[keys.Count];
+        ParallelOptions parallel =
+            new() { MaxDegreeOfParallelism = MultiGetConcurrency, CancellationToken = cancellationToken };
+        await Parallel.ForAsync(0, values.Length, parallel, async (i, token) =>
+                values[i] = await ReadAsync(keys[i].Memory, options, rights[i], token).ConfigureAwait(false))
+            .ConfigureAwait(false);
+        return values;
+    }
+
+    /// <summary>Reads one page of a range, or counts the range. Keys that the policy hides are left out.</summary>
+    /// <param name="query">The range, direction and page size. A page also ends at 3 MiB.</param>
+    /// <param name="options">The level, the caller and what may be missing.</param>
+    /// <param name="resumeToken">The token of the previous page; null or empty to start.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <exception cref="ArgumentException">The token is damaged, or is from another range or direction.</exception>
+    public ValueTask<FederatedPage> ScanPageAsync(
+        RangeQuery query, FederatedReadOptions options = default, string? resumeToken = null,
+        CancellationToken cancellationToken = default)
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        ArgumentNullException.ThrowIfNull(query);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
+        StoreRights? rights = _access?.DemandAny(
+            options.Principal ?? Principal.Anonymous, AccessRights.Read, _store, query.Range, "scan");
+        return new PageScan(_router, query, options, rights)
+            .ReadAsync(_mounts, resumeToken is "" ? null : resumeToken, cancellationToken);
+    }
+
+    /// <summary>Streams the pages of a range. Each page is read on demand, under the policy of that moment.</summary>
+    /// <inheritdoc cref="ScanPageAsync"/>
+    public async IAsyncEnumerable<FederatedPage> ScanPagesAsync(
+        RangeQuery query, FederatedReadOptions options = default, string? resumeToken = null,
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        do
+        {
+            FederatedPage page =
+                await ScanPageAsync(query, options, resumeToken, cancellationToken).ConfigureAwait(false);
+            resumeToken = page.ResumeToken;
+            yield return page;
+        }
+        while (resumeToken is not null);
+    }
+
+    /// <summary>Streams all keys of a range in ascending order.</summary>
+    /// <exception cref="ArgumentException">The options allow partial results.</exception>
+    public IAsyncEnumerable<KeyValueItem> ScanAsync(
+        KeyRange range, FederatedReadOptions options = default, CancellationToken cancellationToken = default) =>
+        options.Partial == PartialResults.Fail
+            ? ScanPagesAsync(new(range), options, null, cancellationToken).SelectMany(page => page.Items)
+            : throw new ArgumentException(
+                "ScanAsync cannot report missing ranges. Use ScanPagesAsync for partial results.", nameof(options));
+
+    /// <summary>Plans the read of a key without executing it: one plan per mount that owns the key.</summary>
+    public IReadOnlyList<ReadPlan> Explain(StoreBytes key, FederatedReadOptions options = default)
+    {
+        Authorize(key, options, "explain");
+        return PlansOf(key.Memory, options);
+    }
+
+    /// <summary>Gets a view for the string and JSON helpers. It never returns partial results.</summary>
+    public IKeyValueReader AsReader(Principal? principal = null) => new PlainReader(this, principal);
+
+    /// <summary>Disposes the sources.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (!Interlocked.Exchange(ref _isDisposed, true))
+        {
+            await Task.WhenAll(_sources.Values.Select(source => source.DisposeAsync().AsTask())).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>As <see cref="Explain"/>, for an operator who need not be allowed to read the key.</summary>
+    internal ReadPlan[] PlansOf(ReadOnlyMemory<byte> key, FederatedReadOptions options) =>
+        Array.ConvertAll(_mounts.Find(key), mount => _router.Explain(ReadOf(mount, key, options)));
+
+    private static FederationOptions Configure(Action<FederationOptions> configure)
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        FederationOptions options = new();
+        configure(options);
+        return options;
+    }
+
+    private static MountRead ReadOf(Mount mount, ReadOnlyMemory<byte> key, FederatedReadOptions options) =>
+        new(mount, KeyRange.Key(key), new(mount.ToSource(key), null, options.Principal), options);
+
+    private StoreRights? Authorize(StoreBytes key, FederatedReadOptions options, string operation)
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        return key.Memory.IsEmpty ? throw new ArgumentException("The key is empty.", nameof(key)) : _access?.DemandKey(
+            options.Principal ?? Principal.Anonymous, AccessRights.Read, _store, key.Memory.Span, operation);
+    }
+
+    private async ValueTask<FederatedValue> ReadAsync(
+        ReadOnlyMemory<byte> key, FederatedReadOptions options, StoreRights? rights,
+        CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        Mount[] mounts = _mounts.Find(key);
+        MountTable.CheckRevision(options.Consistency, mounts);
+        List<CoverageEntry> entries = new(mounts.Length);
+        KeyValueReadResult result = new() { Level = options.Consistency.Level };
+        for (int i = 0; i < mounts.Length && !result.Found; i++)
+        {
+            // No source has an empty key, which is what the bare prefix can become.
+            if (ReadOf(mounts[i], key, options) is { Request.Key.IsEmpty: false } read)
+            {
+                MountResult served = await _router.ReadAsync(read, cancellationToken).ConfigureAwait(false);
+                entries.Add(served.Coverage);
+                result = served.Attempt?.Response?.Header ?? result;
+            }
+        }
+
+        CoverageMap coverage = new(entries);
+        if (entries.Count > 1)
+        {
+            result = result with { Level = coverage.WeakestLevel ?? result.Level, Staleness = coverage.Staleness };
+        }
+
+        bool mayBeMasked = result.Found && rights is not null;
+        return new(mayBeMasked ? result with { Value = rights!.Mask(key.Span, result.Value) } : result, coverage);
+    }
+}

@@ -1,0 +1,36 @@
+using Replication.Access;
+using Replication.Kv;
+
+namespace Replication.Federation;
+
+/// <summary>Presents a federation to callers that know nothing of coverage maps.</summary>
+internal sealed class PlainReader(FederatedReader reader, Principal? principal) : IKeyValueReader
+{
+    public static KeyValuePage Flatten(FederatedPage page, ReadConsistency requested) => new()
+    {
+        Items = page.Items,
+        Count = page.Count,
+        HasMore = page.HasMore,
+        Level = page.Coverage.WeakestLevel ?? requested.Level,
+        Staleness = page.Coverage.Staleness,
+
+        // Given a revision, a client would ask for the next page at that revision, even from another mount.
+        Position = page is { HasMore: false, Coverage: [var only] } ? only.Position : default,
+    };
+
+    public async ValueTask<KeyValueReadResult> GetAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        (await reader.GetAsync(key, new(consistency, Principal: principal), cancellationToken).ConfigureAwait(false))
+            .Result;
+
+    public async ValueTask<KeyValuePage> ScanPageAsync(
+        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency,
+        CancellationToken cancellationToken)
+    {
+        RangeQuery query = new(new KeyRange(from, to)) { Limit = limit };
+        FederatedPage page = await reader
+            .ScanPageAsync(query, new(consistency, Principal: principal), null, cancellationToken)
+            .ConfigureAwait(false);
+        return Flatten(page, consistency);
+    }
+}

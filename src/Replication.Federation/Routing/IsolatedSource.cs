@@ -1,0 +1,93 @@
+using System.Threading.RateLimiting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using Polly;
+using Replication.Kv;
+
+namespace Replication.Federation.Routing;
+
+/// <summary>A source behind its timeout, concurrency limit and circuit breakers. Thread-safe.</summary>
+internal sealed class IsolatedSource : IAsyncDisposable
+{
+    private readonly ConcurrencyLimiter _limiter;
+    private readonly Circuit[] _circuits;
+    private readonly TimeProvider _time;
+
+    public IsolatedSource(SourceOptions options, FederationOptions federation)
+    {
+        (Name, Source, _time) = (options.Name, options.Source, federation.TimeProvider);
+        Region = Source is WatchCache ? federation.Region : options.Region;
+        IsLocal = Region is not null && Region.Equals(federation.Region, StringComparison.OrdinalIgnoreCase);
+        _limiter = new(new() { PermitLimit = options.MaxConcurrency, QueueLimit = options.MaxQueue });
+        ILogger logger = federation.LoggerFactory?.CreateLogger("Replication.Federation") ?? NullLogger.Instance;
+        _circuits = Array.ConvertAll(
+            Enum.GetValues<ReadLevel>(), level => new Circuit($"{Name} ({level})", options, _limiter, _time, logger));
+    }
+
+    public string Name { get; }
+
+    public IFederatedSource Source { get; }
+
+    public string? Region { get; }
+
+    public bool IsLocal { get; }
+
+    public Circuit CircuitAt(ReadLevel level) => _circuits[(int)level];
+
+    /// <summary>Sends a request. Failure and cancellation are results, not exceptions.</summary>
+    public async Task<Attempt> ReadAsync(
+        SourceRequest request, ReadConsistency level, CancellationToken cancellationToken)
+    {
+        Circuit circuit = CircuitAt(level.Level);
+        long start = _time.GetTimestamp();
+        circuit.Begin(start);
+        circuit.LatencyOf(request).Begin(start);
+        ResilienceContext context = ResilienceContextPool.Shared.Get(cancellationToken);
+        Outcome<SourceResponse> outcome = await circuit.Pipeline.ExecuteOutcomeAsync(
+            static (inner, call) => WaitAsync(
+                call.request.SendAsync(call.Source, call.level, inner.CancellationToken),
+                call.cancellationToken, inner.CancellationToken),
+            context, (request, Source, level, cancellationToken)).ConfigureAwait(false);
+        ResilienceContextPool.Shared.Return(context);
+        circuit.End(outcome.Exception);
+        if (outcome.Exception is null)
+        {
+            circuit.LatencyOf(request).Add(_time.GetElapsedTime(start));
+        }
+
+        return new(this, outcome.Result, outcome.Exception);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _limiter.DisposeAsync().ConfigureAwait(false);
+        if (Source is IAsyncDisposable disposable)
+        {
+            await disposable.DisposeAsync().ConfigureAwait(false);
+        }
+        else
+        {
+            (Source as IDisposable)?.Dispose();
+        }
+    }
+
+    // Polly's timeout only cancels a token, and a driver may take long to react.
+    private static async ValueTask<Outcome<SourceResponse>> WaitAsync(
+        Task<SourceResponse> call, CancellationToken caller, CancellationToken callerOrTimeout)
+    {
+        await ((Task)call).WaitAsync(callerOrTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (call.IsCompletedSuccessfully)
+        {
+            return Outcome.FromResult(await call.ConfigureAwait(false));
+        }
+
+        _ = call.ContinueWith(
+            static abandoned => abandoned.Exception, CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
+        return Outcome.FromException<SourceResponse>(
+            caller.IsCancellationRequested ? new OperationCanceledException(caller)
+            : !callerOrTimeout.IsCancellationRequested && call.Exception?.InnerException is { } error ? error
+            : new TimeoutException("The source did not respond within its timeout."));
+    }
+}

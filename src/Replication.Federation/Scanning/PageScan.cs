@@ -1,0 +1,148 @@
+using Replication.Access;
+using Replication.Federation.Planning;
+using Replication.Federation.Routing;
+using Replication.Kv;
+
+namespace Replication.Federation.Scanning;
+
+/// <summary>Builds one page: visits the segments in order, and merges the members of a union.</summary>
+/// <remarks>Hidden keys are never read and sizes count after masking, so neither affects where a page ends.</remarks>
+internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOptions options, StoreRights? rights)
+{
+    // The limits of a store's page, so that a gateway can send this one as a single message.
+    private const int MaxBytes = 3 << 20;
+    private const int ItemOverheadBytes = 72;
+    private const int MaxSourceItems = 1000;
+
+    private readonly List<KeyValueItem> _items = [];
+    private readonly List<CoverageEntry> _coverage = [];
+    private readonly Dictionary<ulong, Pin> _pins = [];
+    private long _count;
+    private long _bytes;
+
+    public async ValueTask<FederatedPage> ReadAsync(
+        MountTable mounts, string? resumeToken, CancellationToken cancellationToken)
+    {
+        MountTable.CheckRevision(options.Consistency, mounts.Split(query.Range).SelectMany(each => each.Mounts));
+        KeyRange? remaining = resumeToken is null
+            ? query.Range
+            : query.Range.Beyond(KeyRange.Key(ResumeToken.Decode(query, resumeToken, _pins)), query.Reverse);
+        IEnumerable<Segment> segments = remaining is { } range ? mounts.Split(range) : [];
+        foreach (Segment segment in query.Reverse ? segments.Reverse() : segments)
+        {
+            RangeQuery part = new(segment.Range)
+            {
+                Reverse = query.Reverse,
+                KeysOnly = query.KeysOnly || query.CountOnly,
+            };
+            IReadOnlyList<KeyRange> visible = rights?.ReadableParts(segment.Range) ?? [segment.Range];
+            MountCursor[] cursors = Array.ConvertAll(segment.Mounts, mount =>
+                new MountCursor(router, mount, part, visible, options) { Pin = _pins.GetValueOrDefault(mount.Id) });
+            bool isFinished = await MergeAsync(cursors, cancellationToken).ConfigureAwait(false);
+            foreach (MountCursor cursor in cursors)
+            {
+                _coverage.AddRange(cursor.Coverage);
+                _pins.Remove(cursor.Mount.Id);
+                if (cursor.Pin is { } pin)
+                {
+                    _pins.Add(cursor.Mount.Id, pin);
+                }
+            }
+
+            if (!isFinished)
+            {
+                return EndAtLastItem(mounts);
+            }
+        }
+
+        return new(_items, _count, new(_coverage), null);
+    }
+
+    // Returns whether the cursors reached their end before the page was full.
+    private async ValueTask<bool> MergeAsync(MountCursor[] cursors, CancellationToken cancellationToken)
+    {
+        while (_items.Count < query.Limit)
+        {
+            if (Array.Exists(cursors, cursor => cursor.NeedsFill))
+            {
+                await FillAsync(cursors, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (Next(cursors) is not { } item || !TryAdd(item))
+            {
+                break;
+            }
+
+            foreach (MountCursor cursor in cursors)
+            {
+                if (cursor.HasCurrent && cursor.Current.Key.Span.SequenceEqual(item.Key.Span))
+                {
+                    cursor.Advance();
+                }
+            }
+        }
+
+        return !Array.Exists(cursors, cursor => cursor.HasCurrent || cursor.NeedsFill);
+    }
+
+    private Task FillAsync(MountCursor[] cursors, CancellationToken cancellationToken)
+    {
+        int limit = query.CountOnly ? MaxSourceItems : Math.Min(query.Limit - _items.Count, MaxSourceItems);
+        return Task.WhenAll(cursors.Select(cursor => cursor.FillAsync(limit, cancellationToken)));
+    }
+
+    // Among equal keys, the first cursor wins.
+    private KeyValueItem? Next(MountCursor[] cursors)
+    {
+        MountCursor? best = null;
+        foreach (MountCursor cursor in cursors)
+        {
+            if (cursor.HasCurrent && (best is null
+                || Math.Sign(KeyRanges.Compare(cursor.Current.Key, best.Current.Key)) == (query.Reverse ? 1 : -1)))
+            {
+                best = cursor;
+            }
+        }
+
+        return best?.Current;
+    }
+
+    private bool TryAdd(KeyValueItem item)
+    {
+        if (!query.CountOnly)
+        {
+            ReadOnlyMemory<byte> value =
+                query.KeysOnly ? default : rights?.Mask(item.Key.Span, item.Value) ?? item.Value;
+            _bytes += item.Key.Length + value.Length + ItemOverheadBytes;
+            if (_bytes > MaxBytes && _items.Count > 0)
+            {
+                return false;
+            }
+
+            _items.Add(item with { Value = value });
+        }
+
+        _count++;
+        return true;
+    }
+
+    // Whatever was read beyond the last item belongs to the next page, which reads it again.
+    private FederatedPage EndAtLastItem(MountTable mounts)
+    {
+        KeyRange passed = query.Range.Until(KeyRange.Key(_items[^1].Key), query.Reverse);
+        List<CoverageEntry> coverage = [];
+        foreach (CoverageEntry entry in _coverage)
+        {
+            if (entry.Range.Intersect(passed) is { } range)
+            {
+                coverage.Add(entry with { Range = range });
+            }
+        }
+
+        HashSet<ulong> ahead = query.Range.Beyond(passed, query.Reverse) is { } rest
+            ? [.. mounts.Split(rest).SelectMany(segment => segment.Mounts).Select(mount => mount.Id)]
+            : [];
+        return new(_items, _count, new(coverage),
+            ResumeToken.Encode(query, _items[^1].Key, _pins.Where(pin => ahead.Contains(pin.Key)).ToDictionary()));
+    }
+}

@@ -1,0 +1,73 @@
+using Replication.Access;
+using Replication.Kv;
+
+namespace Replication.Federation;
+
+/// <summary>An embedded or remote store as a source. It does not own the store.</summary>
+public sealed class StoreSource : IFederatedSource
+{
+    private readonly IKeyValueReader _store;
+    private readonly Func<Principal, IKeyValueReader>? _onBehalfOf;
+
+    private StoreSource(
+        IKeyValueReader store, SourceCapabilities capabilities, Func<Principal, IKeyValueReader>? onBehalfOf)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        (_store, Capabilities, _onBehalfOf) = (store, capabilities, onBehalfOf);
+    }
+
+    /// <inheritdoc/>
+    public SourceCapabilities Capabilities { get; }
+
+    /// <summary>Creates a source with every level.</summary>
+    /// <param name="store">The store.</param>
+    /// <param name="onBehalfOf">Gets a view that passes a caller's identity on; null to read as the process.</param>
+    public static StoreSource Primary(IKeyValueHistory store, Func<Principal, IKeyValueReader>? onBehalfOf = null) =>
+        new(store, LevelsFrom(ReadLevel.Linearizable), onBehalfOf);
+
+    /// <summary>Creates a source for the standby of a link, which has no linearizable reads.</summary>
+    /// <inheritdoc cref="Primary" path="/param"/>
+    public static StoreSource Standby(IKeyValueHistory store, Func<Principal, IKeyValueReader>? onBehalfOf = null) =>
+        new(store, LevelsFrom(ReadLevel.BoundedStaleness), onBehalfOf);
+
+    /// <inheritdoc/>
+    public IFederatedSource OnBehalfOf(Principal principal) =>
+        _onBehalfOf is null ? this : new StoreSource(_onBehalfOf(principal), Capabilities, null);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValueReadResult> GetAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency = default,
+        CancellationToken cancellationToken = default) => _store.GetAsync(key, consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ScanPageAsync(
+        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
+        CancellationToken cancellationToken = default) =>
+        _store.ScanPageAsync(from, to, limit, consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        try
+        {
+            if ((query.Reverse || query.KeysOnly) && _store is IKeyValueHistory history)
+            {
+                return await history.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.RevisionsUnavailable && !query.Reverse)
+        {
+            // A cluster of release 0.1 has only the plain scan.
+        }
+
+        return query.Reverse
+            ? throw new NotSupportedException("The caller's view of the store does not support reverse scans.")
+            : await ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)
+                .ConfigureAwait(false);
+    }
+
+    private static SourceCapabilities LevelsFrom(ReadLevel strongest) =>
+        new(ScanSupport.ForwardAndReverse, Enum.GetValues<ReadLevel>().Where(level => level >= strongest));
+}
