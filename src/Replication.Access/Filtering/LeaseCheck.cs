@@ -18,7 +18,24 @@ internal static class LeaseCheck
         }
 
         check.Any(rights, KeyRange.All);
-        throw check.Deny($"lease {leases[0]}", "using a lease needs rights on all keys");
+
+        // Merged keys cannot be read linearizably. Reading the lease brings an embedded store up to date instead.
+        await store.GetLeaseAsync(leases[0], token).ConfigureAwait(false);
+        ReadConsistency level = store is KeyValueStore ? ReadConsistency.Eventual : ReadConsistency.Linearizable;
+        foreach (Segment segment in check.Rights.Within(KeyRange.All).ToArray().Where(s => (s.Rights & rights) == 0))
+        {
+            for (RangeQuery? next = new(segment.Range) { KeysOnly = true }; next is not null;)
+            {
+                KeyValuePage page = await store.ReadRangeAsync(next, level, token).ConfigureAwait(false);
+                if (page.Items.Select(item => item.LeaseId).Intersect(leases).FirstOrDefault(id => id != 0)
+                    is not 0 and long lease)
+                {
+                    throw check.Deny($"lease {lease}", "the lease has keys outside the caller's rights");
+                }
+
+                next = page.HasMore ? next.ContinueAfter(page.Items[^1].Key) : null;
+            }
+        }
     }
 
     /// <summary>Returns a rejection if there is no quorum for the check, as the write itself would.</summary>
