@@ -1,0 +1,16 @@
+namespace Replication.Federation.PostgreSql;
+
+/// <summary>Selects a PostgreSQL table or view. Names are case-sensitive.</summary>
+public sealed class PostgreSqlSourceOptions : SqlSourceOptions
+{
+    /// <summary>Gets or sets the Npgsql connection string. Required.</summary>
+    public string ConnectionString { get; set; } = "";
+
+    /// <summary>Gets or sets the table's schema; null to use the search path.</summary>
+    public string? Schema { get; set; }
+
+    /// <summary>Gets or sets whether the rows are a copy that may lag, and so offer only a consistent prefix.</summary>
+    /// <remarks>Every read detects a physical standby even without this. It cannot detect a logical replica or a
+    /// materialized view.</remarks>
+    public bool Standby { get; set; }
+}

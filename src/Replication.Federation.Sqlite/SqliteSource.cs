@@ -1,0 +1,112 @@
+using Microsoft.Data.Sqlite;
+using Replication.Errors;
+using Replication.Federation.Databases;
+using Replication.Kv;
+
+namespace Replication.Federation.Sqlite;
+
+/// <summary>Reads a SQLite table or view as keys and values. Thread-safe.</summary>
+/// <remarks>Reads are linearizable. A failure of the database is a <see cref="ReplicationException"/>.</remarks>
+public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
+{
+    private const int MaxThreads = 8, LockTimeoutSeconds = 5, InstructionsPerCheck = 10_000;
+
+    private readonly SemaphoreSlim _threads = new(MaxThreads);
+    private readonly ServerRole _role = new(ScanSupport.Forward, configuredAsCopy: false);
+    private readonly SqlTable _table;
+    private readonly string _path, _connectionString;
+    private volatile bool _isDisposed;
+
+    /// <summary>Creates the source. It opens the file for each read, so it also sees a file that was replaced.
+    /// </summary>
+    /// <exception cref="ArgumentException">An option is missing or invalid.</exception>
+    public SqliteSource(SqliteSourceOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        _table = new(options);
+        _path = string.IsNullOrEmpty(options.Path)
+            ? throw new ArgumentException("Path is empty. Set it to the database file.")
+            : Path.GetFullPath(options.Path);
+        _connectionString = new SqliteConnectionStringBuilder
+        {
+            DataSource = _path,
+            Mode = SqliteOpenMode.ReadOnly,
+            Pooling = false,
+            DefaultTimeout = LockTimeoutSeconds,
+        }.ToString();
+    }
+
+    /// <inheritdoc/>
+    public SourceCapabilities Capabilities => _role.Capabilities;
+
+    /// <inheritdoc/>
+    public async ValueTask<KeyValueReadResult> GetAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        PageBuilder page = PageBuilder.ForKey(key);
+        await ReadAsync(query => query.Get(page), cancellationToken).ConfigureAwait(false);
+        return page.ToResult(_role.Served(consistency, isPrimary: true));
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<KeyValuePage> ScanPageAsync(
+        ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
+        CancellationToken cancellationToken = default)
+    {
+        PageBuilder page = new(from, to, limit);
+        await ReadAsync(query => query.Scan(page), cancellationToken).ConfigureAwait(false);
+        return page.ToPage(_role.Served(consistency, isPrimary: true));
+    }
+
+    /// <summary>Interrupts running reads, and waits until they have closed the file.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (Interlocked.Exchange(ref _isDisposed, true))
+        {
+            return;
+        }
+
+        for (int i = 0; i < MaxThreads; i++)
+        {
+            await _threads.WaitAsync().ConfigureAwait(false);
+        }
+
+        _threads.Release(MaxThreads);
+    }
+
+    // SQLite only has blocking calls. On the thread pool, a locked file would starve the other sources.
+    private async Task ReadAsync(Action<SqliteQuery> read, CancellationToken token)
+    {
+        await _threads.WaitAsync(token).ConfigureAwait(false);
+        await Task.Factory.StartNew(() => Read(read, token), CancellationToken.None,
+                TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
+                TaskScheduler.Default)
+            .WaitAsync(token).ConfigureAwait(false);
+        token.ThrowIfCancellationRequested();
+    }
+
+    private void Read(Action<SqliteQuery> read, CancellationToken token)
+    {
+        try
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            using SqliteConnection connection = new(_connectionString);
+            connection.Open();
+            SQLitePCL.raw.sqlite3_progress_handler(connection.Handle, InstructionsPerCheck,
+                _ => token.IsCancellationRequested || _isDisposed ? 1 : 0, null);
+            read(new(connection, _table));
+        }
+        catch (SqliteException) when (token.IsCancellationRequested)
+        {
+            // ReadAsync reports the cancellation.
+        }
+        catch (SqliteException e)
+        {
+            throw new ReplicationException($"Reading {_table.Name} from '{_path}' failed: {e.Message}", e);
+        }
+        finally
+        {
+            _threads.Release();
+        }
+    }
+}

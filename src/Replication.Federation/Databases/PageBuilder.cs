@@ -1,0 +1,78 @@
+using Replication.Errors;
+using Replication.Kv;
+
+namespace Replication.Federation.Databases;
+
+/// <summary>Collects the rows of one read from a database, and checks that their keys ascend.</summary>
+internal sealed class PageBuilder
+{
+    /// <summary>Leaves room for the framing of all items within the 3 MiB of a store's page.</summary>
+    public const int MaxBytes = 2 << 20;
+
+    private const int MaxItems = 1000;
+    private static readonly byte[] FirstKey = [0];
+
+    private readonly List<KeyValueItem> _items = [];
+    private readonly int _limit;
+    private long _bytes;
+    private bool _hasMore;
+
+    public PageBuilder(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
+
+        // Copies, because the query of a cancelled read may outlive the call.
+        (From, To, _limit) = (from.IsEmpty ? FirstKey : from.ToArray(), to.ToArray(), Math.Min(limit, MaxItems));
+    }
+
+    /// <summary>Gets the first key. It is never empty, which leaves out a row with an empty key.</summary>
+    public byte[] From { get; }
+
+    public byte[] To { get; }
+
+    /// <summary>Gets how many rows to query. The extra one shows whether the range continues or a key repeats.
+    /// </summary>
+    public int Rows => _limit + 1;
+
+    public static PageBuilder ForKey(ReadOnlyMemory<byte> key) => key.IsEmpty
+        ? throw new ArgumentException("The key is empty; it needs at least one byte.", nameof(key))
+        : new(key, default, 1);
+
+    /// <summary>Returns false once the page is complete.</summary>
+    public bool TryAdd(byte[] key, byte[] value)
+    {
+        if (To.Length > 0 && key.SequenceCompareTo(To) >= 0)
+        {
+            return false;
+        }
+
+        // The message names no key, because a policy may hide it from the caller.
+        if (_items is [.., var last] ? key.SequenceCompareTo(last.Key.Span) <= 0 : key.SequenceCompareTo(From) < 0)
+        {
+            throw new ReplicationException(
+                "The database returned a key twice or out of order. KeyColumn must be unique and match KeyType.");
+        }
+
+        _bytes += key.Length + value.Length;
+        _hasMore = _items.Count == _limit || (_bytes > MaxBytes && _items.Count > 0);
+        if (!_hasMore)
+        {
+            _items.Add(new() { Key = key, Value = value });
+        }
+
+        return !_hasMore;
+    }
+
+    public KeyValuePage ToPage(ReadLevel level) =>
+        new() { Items = _items, HasMore = _hasMore, Level = level, Staleness = Staleness(level) };
+
+    public KeyValueReadResult ToResult(ReadLevel level) => new()
+    {
+        Found = _items.Count > 0,
+        Value = _items.FirstOrDefault().Value,
+        Level = level,
+        Staleness = Staleness(level),
+    };
+
+    private static TimeSpan? Staleness(ReadLevel level) => level == ReadLevel.Linearizable ? TimeSpan.Zero : null;
+}
