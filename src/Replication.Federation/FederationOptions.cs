@@ -76,14 +76,12 @@ public sealed class FederationOptions
 /// <remarks>A setter throws <see cref="ArgumentException"/> for a value outside its range.</remarks>
 public sealed class SourceOptions
 {
-    internal static readonly TimeSpan DefaultTimeout = TimeSpan.FromSeconds(3);
-
     internal SourceOptions(string name, IFederatedSource source, string? region) =>
         (Name, Source, Region) = (name, source, region);
 
     /// <summary>Gets or sets the time for one request, including its wait in the queue: 10 ms to 10 min. The default
     /// is 3 s.</summary>
-    public TimeSpan Timeout { get; set => field = Checked(nameof(Timeout), value, 10); } = DefaultTimeout;
+    public TimeSpan Timeout { get; set => field = Checked(nameof(Timeout), value, 10); } = TimeSpan.FromSeconds(3);
 
     /// <summary>Gets or sets how long a failed source is avoided: 500 ms to 10 min. The default is 5 s.</summary>
     public TimeSpan BreakDuration { get; set => field = Checked(nameof(BreakDuration), value, 500); } =

@@ -6,11 +6,11 @@ namespace Replication.Federation;
 /// <summary>An embedded or remote store as a source. It does not own the store.</summary>
 public sealed class StoreSource : IFederatedSource
 {
-    private readonly IKeyValueReader _store;
-    private readonly Func<Principal, IKeyValueReader>? _onBehalfOf;
+    private readonly IKeyValueHistory _store;
+    private readonly Func<Principal, IKeyValueHistory>? _onBehalfOf;
 
     private StoreSource(
-        IKeyValueReader store, SourceCapabilities capabilities, Func<Principal, IKeyValueReader>? onBehalfOf)
+        IKeyValueHistory store, SourceCapabilities capabilities, Func<Principal, IKeyValueHistory>? onBehalfOf)
     {
         ArgumentNullException.ThrowIfNull(store);
         (_store, Capabilities, _onBehalfOf) = (store, capabilities, onBehalfOf);
@@ -22,12 +22,12 @@ public sealed class StoreSource : IFederatedSource
     /// <summary>Creates a source with every level.</summary>
     /// <param name="store">The store.</param>
     /// <param name="onBehalfOf">Gets a view that passes a caller's identity on; null to read as the process.</param>
-    public static StoreSource Primary(IKeyValueHistory store, Func<Principal, IKeyValueReader>? onBehalfOf = null) =>
+    public static StoreSource Primary(IKeyValueHistory store, Func<Principal, IKeyValueHistory>? onBehalfOf = null) =>
         new(store, LevelsFrom(ReadLevel.Linearizable), onBehalfOf);
 
     /// <summary>Creates a source for the standby of a link, which has no linearizable reads.</summary>
     /// <inheritdoc cref="Primary" path="/param"/>
-    public static StoreSource Standby(IKeyValueHistory store, Func<Principal, IKeyValueReader>? onBehalfOf = null) =>
+    public static StoreSource Standby(IKeyValueHistory store, Func<Principal, IKeyValueHistory>? onBehalfOf = null) =>
         new(store, LevelsFrom(ReadLevel.BoundedStaleness), onBehalfOf);
 
     /// <inheritdoc/>
@@ -52,9 +52,9 @@ public sealed class StoreSource : IFederatedSource
         ArgumentNullException.ThrowIfNull(query);
         try
         {
-            if ((query.Reverse || query.KeysOnly) && _store is IKeyValueHistory history)
+            if (query.Reverse || query.KeysOnly)
             {
-                return await history.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
+                return await _store.ReadRangeAsync(query, consistency, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (KeyValueStoreException error) when (error.Error == StoreError.RevisionsUnavailable && !query.Reverse)
@@ -62,10 +62,8 @@ public sealed class StoreSource : IFederatedSource
             // A cluster of release 0.1 has only the plain scan.
         }
 
-        return query.Reverse
-            ? throw new NotSupportedException("The caller's view of the store does not support reverse scans.")
-            : await ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)
-                .ConfigureAwait(false);
+        return await ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)
+            .ConfigureAwait(false);
     }
 
     private static SourceCapabilities LevelsFrom(ReadLevel strongest) =>
