@@ -1,7 +1,9 @@
 using Replication.Access.Rules;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Kv.History;
 using Replication.Primitives;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Access.Filtering;
 
@@ -18,22 +20,20 @@ internal static class LeaseCheck
         }
 
         check.Any(rights, KeyRange.All);
-
-        // Merged keys cannot be read linearizably. Reading the lease brings an embedded store up to date instead.
-        await store.GetLeaseAsync(leases[0], token).ConfigureAwait(false);
-        ReadConsistency level = store is KeyValueStore ? ReadConsistency.Eventual : ReadConsistency.Linearizable;
-        foreach (Segment segment in check.Rights.Within(KeyRange.All).ToArray().Where(s => (s.Rights & rights) == 0))
+        if (store is not KeyValueStore { Replica: var replica })
         {
-            for (RangeQuery? next = new(segment.Range) { KeysOnly = true }; next is not null;)
-            {
-                KeyValuePage page = await store.ReadRangeAsync(next, level, token).ConfigureAwait(false);
-                if (page.Items.Select(item => item.LeaseId).Intersect(leases).FirstOrDefault(id => id != 0)
-                    is not 0 and long lease)
-                {
-                    throw check.Deny($"lease {lease}", "the lease has keys outside the caller's rights");
-                }
+            throw check.Deny($"lease {leases[0]}", "only a node of the store can check the keys of a lease");
+        }
 
-                next = page.HasMore ? next.ContinueAfter(page.Items[^1].Key) : null;
+        await replica.CatchUpLocallyAsync(token).ConfigureAwait(false);
+        await replica.RequireHeadAsync(token).ConfigureAwait(false);
+        await replica.Group.LeaveStepAsync();
+        foreach (long lease in leases.Where(id => id is > 0 and < long.MaxValue))
+        {
+            if (replica.Read(lease, (state, id) => ((EngineSnapshot)state).Rows(SystemTable.LeasedKeys, id, id + 1)
+                .Any(row => (check.Rights.At(row.Key.AsSpan(SystemRows.PrefixBytes)).Rights & rights) == 0)))
+            {
+                throw check.Deny($"lease {lease}", "the lease has keys outside the caller's rights");
             }
         }
     }

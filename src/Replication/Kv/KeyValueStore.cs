@@ -69,6 +69,9 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <summary>Gets the limits against which arguments are validated.</summary>
     internal KeyValueLimits Limits => _limits;
 
+    /// <summary>Gets this node's replica, for checks that read its system rows.</summary>
+    internal LocalReplica Replica => _replica;
+
     /// <summary>Gets whether the store has an active-active link, so that the level served depends on the key.
     /// </summary>
     internal bool MergesKeys => _replica.Head?.Geo.Mesh is not null;
