@@ -1,9 +1,8 @@
 using System.Runtime.InteropServices;
-using Replication.Grpc;
 
 namespace Replication.Cli;
 
-/// <summary>Makes SIGHUP reload the certificate files instead of ending the process.</summary>
+/// <summary>Makes SIGHUP reload certificates, the policy and token keys instead of ending the process.</summary>
 internal sealed class ReloadSignal : IDisposable
 {
     private readonly PosixSignalRegistration _registration;
@@ -12,12 +11,12 @@ internal sealed class ReloadSignal : IDisposable
     {
         context.Cancel = true;
 
-        // The transport logs the result.
-        _ = Transport?.ReloadCertificatesAsync();
+        // The server logs the result.
+        _ = Reload?.Invoke();
     });
 
-    /// <summary>Gets or sets the transport; null while the node starts.</summary>
-    public GrpcTransport? Transport { get; set; }
+    /// <summary>Gets or sets what reloads them; null while the server starts.</summary>
+    public Func<Task>? Reload { get; set; }
 
     public void Dispose() => _registration.Dispose();
 }

@@ -47,7 +47,7 @@ internal static class Tool
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
             LinkCommands.Create(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
-            BootstrapCommand.Create(), .. NodeCommands.Create(),
+            TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);

@@ -2,9 +2,11 @@ using System.Net;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Access;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Health;
 using Replication.Grpc.Linking;
@@ -45,6 +47,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     private readonly MembershipApi _membership;
     private readonly PeerLinks _links;
     private readonly LinkRoutes _linkRoutes;
+    private readonly AccessGate? _gate;
     private ITransportHandler? _handler;
     private IServedHost? _host;
     private CertificateMonitor? _certificateMonitor;
@@ -60,7 +63,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     /// Not disposed here.</param>
     /// <param name="loggers">Where log lines go; nowhere by default.</param>
     /// <param name="time">The clock; the system's by default.</param>
-    /// <exception cref="ArgumentException">A setting is out of its bounds, or the certificate cannot be
+    /// <exception cref="ArgumentException">A setting or the policy is invalid, or the certificate cannot be
     /// loaded, is not this node's, or fails the check of its chain, usage and dates.</exception>
     public GrpcTransport(
         GrpcTransportOptions options, DataDirectory directory, ILoggerFactory? loggers = null,
@@ -90,14 +93,23 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
             open => ConnectionBudget.OfProcess(options.MaxClientConnections, open), _time, _logger);
         _closed = new Lazy<Task>(CloseAsync);
         _errors = new(identity.NodeId, _addresses);
-        _keyValue = new KeyValueApi(identity.NodeId, _addresses, _errors, _time);
+        _keyValue = new(identity.NodeId, _addresses, _errors, _time) { HasPolicy = options.Access.HasPolicy };
         _membership = new MembershipApi(
             identity.NodeId, _addresses, _errors, AuthorizeChange,
-            member => GrpcTransportOptionsValidation.RefusalOf(_options, member));
+            member => GrpcTransportOptionsValidation.RefusalOf(_options, member))
+        {
+            Placement = new(options, _tls, identity.ClusterId, _time),
+        };
         _links = new PeerLinks(CreateLink, _logger);
         _linkRoutes = new LinkRoutes(options, _tls, _time);
         SetMembers(members);
+        _gate = options.Access.HasPolicy ? CreateGate() : null;
     }
+
+    /// <summary>Gets the current policy and the audit trail; null if the node has no policy.</summary>
+    public AccessController? Access => _gate?.Access;
+
+    internal IEnumerable<string> Routes => _listener!.Routes;
 
     /// <summary>
     /// Gets the bound address; null before the start. Its port is the real one also where 0 was asked for.
@@ -159,13 +171,14 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
 
     private async Task ListenAsync(ServiceTable services, ConnectionFilter peers, CancellationToken cancellationToken)
     {
+        bool needsOperator = _options.UsesTls && _gate is null;
         services
             .Add(new HealthService(_health, () => _host!.IsReadyAsync(), _time))
-            .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, _options.UsesTls))
+            .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, needsOperator))
             .Add(new KeyValueService(_keyValue, _time, _logger))
-            .Add(new HistoryService(_keyValue.Calls, _time, _logger))
+            .Add(new HistoryService(_keyValue, _time, _logger))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
-            .Add(new LeaseService(_keyValue.Calls))
+            .Add(new LeaseService(_keyValue))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
             .Add(_membership);
@@ -176,7 +189,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
             _loggers,
             _options.StopGrace,
             filter: peers,
-            limiter: _connections);
+            limiter: _connections,
+            gate: _gate);
         _listener = listener;
         await listener.StartAsync(cancellationToken).ConfigureAwait(false);
         _certificateMonitor = _options.UsesTls ? new CertificateMonitor(_certificates, _time, _logger) : null;
@@ -188,6 +202,12 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     /// <returns>False if the files are invalid. The reason is logged, and the previous certificates stay.</returns>
     public Task<bool> ReloadCertificatesAsync(CancellationToken cancellationToken = default) =>
         _certificates.ReloadAsync(cancellationToken);
+
+    /// <summary>Reads the certificate files, the policy file and the token keys now.</summary>
+    /// <returns>False if one of them is invalid. The reason is logged, and its previous content stays in use.</returns>
+    public async Task<bool> ReloadAsync() =>
+        await ReloadCertificatesAsync().ConfigureAwait(false)
+        & (_gate is null || await _gate.ReloadAsync().ConfigureAwait(false));
 
     /// <summary>
     /// Answers clients with the stores of a host from now on, and reports health as serving until the host is faulted.
@@ -268,6 +288,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
             await _listener.DisposeAsync().ConfigureAwait(false);
         }
 
+        await (_gate?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
         _loggers.Dispose();
     }
 
@@ -277,6 +298,11 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
 
     internal void Serve(IServedHost host, CancellationToken faulted)
     {
+        if (_options.Access.AuditLog is { } log && host.FindLog(log) is null)
+        {
+            _logger.AuditLogMissing(log);
+        }
+
         _host = host;
         _keyValue.Host = host;
         _membership.Host = host;
@@ -290,8 +316,26 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         return new DirectoryJudge(new PeerHandshake(directory));
     }
 
+    private AccessGate CreateGate()
+    {
+        RouteRules rules = new(() => _host?.Groups, new(group => _host?.FindLinks(group)?.Status));
+        AccessGate gate = new(_options.Access, $"{_judge.Hello.Identity.NodeId}", rules, _loggers, _time);
+        gate.SetCertificate(_certificates.Current.Certificate);
+        if (_options.Access.AuditLog is { } log)
+        {
+            gate.Access.Audit.AttachLog(log, () => _host?.FindLog(log)
+                ?? throw new Errors.ReplicationException($"This node is starting, or has no replicated log '{log}'."));
+        }
+
+        return gate;
+    }
+
+    // A policy replaces the operator's certificate, and has been applied by now. A node must still be a member.
+    private (string? Refusal, NodeId Node) AuthorizeChange(ServerCallContext context) =>
+        _gate is null ? AuthorizeByCertificate(context) : (null, AuthorizeByCertificate(context).Node);
+
     // Plain text has no names: whoever reaches the port may write, and pose as a peer.
-    private (string? Refusal, NodeId Node) AuthorizeChange(ServerCallContext context) => _options.UsesTls
+    private (string? Refusal, NodeId Node) AuthorizeByCertificate(ServerCallContext context) => _options.UsesTls
         ? OperatorCertificate.Authorize(
             context.GetHttpContext().Connection.ClientCertificate, _judge.Hello.Identity.ClusterId)
         : (null, NodeId.None);
@@ -302,6 +346,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         {
             NodeIdentity self = _judge.Hello.Identity;
             OwnCertificate.ValidateNode(credentials, new(self.ClusterId, self.NodeId), _time.GetUtcNow());
+            _gate?.SetCertificate(credentials.Certificate);
         }
     }
 
@@ -357,6 +402,11 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         int self = _judge.Hello.Identity.NodeId.Value;
         _logger.Listening(self, Address!);
         _logger.ConnectionLimit(_connections.Budget.Clients, _connections.Budget.Source);
+        if (_gate is null)
+        {
+            _logger.NoPolicy(Address!);
+        }
+
         bool isLocal = IPAddress.IsLoopback(_options.Listen.Address)
             && _links.Addresses.All(GrpcTransportOptionsValidation.IsLoopback);
         if (!_options.UsesTls && !isLocal)

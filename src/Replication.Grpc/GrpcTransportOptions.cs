@@ -62,6 +62,9 @@ public sealed class GrpcTransportOptions
     /// <value>The default value is false.</value>
     public bool RequireClientCertificate { get; set; }
 
+    /// <summary>Gets the access policy and token settings. Without a policy, callers may use all data.</summary>
+    public AccessOptions Access { get; } = new();
+
     /// <summary>
     /// Gets or sets whether plain text may leave this machine: anyone on the way can read and change everything.
     /// </summary>

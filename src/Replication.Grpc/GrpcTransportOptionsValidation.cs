@@ -10,6 +10,13 @@ internal static class GrpcTransportOptionsValidation
     public static void Validate(GrpcTransportOptions options, NodeIdentity identity,
         IReadOnlyList<ClusterMember> members)
     {
+        ValidateSettings(options);
+        ValidatePeers(options, identity, members);
+    }
+
+    /// <summary>Checks what does not depend on the members.</summary>
+    public static void ValidateSettings(GrpcTransportOptions options)
+    {
         Between(options.ConnectTimeout, 50, 60_000, nameof(options.ConnectTimeout));
         Between(options.ReconnectDelayMin, 1, options.ReconnectDelayMax.TotalMilliseconds,
             nameof(options.ReconnectDelayMin));
@@ -26,6 +33,12 @@ internal static class GrpcTransportOptionsValidation
             ValidatePlaintext(options);
         }
 
+        options.Access.Validate(options.UsesTls);
+    }
+
+    private static void ValidatePeers(
+        GrpcTransportOptions options, NodeIdentity identity, IReadOnlyList<ClusterMember> members)
+    {
         foreach (ClusterMember member in members)
         {
             if (member.NodeId != identity.NodeId)

@@ -1,10 +1,10 @@
 using System.Numerics;
+using Replication.Access;
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Remote;
 using Replication.Kv;
-using Replication.Raft.Primitives;
 using Replication.Sessions;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
 using RequestId = Replication.Sessions.RequestId;
@@ -52,6 +52,15 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         return other;
     }
 
+    /// <summary>Gets a reader whose calls have the rights of another principal. A node with a policy accepts them only
+    /// from a gateway that the policy lists; a node without one ignores the principal.</summary>
+    /// <param name="principal">A caller that this process has authenticated.</param>
+    public ForwardingReader OnBehalfOf(Principal principal)
+    {
+        ArgumentNullException.ThrowIfNull(principal);
+        return new ForwardingReader(Name, _calls, principal);
+    }
+
     /// <summary>Reads a key.</summary>
     /// <param name="key">The key.</param>
     /// <param name="consistency">How fresh the answer must be; the store's default if omitted.</param>
@@ -62,32 +71,11 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
-        GetRequest request = new()
-        {
-            Group = Name,
-            Key = ApiConversions.Wrap(key),
-            Level = (Api.V1.ReadLevel)consistency.Level,
-            Options = ReadConversions.OptionsOf(consistency),
-            UseDefaultLevel = !consistency.IsSpecified,
-        };
+        GetRequest request = ReadRequests.Get(Name, key, consistency);
         RemoteResult<GetResponse> result = await _caller
             .CallAsync(StoreMethods.Get, request, CallKinds.Of(consistency), cancellationToken).ConfigureAwait(false);
         GetResponse response = result.Response ?? throw _calls.ReadFailure(result, cancellationToken);
-        return new KeyValueReadResult
-        {
-            Found = response.Found,
-            Value = response.Value.Memory,
-            Version = new LogIndex(response.Version),
-            Level = (Kv.ReadLevel)response.Header.Level,
-            AppliedId = response.Header.Applied.ToLogId(),
-            Node = new NodeId(response.Header.NodeId),
-            CreateRevision = response.CreateRevision,
-            ModRevision = response.ModRevision,
-            ChangeCount = response.ChangeCount,
-            LeaseId = response.LeaseId,
-            Position = response.Header.Position,
-            Staleness = response.Header.Staleness,
-        };
+        return response.ToStore();
     }
 
     /// <summary>Reads the keys of a range in order, all from one state.</summary>
@@ -125,17 +113,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
-        ScanRequest request = new()
-        {
-            Group = Name,
-            From = ApiConversions.Wrap(from),
-            To = ApiConversions.Wrap(to),
-            Limit = limit,
-            Level = (Api.V1.ReadLevel)consistency.Level,
-            Options = ReadConversions.OptionsOf(consistency),
-            UseDefaultLevel = !consistency.IsSpecified,
-        };
+        ScanRequest request = ReadRequests.Scan(Name, from, to, limit, consistency);
         return await _calls.ReadAsync(
             StoreMethods.Scan, request, CallKinds.Of(consistency), ReadConversions.ToStore, cancellationToken)
             .ConfigureAwait(false);
@@ -146,7 +124,7 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(query);
-        return _calls.ReadRangeAsync(query, consistency, cancellationToken);
+        return _calls.ReadRangeAsync(query, consistency, onBehalfOf: "", cancellationToken);
     }
 
     /// <inheritdoc/>

@@ -13,7 +13,9 @@ using Replication.Raft.Primitives;
 namespace Replication.Grpc;
 
 /// <summary>Reaches the stores of a cluster from a program that hosts no replica. Callable from any thread.</summary>
-/// <remarks>From its first call until it is disposed, a client checks the nodes that it uses once a second.</remarks>
+/// <remarks>From its first call until it is disposed, a client checks the nodes that it uses once a second.
+/// Any call that an access policy denies throws <see cref="Access.AccessDeniedException"/> and was not executed. A
+/// policy's admin right replaces the operator's certificate.</remarks>
 public sealed class ReplicationClient : IDisposable
 {
     private readonly EndpointSet _endpoints;
@@ -57,6 +59,13 @@ public sealed class ReplicationClient : IDisposable
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
         return new RemoteKeyValueStore(group, _caller);
+    }
+
+    /// <summary>Gets the store of a gateway, for reads with coverage. <see cref="KeyValueStore"/> works too.</summary>
+    public RemoteGateway Gateway(string store)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(store);
+        return new RemoteGateway(store, _caller, _callTimeout);
     }
 
     /// <summary>Gets a replicated log by name, without contacting the cluster.</summary>

@@ -56,6 +56,16 @@ public sealed class ReplicationClientOptions
     /// <value>Null by default. They are read again for each new connection; invalid changes are ignored.</value>
     public CertificateFiles? CertificateFiles { get; set; }
 
+    /// <summary>Gets or sets a JWT bearer token to send with every call.</summary>
+    public string? Token { get; set; }
+
+    /// <summary>Gets or sets a file with the token. It is read again at most once a second.</summary>
+    public string? TokenFile { get; set; }
+
+    /// <summary>Gets or sets a source of the token. It is called concurrently, for every new request or stream, so it
+    /// should cache its result. If it throws, the call is retried as if the node were unreachable.</summary>
+    public Func<CancellationToken, ValueTask<string>>? TokenProvider { get; set; }
+
     /// <summary>
     /// Gets or sets the cluster whose node certificates are taken whatever the host name; null to check the host name
     /// instead.

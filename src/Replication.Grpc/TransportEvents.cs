@@ -91,4 +91,19 @@ internal static partial class TransportEvents
 
     [LoggerMessage(2070, LogLevel.Warning, "State machine '{Group}' threw on a remote command or query.")]
     public static partial void StateMachineInputFailed(this ILogger logger, string group, Exception error);
+
+    [LoggerMessage(2080, LogLevel.Warning,
+        "No access policy is set, so every client of {Address} may use all data. Set Access.PolicyFile (--policy).")]
+    public static partial void NoPolicy(this ILogger logger, Uri address);
+
+    [LoggerMessage(2081, LogLevel.Error, "The token keys were not loaded; any previous keys stay in use. {Reason}")]
+    public static partial void TokenKeysNotLoaded(this ILogger logger, string reason);
+
+    [LoggerMessage(2082, LogLevel.Error,
+        "Access.AuditLog is '{Log}', but this node has no such replicated log. Add it to keep audit events there.")]
+    public static partial void AuditLogMissing(this ILogger logger, string log);
+
+    [LoggerMessage(2083, LogLevel.Warning,
+        "The gateway at {Address} uses plain text beyond loopback: anyone on the network can read data and tokens.")]
+    public static partial void PlaintextGateway(this ILogger logger, Uri address);
 }

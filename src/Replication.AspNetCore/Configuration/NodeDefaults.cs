@@ -19,6 +19,8 @@ internal static class NodeDefaults
             "Set ClusterName and NodeId instead of Host:ClusterId and Host:NodeId.");
         Require(!string.IsNullOrWhiteSpace(options.DataDirectory), "DataDirectory is empty.");
         options.DataDirectory = Path.GetFullPath(options.DataDirectory, environment.ContentRootPath);
+        Grpc.AccessOptions access = options.Transport.Access;
+        (access.PolicyFile, access.TokenKeysFile) = (Resolve(access.PolicyFile), Resolve(access.TokenKeysFile));
         if (options.IsStandalone)
         {
             Require(
@@ -54,6 +56,9 @@ internal static class NodeDefaults
 
         List<string> failures = ReplicaHostOptionsValidator.Check(options.Host);
         Require(failures.Count == 0, string.Join(' ', failures));
+
+        string? Resolve(string? path) =>
+            string.IsNullOrWhiteSpace(path) ? path : Path.GetFullPath(path, environment.ContentRootPath);
 
         void Require(bool condition, string message)
         {

@@ -27,10 +27,19 @@ internal static class CertsCommand
             ? host
             : throw new FormatException($"'{host}' is not a host name or an IP address; omit scheme and port"))]);
 
+    private static readonly Option<string[]> Clients = CommandLine.Option(
+        "--clients", "NAMES", "names of client certificates, comma-separated (client)", ParseNames);
+
+    private static readonly Option<string[]> Gateways = CommandLine.Option(
+        "--gateways", "NAMES", "names of gateway certificates, which are also valid for servers", ParseNames);
+
+    private static readonly Option<string> Region =
+        CommandLine.Option("--region", "NAME", "the region that all the certificates attest", ParseName);
+
     public static Command Create() =>
         new Command("certs", "Create a development CA with node and client certificates.")
         {
-            Folder, Nodes, Cluster, Hosts, Days, Issuer,
+            Folder, Nodes, Cluster, Hosts, Days, Issuer, Clients, Gateways, Region,
         }.Runs(parsed => Task.FromResult(Execute(parsed)));
 
     private static ExitCode Execute(ParseResult parsed)
@@ -38,8 +47,10 @@ internal static class CertsCommand
         string path = Path.GetFullPath(parsed.GetValue(Folder) ?? "certs");
         Guid cluster = parsed.GetValue(Cluster) ?? Guid.NewGuid();
         using X509Certificate2? issuer = parsed.GetValue(Issuer) is { } folder ? LoadIssuer(folder) : null;
+        string[] clients = parsed.GetValue(Clients) is [_, ..] named ? named : ["client"];
         Dictionary<string, string> files = DevCertificates.Create(
-            cluster, parsed.GetValue(Nodes) ?? 3, parsed.GetValue(Hosts) ?? [], parsed.GetValue(Days) ?? 365, issuer);
+            cluster, parsed.GetValue(Nodes) ?? 3, parsed.GetValue(Hosts) ?? [], parsed.GetValue(Days) ?? 365, issuer,
+            new(clients, parsed.GetValue(Gateways) ?? [], parsed.GetValue(Region)));
         files["cluster-id"] = $"{cluster}";
         try
         {
@@ -60,11 +71,19 @@ internal static class CertsCommand
         Terminal.WriteTable(["For", "Options, besides --authority ca.pem"],
         [
             ["node N", "--certificate nodeN.pem --certificate-key nodeN.key"],
-            ["clients", "--certificate client.pem --certificate-key client.key"],
+            ["clients", $"--certificate {clients[0]}.pem --certificate-key {clients[0]}.key"],
             ["operators", "--certificate operator.pem --certificate-key operator.key"],
         ]);
         return ExitCode.Stopped;
     }
+
+    private static string[] ParseNames(string text) => [.. SettingText.Names(text).Select(ParseName)];
+
+    // The name becomes a file name, and part of a subject or a DNS name.
+    private static string ParseName(string name) => name.Length <= 63 && name.Split('.').All(label =>
+        label is [not '-', ..] and [.., not '-'] && label.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_'))
+        ? name
+        : throw new FormatException("a name of up to 63 ASCII letters and digits is expected, with - _ . between");
 
     private static X509Certificate2 LoadIssuer(string folder)
     {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
@@ -15,7 +16,7 @@ internal sealed class ClientContext : IDisposable
     public static readonly string[] SettingNames =
     [
         "Endpoints", "Authority", "Certificate", "CertificateKey", "CertificatePasswordFile", "CertificatePassword",
-        "ClusterId", "AllowPlaintextBeyondLoopback",
+        "ClusterId", "AllowPlaintextBeyondLoopback", "TokenFile", "Token",
     ];
 
     private static readonly Option<string> StoreOption = CommandLine.Option(
@@ -96,7 +97,7 @@ internal sealed class ClientContext : IDisposable
 
     public static NodeException Failure(NodeSettings settings, ReplicationException error) => new(
         ExitCode.NotDone,
-        error.Message + (settings.Change.Endpoints.Count > 0
+        error.Message + (settings.Change.Endpoints.Count > 0 || error is AccessDeniedException
             ? ""
             : " The default endpoints are those of 'replication dev': start it, or give --endpoints."),
         error);
@@ -110,6 +111,8 @@ internal sealed class ClientContext : IDisposable
         ReplicationClientOptions options = new()
         {
             CallTimeout = timeout,
+            Token = settings.Token.Text,
+            TokenFile = settings.Token.File,
             CertificateFiles = Tls.FilesOf(settings, isClient: true),
             ClusterId = settings.Host.ClusterId == Guid.Empty ? null : settings.Host.ClusterId,
             AllowPlaintextBeyondLoopback = settings.Network.AllowPlaintextBeyondLoopback,
@@ -135,7 +138,7 @@ internal sealed class ClientContext : IDisposable
         {
             return _groups = await Terminal.WithProgressAsync("Connecting", Client.GetGroupsAsync());
         }
-        catch (ReplicationException e)
+        catch (ReplicationException e) when (e is not AccessDeniedException)
         {
             throw new ReplicationException($"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {e.Message}", e);
         }

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Replication.Access;
 
 namespace Replication.Cli.Commands;
 
@@ -12,7 +13,7 @@ internal static class DevCertificates
 
     /// <summary>Returns PEM texts by file name. Without an issuer, they include a new CA and its key.</summary>
     public static Dictionary<string, string> Create(
-        Guid cluster, int nodes, string[] hosts, int days, X509Certificate2? issuer = null)
+        Guid cluster, int nodes, string[] hosts, int days, X509Certificate2? issuer, Identities extra)
     {
         // Backdated for machines whose clocks are behind.
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
@@ -30,18 +31,28 @@ internal static class DevCertificates
         // A certificate cannot be valid for longer than its issuer.
         from = from < ca.NotBefore ? ca.NotBefore : from;
         until = until > ca.NotAfter ? ca.NotAfter : until;
+        string[] region = extra.Region is null ? [] : [Principal.RegionName(extra.Region)];
+        hosts = ["localhost", "127.0.0.1", "::1", .. hosts, .. region];
         for (int node = 1; node <= nodes; node++)
         {
-            Issue($"node{node}", [ServerAuth, ClientAuth],
-                Names($"replication://{cluster:D}/node/{node}", ["localhost", "127.0.0.1", "::1", .. hosts]));
+            Issue($"node{node}", [ServerAuth, ClientAuth], Names($"replication://{cluster:D}/node/{node}", hosts));
         }
 
-        Issue("operator", [ClientAuth], Names($"replication://{cluster:D}/operator", []));
-        Issue("client", [ClientAuth], null);
+        Issue("operator", [ClientAuth], Names($"replication://{cluster:D}/operator", region));
+        using ECDsa tokenKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        files["token.pem"] = tokenKey.ExportSubjectPublicKeyInfoPem();
+        files["token.key"] = tokenKey.ExportPkcs8PrivateKeyPem();
+        Array.ForEach(extra.Clients, name => Issue(name, [ClientAuth], region is [] ? null : Names(null, region)));
+        Array.ForEach(extra.Gateways, name => Issue(name, [ServerAuth, ClientAuth], Names(null, hosts)));
         return files;
 
         void Issue(string name, OidCollection usages, X509Extension? names)
         {
+            if (files.Keys.Contains($"{name}.pem", StringComparer.OrdinalIgnoreCase))
+            {
+                throw new ArgumentException($"The name '{name}' is reserved or given twice. Choose another.");
+            }
+
             using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
             CertificateRequest request = Request(name, key, isAuthority: false);
             request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(usages, critical: false));
@@ -68,10 +79,14 @@ internal static class DevCertificates
         return request;
     }
 
-    private static X509Extension Names(string identity, string[] hosts)
+    private static X509Extension Names(string? identity, string[] hosts)
     {
         SubjectAlternativeNameBuilder names = new();
-        names.AddUri(new Uri(identity));
+        if (identity is not null)
+        {
+            names.AddUri(new Uri(identity));
+        }
+
         foreach (string host in hosts.Distinct())
         {
             if (IPAddress.TryParse(host, out IPAddress? address))
@@ -86,4 +101,7 @@ internal static class DevCertificates
 
         return names.Build();
     }
+
+    /// <summary>The named holders, and the region that every certificate attests.</summary>
+    internal sealed record Identities(string[] Clients, string[] Gateways, string? Region);
 }

@@ -117,6 +117,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
         };
         settings.Host.LeaseDuration = shared.Host.LeaseDuration;
         StoreSettings.Copy(shared.Host, settings.Host);
+        AccessSettings.Copy(shared.Network.Access, settings.Network.Access);
 
         // The stored addresses are those of the first run, which may have had another --port.
         foreach (ClusterMember member in _members)
@@ -127,7 +128,17 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
 
         settings.Network.PeerAddresses.Remove(self.NodeId);
         DataDirectory directory = DataDirectory.Open(FilesOf(self.NodeId), ClusterId, self.NodeId);
-        GrpcTransport transport = new(settings.Network, directory, loggers);
+        GrpcTransport transport;
+        try
+        {
+            transport = new(settings.Network, directory, loggers);
+        }
+        catch
+        {
+            directory.Dispose();
+            throw;
+        }
+
         try
         {
             _hosts.Add(await RunCommand.StartHostAsync(settings, directory, transport, loggers, stop));

@@ -20,6 +20,7 @@ internal static class DevCommand
             "--data-directory", "PATH", "keep the data here (default: deleted on exit)", SettingText.Path);
         Command command = new("dev", "Run a local cluster until Ctrl+C.") { Nodes, Port, directory };
         command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
+        command.WithSettings([.. AccessSettings.Server.Select(s => s.Name)]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
         return command.Runs(ExecuteAsync);
     }
@@ -34,6 +35,7 @@ internal static class DevCommand
         }
 
         NodeSettings settings = SettingSources.ReadCommandLine(parsed);
+        AccessSettings.RequireAuditLog(settings);
         Uri[] addresses = DevCluster.Addresses(port, nodes);
         using StopSignals signals = new();
         using ILoggerFactory loggers =

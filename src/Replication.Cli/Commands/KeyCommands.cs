@@ -39,8 +39,8 @@ internal static class KeyCommands
     public static Command Put() => ClientContext.Define(
         new Command("put", "Set a key.") { Key, Value, ValueFile, Ttl, Lease }.WithDurability(), PutAsync);
 
-    public static Command Get() =>
-        ClientContext.Define(new Command("get", "Print a key's value.") { Key }.WithConsistency(), GetAsync);
+    public static Command Get() => ClientContext.Define(
+        new Command("get", "Print a key's value.") { Key, PartialReads.Option }.WithConsistency(), GetAsync);
 
     public static Command Delete() => ClientContext.Define(
         new Command("delete", "Remove a key or a range of keys.") { StoreOptions.OptionalKey }
@@ -111,7 +111,7 @@ internal static class KeyCommands
         byte[] key = KeyOf(context);
         ReadConsistency consistency = StoreOptions.ConsistencyOf(context.Arguments);
         RemoteKeyValueStore store = await context.OpenStoreAsync();
-        KeyValueReadResult result = await store.GetAsync(key, consistency);
+        KeyValueReadResult result = await new PartialReads(context, store, consistency).GetAsync(key);
         context.ReportLevel(consistency, result.Level);
         if (context.IsJson)
         {

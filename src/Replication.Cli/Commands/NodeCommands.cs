@@ -11,8 +11,9 @@ internal static class NodeCommands
         string[] founding = ["Member", "Join", "RegionPriorities"];
         string[] changing = ["Add", "Learner", "Remove", "Groups", "ChangeTimeout", "RegionPriorities"];
         string[] offline = ["DataDirectory", "Stores", "Logs"];
+        string[] calling = ["Endpoints", "Token", "TokenFile"];
         string[] running =
-            [.. SettingTable.All.Select(s => s.Name).Except([.. founding, .. changing, "Endpoints", "AcceptDataLoss"])];
+            [.. SettingTable.All.Select(s => s.Name).Except([.. founding, .. changing, .. calling, "AcceptDataLoss"])];
         Command members = new Command("members", "List or change the members of a running cluster.")
             .WithSettings([.. changing, .. ClientContext.SettingNames]).WithConfig().WithHiddenSettings()
             .Runs(MembersCommand.ExecuteAsync);

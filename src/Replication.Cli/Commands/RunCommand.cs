@@ -21,6 +21,7 @@ internal static partial class RunCommand
     {
         ThreadSettings.Apply();
         RequiredSettings.Check(settings);
+        AccessSettings.RequireAuditLog(settings);
         using ReloadSignal reload = new();
         settings.Network.CertificateFiles = Tls.FilesOf(settings);
         if (settings.ExitWithInput)
@@ -75,7 +76,7 @@ internal static partial class RunCommand
         {
             settings.Network.Listen = settings.Listen ?? ListenAddress.Of(directory, settings.Host.NodeId);
             transport = Tls.Create(() => new GrpcTransport(settings.Network, directory, loggers));
-            reload.Transport = transport;
+            reload.Reload = transport.ReloadAsync;
         }
         catch
         {

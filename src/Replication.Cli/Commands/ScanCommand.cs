@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Grpc;
 using Replication.Kv;
 
 namespace Replication.Cli.Commands;
@@ -21,7 +20,7 @@ internal static class ScanCommand
 
     public static Command Create() => ClientContext.Define(
         new Command("scan", "List keys and values in key order, from one revision.")
-            .WithRange().With(Limit, Reverse, KeysOnly, CountOnly).WithConsistency(),
+            .WithRange().With(Limit, Reverse, KeysOnly, CountOnly, PartialReads.Option).WithConsistency(),
         ScanAsync);
 
     private static async Task ScanAsync(ClientContext context)
@@ -36,17 +35,17 @@ internal static class ScanCommand
             KeysOnly = parsed.GetValue(KeysOnly),
             CountOnly = parsed.GetValue(CountOnly),
         };
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        PartialReads reads = new(context, await context.OpenStoreAsync(), consistency);
         if (query.CountOnly)
         {
-            KeyValuePage counted = await store.ReadRangeAsync(query, consistency);
+            KeyValuePage counted = await reads.ReadRangeAsync(query);
             context.ReportLevel(consistency, counted.Level);
             context.Print($"{counted.Count}", WithSource(new() { ["count"] = counted.Count }, counted, context));
             return;
         }
 
         KeyValuePage? source = null;
-        await foreach (KeyValuePage page in store.EnumeratePagesAsync(query, consistency))
+        await foreach (KeyValuePage page in reads.EnumeratePagesAsync(query))
         {
             // With revisions, later pages are snapshots of the first, so its level describes the whole scan.
             if (source is not { Revision: > 0 })

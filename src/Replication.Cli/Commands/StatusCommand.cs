@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
+using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Errors;
 using Replication.Groups;
@@ -83,6 +84,10 @@ internal static class StatusCommand
             return id.IsNone || id == status.Node
                 ? new Response(status.Node, address, status, status.Fault)
                 : new Response(id, address, null, $"Its address leads to node {status.Node}.");
+        }
+        catch (AccessDeniedException) when (id.IsNone)
+        {
+            throw;
         }
         catch (Exception e) when (e is ReplicationException or ArgumentException)
         {

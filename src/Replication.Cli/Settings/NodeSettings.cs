@@ -44,6 +44,9 @@ internal sealed class NodeSettings
     /// <summary>Gets the certificate files; none is set for plain text.</summary>
     public CertificateFiles Certificates { get; } = new();
 
+    /// <summary>Gets or sets a client's bearer token or its file. The later setting replaces the other.</summary>
+    public (string? Text, string? File) Token { get; set; }
+
     /// <summary>Gets the scheme of an address that is given without one.</summary>
     public string DefaultScheme =>
         (Certificates.CertificatePath ?? Certificates.AuthorityPath) is null ? "http" : "https";

@@ -50,6 +50,8 @@ internal static class SettingTable
             (s, t) => s.Certificates.Password = t),
         new("Authority", "PATH", "PEM file of the authorities that sign nodes and clients", (s, t) =>
             s.Certificates.AuthorityPath = Path(t)),
+        .. AccessSettings.Server,
+        .. AccessSettings.Client,
         new("MaxClientConnections", "NUMBER", "connection limit; 0 derives it from open-file and memory limits (0)",
             (s, t) => s.Network.MaxClientConnections = Count(t)),
         new("RequireClientCertificate", "BOOL", "require client certificates from the authority (false)", (s, t) =>

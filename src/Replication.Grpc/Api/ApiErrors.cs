@@ -1,6 +1,8 @@
 using Grpc.Core;
+using Replication.Access;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Api;
@@ -17,6 +19,7 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
     public RpcException? Explain(Exception error, string group, WriteOutcome outcome) => error switch
     {
         RpcException => null,
+        AccessDeniedException e => Denials.ToStatus(e),
         QuorumUnavailableException e => Refusal(group, (RejectReason)e.Reason, outcome, e.Leader, e),
         SessionRefusedException { Reason: Primitives.RejectReason.None } e =>
             Of(group, RejectReason.None, WriteOutcome.Indeterminate, e.Message, e.Leader, e),

@@ -12,7 +12,8 @@ using Replication.Kv.Machine;
 namespace Replication.Grpc.Api;
 
 /// <summary>Serves <c>replication.v1.Backups</c>.</summary>
-internal sealed class BackupService(Func<IBackupSource?> source, ApiErrors errors, Guid clusterId, bool usesTls)
+internal sealed class BackupService(
+    Func<IBackupSource?> source, ApiErrors errors, Guid clusterId, bool needsOperator)
     : Backups.BackupsBase
 {
     // An open export keeps old values on the disk, so a client that stops reading must not keep it for ever.
@@ -21,7 +22,8 @@ internal sealed class BackupService(Func<IBackupSource?> source, ApiErrors error
     public override async Task Export(
         ExportGroupRequest request, IServerStreamWriter<ExportGroupResponse> responseStream, ServerCallContext context)
     {
-        if (usesTls && OperatorCertificate.Authorize(context.GetHttpContext().Connection.ClientCertificate, clusterId)
+        if (needsOperator
+            && OperatorCertificate.Authorize(context.GetHttpContext().Connection.ClientCertificate, clusterId)
             is not (null, { IsNone: true }))
         {
             throw new RpcException(new Status(

@@ -11,6 +11,8 @@ internal sealed class ChangeEncoder
     private const int MaxCachedBytes = 512 << 10;
     private readonly Entry?[] _recent = new Entry?[32];
 
+    public bool SharesBatches { get; init; } = true;
+
     /// <summary>Gets the serialized <see cref="ChangesResponse"/> messages of a batch.</summary>
     public IEnumerable<ByteString> Encode(ChangesRequest request, ChangeBatch batch)
     {
@@ -31,7 +33,7 @@ internal sealed class ChangeEncoder
 
             // The enumerator keeps the response alive while the watch waits for its client.
             response.Changes.Clear();
-            if (isWhole && message.Length <= MaxCachedBytes)
+            if (SharesBatches && isWhole && message.Length <= MaxCachedBytes)
             {
                 _recent[slot] = new Entry(id, message);
             }

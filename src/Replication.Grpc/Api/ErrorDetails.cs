@@ -79,6 +79,9 @@ internal static class ErrorDetails
             RejectReason.SequenceReused or RejectReason.InvalidArgument => StatusCode.InvalidArgument,
             RejectReason.SequenceOutOfWindow or RejectReason.LogTrimmed => StatusCode.OutOfRange,
             RejectReason.UnknownGroup => StatusCode.NotFound,
+            RejectReason.AccessDenied => StatusCode.PermissionDenied,
+            RejectReason.Unauthenticated or RejectReason.CredentialsExpired => StatusCode.Unauthenticated,
+            RejectReason.SourceUnavailable => StatusCode.Unavailable,
             RejectReason.StoreError => CodeOf(error.StoreError),
             _ => StatusCode.Internal,
         };

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Groups.Shell;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
@@ -12,7 +13,14 @@ namespace Replication.Grpc.Api;
 /// <summary>The steps that calls to stores, logs and state machines have in common.</summary>
 internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors errors, Func<IServedHost?> host)
 {
+    private GuardedStore? _guarded;
+
     public IServedHost? Host => host();
+
+    public bool HasPolicy { get; init; }
+
+    /// <summary>Gets whose rights apply to the stores.</summary>
+    public Caller? Caller { get; init; }
 
     /// <summary>Finds a group, or ends the call with a message that names the expected kind.</summary>
     public T Find<T>(string group, string kind, WriteOutcome outcome, Func<IServedHost, T?> find)
@@ -21,7 +29,7 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         ?? throw errors.Of(group, RejectReason.UnknownGroup, outcome, $"Node {self} has no {kind} '{group}'.");
 
     public IServedStore StoreOf(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
-        (host() ?? throw errors.Starting(group, outcome)).FindStore(group)
+        Guard(group, (host() ?? throw errors.Starting(group, outcome)).FindStore(group))
         ?? throw errors.Of(group, RejectReason.UnknownGroup, outcome, $"Node {self} has no key-value store '{group}'.");
 
     /// <summary>Converts a request and writes to a store. Only an <see cref="ArgumentException"/> before the first wait
@@ -54,6 +62,8 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         {
             if (link is { Length: > 0 } && Host?.FindLinks(group) is { } links)
             {
+                Caller?.RequireVisible(group, "Write");
+
                 // The error quotes the name, and a status must fit in the response headers.
                 await links.FindAsync(link.Length <= 64 ? link : link[..64] + "...", cancellationToken)
                     .ConfigureAwait(false);
@@ -180,6 +190,24 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         bool isClosed = await RunAsync(
             request.Group, WriteOutcome.Unspecified, () => close(session, cancellationToken)).ConfigureAwait(false);
         return new CloseSessionResponse { Header = CurrentHeader(request.Group), Closed = isClosed };
+    }
+
+    private IServedStore? Guard(string group, IServedStore? store)
+    {
+        if (!HasPolicy)
+        {
+            return store;
+        }
+
+        if (_guarded is { } last && last.Unguarded == store)
+        {
+            return last;
+        }
+
+        // The denial is the same whether or not the store exists.
+        Caller caller = Caller ?? throw new InvalidOperationException("A handler used a store without its caller.");
+        caller.RequireVisible(group, "Open");
+        return store is null ? null : _guarded = new GuardedStore(store, group, caller);
     }
 
     private ResponseHeader CurrentHeader(string group) =>

@@ -8,26 +8,30 @@ using Replication.Kv;
 namespace Replication.Grpc.Api;
 
 /// <summary>Serves <c>replication.v1.History</c>.</summary>
-internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogger logger) : History.HistoryBase
+internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger logger) : History.HistoryBase
 {
     // The HTTP/2 error that gRPC clients report as UNAVAILABLE. It invites a retry, which is safe for a watch.
     private const int RefusedStream = 7;
 
-    private readonly ChangeEncoder _encoder = new();
+    // With a policy, two watches of the same keys may see different changes.
+    private readonly ChangeEncoder _encoder = new() { SharesBatches = !api.HasPolicy };
 
     public override Task Watch(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
         return ResetOnStopAsync(
-            context, RunWatchAsync(request, batch => SendAsync(responseStream, batch, token), token));
+            context, RunWatchAsync(api.For(context), request, batch => SendAsync(responseStream, batch, token), token));
     }
 
     public override Task WatchMany(
         IAsyncStreamReader<WatchCommands> requestStream, IServerStreamWriter<WatchEvents> responseStream,
         ServerCallContext context)
     {
-        ServedWatches watches = new(RunWatchAsync, _encoder, responseStream, logger, context.WorkToken());
+        KeyValueApi view = api.For(context);
+        ServedWatches watches = new(
+            (request, send, token) => RunWatchAsync(view, request, send, token),
+            _encoder, responseStream, logger, context.WorkToken());
         return ResetOnStopAsync(context, watches.ServeAsync(requestStream, time));
     }
 
@@ -35,20 +39,20 @@ internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogge
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
-        ChangeBatch batch = await calls.ReadStoreAsync(
+        ChangeBatch batch = await api.For(context).Calls.ReadStoreAsync(
             request.Group, store => store.ReadChangesAsync(request.ToStore(), token)).ConfigureAwait(false);
         await SendAsync(responseStream, batch, token).ConfigureAwait(false);
     }
 
     public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
-        calls.WriteStoreAsync(request.Group, async store =>
+        api.For(context).Calls.WriteStoreAsync(request.Group, async store =>
         {
             await store.CompactAsync(request.Revision, context.ShortWorkToken()).ConfigureAwait(false);
             return new CompactResponse();
         }).AsTask();
 
     public override Task<HoldResponse> Hold(HoldRequest request, ServerCallContext context) =>
-        calls.WriteStoreAsync(request.Group, async store =>
+        api.For(context).Calls.WriteStoreAsync(request.Group, async store =>
         {
             TimeSpan duration = Durations.FromMs(request.DurationMs);
             await store.HoldHistoryAsync(request.HoldId, request.Revision, duration, context.ShortWorkToken())
@@ -81,8 +85,9 @@ internal sealed class HistoryService(GroupCalls calls, TimeProvider time, ILogge
         }
     }
 
-    private Task<bool> RunWatchAsync(ChangesRequest request, Func<ChangeBatch, Task> send, CancellationToken token) =>
-        calls.ReadStoreAsync<bool>(request.Group, async store =>
+    private static Task<bool> RunWatchAsync(
+        KeyValueApi view, ChangesRequest request, Func<ChangeBatch, Task> send, CancellationToken token) =>
+        view.Calls.ReadStoreAsync<bool>(request.Group, async store =>
         {
             await foreach (ChangeBatch batch in store.WatchAsync(request.ToStore(), token).ConfigureAwait(false))
             {

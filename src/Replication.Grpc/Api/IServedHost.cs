@@ -63,6 +63,9 @@ internal interface IServedStore
     /// <summary>Gets the store itself, for transactions, history and leases.</summary>
     IKeyValueStore Inner { get; }
 
+    /// <summary>Gets the store without access checks, for probes whose values do not reach the caller.</summary>
+    IServedStore Unguarded => this;
+
     ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency,
         CancellationToken cancellationToken);
 

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Replication.Groups.Shell;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -13,6 +14,7 @@ namespace Replication.Grpc.Api;
 /// Answers the calls of <c>replication.v1.KeyValue</c> with the stores of a host. Refuses until it has one.
 /// </summary>
 internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiErrors errors, TimeProvider? time = null)
+    : IPipelineApi
 {
     private const int MaxInitialBatchCapacity = 1024;
 
@@ -20,11 +22,36 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     public IServedHost? Host { get; set; }
 
     /// <summary>Gets the steps that this service shares with those for logs and state machines.</summary>
-    public GroupCalls Calls => field ??= new(self, addresses, errors, () => Host);
+    public GroupCalls Calls
+    {
+        get => field ??= new(self, addresses, errors, () => Host) { HasPolicy = HasPolicy };
+        private init;
+    }
+
+    /// <summary>Gets whether stores are served only through <see cref="For(Caller)"/>.</summary>
+    public bool HasPolicy { get; init; }
+
+    public bool SharesGets => true;
 
     public KeyValueReads Reads => field ??= new(Calls, errors, new ReadBudget(time ?? TimeProvider.System));
 
     public TransactionApi Transactions => field ??= new(Calls);
+
+    public KeyValueApi For(ServerCallContext context) => HasPolicy ? For(Caller.Of(context)) : this;
+
+    /// <summary>Gets the view in which every store applies the policy to a caller.</summary>
+    public KeyValueApi For(Caller? caller) => caller is null ? this : caller.View ??= new(self, addresses, errors, time)
+    {
+        Calls = new(self, addresses, errors, () => Host) { HasPolicy = true, Caller = caller },
+    };
+
+    IPipelineApi IPipelineApi.For(Caller? caller) => For(caller);
+
+    public bool IsLocal(GetRequest get) => Reads.IsLocal(get);
+
+    public ValueTask<PipelinedAnswer[]?> AnswerGetsAsync(
+        PipelinedCall[] gets, ResponseHeader? confirmed, CancellationToken cancellationToken) =>
+        Reads.AnswerGetsAsync(gets, confirmed, cancellationToken);
 
     /// <summary>Answers a call out of a stream of calls.</summary>
     /// <exception cref="RpcException">The status with which the call alone would have ended.</exception>
@@ -171,14 +198,14 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
 
     public StatusResponse StatusOf(StatusRequest request)
     {
-        IServedHost host = Host ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
+        IServedHost host = Calls.Host ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
         StatusResponse response = new()
         {
             NodeId = self.Value, Fault = host.Fault?.Message ?? "", UptimeMs = (long)host.Uptime.TotalMilliseconds,
         };
         foreach (Replication.Groups.GroupStatus status in host.Statuses)
         {
-            if (request.Group.Length == 0 || request.Group == status.Name)
+            if (request.Group.Length == 0 ? Calls.Caller?.Sees(status.Name) != false : request.Group == status.Name)
             {
                 response.Groups.Add(status.ToApi(addresses.Find(status.Raft.Leader)));
             }

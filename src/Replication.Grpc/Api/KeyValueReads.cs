@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Kv;
@@ -17,6 +18,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
     /// <summary>Tells whether one read can serve two gets. Session gets may differ in their tokens.</summary>
     public static bool CanShare(GetRequest one, GetRequest other) =>
         one.Group == other.Group && one.Level == other.Level && one.UseDefaultLevel == other.UseDefaultLevel
+        && one.OnBehalfOf == other.OnBehalfOf
         && ((IsPlainSession(one) && IsPlainSession(other)) || Equals(one.Options, other.Options));
 
     /// <summary>Tells whether the store may run a get on its caller's thread.</summary>
@@ -56,6 +58,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         }
         catch (Exception e) when (gets.Length > 1
             && e is ArgumentException or Errors.StorageCorruptedException or { InnerException: ArgumentException }
+                or AccessDeniedException
                 or KeyValueStoreException { Error: StoreError.NotReplicated or StoreError.NotMergeable })
         {
             return null;
@@ -176,7 +179,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         return true;
     }
 
-    private static GetResponse ResponseOf(in KeyValueReadResult result, ResponseHeader header) => new()
+    public static GetResponse ResponseOf(in KeyValueReadResult result, ResponseHeader header) => new()
     {
         Header = header,
         Found = result.Found,
@@ -204,9 +207,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
     {
         try
         {
-            return !useDefault ? ReadConversions.ConsistencyOf(level, options)
-                : level == default && options is null ? store.DefaultConsistency
-                : throw new ArgumentException("The read sets use_default_level and a level or options. Set only one.");
+            return ReadConversions.ConsistencyOf(level, options, useDefault, store.DefaultConsistency);
         }
         catch (ArgumentException e)
         {

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 
@@ -10,51 +11,53 @@ namespace Replication.Grpc.Api;
 internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogger logger) : KeyValue.KeyValueBase
 {
     public override Task<GetResponse> Get(GetRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.Reads.GetAsync(request, new(TimeLeft(context), context.ShortWorkToken())), r => r.Header);
+        WithTokenAsync(
+            api.For(context).Reads.GetAsync(request, new(TimeLeft(context), context.ShortWorkToken())), r => r.Header);
 
     public override Task<ScanResponse> Scan(ScanRequest request, ServerCallContext context) =>
         WithTokenAsync<ScanResponse>(
-            new(api.Reads.ScanAsync(request, new(TimeLeft(context), context.WorkToken()))), r => r.Header);
+            new(api.For(context).Reads.ScanAsync(request, new(TimeLeft(context), context.WorkToken()))), r => r.Header);
 
     public override Task<ScanResponse> Range(RangeRequest request, ServerCallContext context) =>
         WithTokenAsync<ScanResponse>(
-            new(api.Reads.RangeAsync(request, new(TimeLeft(context), context.WorkToken()))), r => r.Header);
+            new(api.For(context).Reads.RangeAsync(request, new(TimeLeft(context), context.WorkToken()))),
+            r => r.Header);
 
     public override Task<WriteResponse> Put(PutRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.PutAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).PutAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> Delete(DeleteRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.DeleteAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).DeleteAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> Append(AppendRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.AppendAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).AppendAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> CompareAndSet(CompareAndSetRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.CompareAndSetAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).CompareAndSetAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> Batch(BatchRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.BatchAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).BatchAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<WriteResponse> CommitBatch(CommitBatchRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.CommitBatchAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).CommitBatchAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.Transactions.CommitAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).Transactions.CommitAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<TentativeTxnResponse> TentativeTxn(TxnRequest request, ServerCallContext context) =>
-        api.Transactions.WriteTentativeAsync(request, context.ShortWorkToken());
+        api.For(context).Transactions.WriteTentativeAsync(request, context.ShortWorkToken());
 
     public override Task<GetOutcomeResponse> GetOutcome(GetOutcomeRequest request, ServerCallContext context) =>
-        WithTokenAsync(api.Transactions.GetOutcomeAsync(request, context.ShortWorkToken()), r => r.Header);
+        WithTokenAsync(api.For(context).Transactions.GetOutcomeAsync(request, context.ShortWorkToken()), r => r.Header);
 
     public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
-        api.OpenSessionAsync(request, context.WorkToken());
+        api.For(context).OpenSessionAsync(request, context.WorkToken());
 
     public override Task<CloseSessionResponse> CloseSession(CloseSessionRequest request, ServerCallContext context) =>
-        api.CloseSessionAsync(request, context.WorkToken());
+        api.For(context).CloseSessionAsync(request, context.WorkToken());
 
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
-        Task.FromResult(api.StatusOf(request));
+        Task.FromResult(api.For(context).StatusOf(request));
 
     public override Task Pipeline(
         IAsyncStreamReader<PipelinedCall> requestStream, IServerStreamWriter<PipelinedAnswer> responseStream,
@@ -70,7 +73,7 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
         return ServeAsync(stream, context);
     }
 
-    private static TimeSpan? TimeLeft(ServerCallContext context) =>
+    public static TimeSpan? TimeLeft(ServerCallContext context) =>
         context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
 
     private static async Task<T> WithTokenAsync<T>(ValueTask<T> call, Func<T, ResponseHeader> headerOf)
@@ -81,5 +84,5 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
     }
 
     private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context) =>
-        new ServedPipeline(api, time, logger, stream).ServeAsync(context.WorkToken());
+        new ServedPipeline(api, time, logger, stream) { Caller = Caller.Of(context) }.ServeAsync(context.WorkToken());
 }

@@ -6,24 +6,24 @@ using Replication.Kv;
 namespace Replication.Grpc.Api;
 
 /// <summary>Serves <c>replication.v1.Leases</c>.</summary>
-internal sealed class LeaseService(GroupCalls calls) : Leases.LeasesBase
+internal sealed class LeaseService(KeyValueApi api) : Leases.LeasesBase
 {
     public override async Task<LeaseResponse> Grant(GrantLeaseRequest request, ServerCallContext context) =>
-        ResponseOf(await calls.WriteStoreAsync(request.Group, store =>
+        ResponseOf(await api.For(context).Calls.WriteStoreAsync(request.Group, store =>
             store.GrantLeaseAsync(Durations.FromMs(request.TtlMs), context.ShortWorkToken())).ConfigureAwait(false));
 
     public override async Task<LeaseResponse> KeepAlive(LeaseRequest request, ServerCallContext context) =>
-        ResponseOf(await calls.WriteStoreAsync(request.Group, store =>
+        ResponseOf(await api.For(context).Calls.WriteStoreAsync(request.Group, store =>
             store.KeepAliveAsync(request.LeaseId, context.ShortWorkToken())).ConfigureAwait(false));
 
     public override async Task<LeaseResponse> Revoke(LeaseRequest request, ServerCallContext context) => new()
     {
-        Found = await calls.WriteStoreAsync(request.Group, store =>
+        Found = await api.For(context).Calls.WriteStoreAsync(request.Group, store =>
             store.RevokeLeaseAsync(request.LeaseId, context.ShortWorkToken())).ConfigureAwait(false),
     };
 
     public override async Task<LeaseResponse> Get(LeaseRequest request, ServerCallContext context) =>
-        ResponseOf(await calls.ReadStoreAsync(request.Group, store =>
+        ResponseOf(await api.For(context).Calls.ReadStoreAsync(request.Group, store =>
             store.GetLeaseAsync(request.LeaseId, context.ShortWorkToken())).ConfigureAwait(false));
 
     private static LeaseResponse ResponseOf(LeaseInfo? found) => found is not { } lease ? new() : new()

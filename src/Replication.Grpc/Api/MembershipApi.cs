@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
@@ -24,8 +25,10 @@ internal sealed class MembershipApi(
     /// <summary>Gets or sets the host; null while the node starts.</summary>
     public IServedHost? Host { get; set; }
 
+    public required MemberPlacement Placement { get; init; }
+
     public override Task<GetMembersResponse> GetMembers(GetMembersRequest request, ServerCallContext context) =>
-        Task.FromResult(MembersOf(request));
+        Task.FromResult(MembersOf(request, context));
 
     public override Task<ChangeMembersResponse> ChangeMembers(
         ChangeMembersRequest request, ServerCallContext context) => ChangeAsync(request, context);
@@ -34,7 +37,7 @@ internal sealed class MembershipApi(
         TransferLeadershipRequest request, ServerCallContext context)
     {
         (NodeId caller, string group) = (Authorize(context), request.Group);
-        IServedHost host = HostOf(group);
+        IServedHost host = HostOf(group, context);
         try
         {
             NodeId target = errors.Validate(group, WriteOutcome.Unspecified, () => TargetOf(request, host, caller));
@@ -88,21 +91,29 @@ internal sealed class MembershipApi(
                 $"Node {request.NodeId} cannot lead group '{group}'. Choose a voter that is not a witness.");
     }
 
-    private GetMembersResponse MembersOf(GetMembersRequest request)
+    private GetMembersResponse MembersOf(GetMembersRequest request, ServerCallContext context)
     {
-        IServedHost host = HostOf(request.Group);
+        IServedHost host = HostOf(request.Group, context);
         IEnumerable<GroupStatus> groups = request.Group.Length == 0 ? host.Statuses : [host.StatusOf(request.Group)];
+        groups = groups.Where(group => Sees(context, group.Name));
         return new GetMembersResponse { NodeId = self.Value, Groups = { groups.Select(MembersOf) } };
     }
 
     private async Task<ChangeMembersResponse> ChangeAsync(ChangeMembersRequest request, ServerCallContext context)
     {
         NodeId caller = Authorize(context);
-        IServedHost host = HostOf(request.Group);
+        IServedHost host = HostOf(request.Group, context);
         try
         {
             MembershipChange change = errors.Validate(request.Group, WriteOutcome.Unspecified, () => ChangeOf(request));
             change.RequestedBy = caller;
+            if (Caller.Of(context) is { } admin)
+            {
+                await Placement.DemandAsync(
+                    admin, request.Group, host.StatusOf(request.Group).Raft.Membership, change, context.WorkToken())
+                    .ConfigureAwait(false);
+            }
+
             await host.ChangeMembershipAsync(request.Group, change, context.WorkToken()).ConfigureAwait(false);
             return new ChangeMembersResponse
             {
@@ -138,12 +149,15 @@ internal sealed class MembershipApi(
     private GroupMembers MembersOf(GroupStatus status) =>
         status.Raft.ToApi(status.Name, addresses.Find(status.Raft.Leader));
 
-    private IServedHost HostOf(string group)
+    private static bool Sees(ServerCallContext context, string group) => Caller.Of(context)?.Sees(group) != false;
+
+    private IServedHost HostOf(string group, ServerCallContext context)
     {
         IServedHost host = Host ?? throw errors.Starting(group, WriteOutcome.Unspecified);
         return group.Length == 0 || host.Groups.Contains(group)
             ? host
             : throw errors.Of(group, RejectReason.UnknownGroup, WriteOutcome.Unspecified,
-                $"Node {self} has no group '{group}'; its groups are: {string.Join(", ", host.Groups)}.");
+                $"Node {self} has no group '{group}'; its groups are: "
+                    + $"{string.Join(", ", host.Groups.Where(name => Sees(context, name)))}.");
     }
 }

@@ -42,7 +42,7 @@ internal sealed class ReadBudget(TimeProvider time)
             // The read ends with the call's token. The probe runs to ReadTimeout, so that the store learns that it has
             // no quorum and lets later reads fall back at once.
             _ = ObserveAsync(pending);
-            _ = ObserveAsync(store.GetAsync(AnyKey, level, CancellationToken.None).AsTask());
+            _ = ObserveAsync(store.Unguarded.GetAsync(AnyKey, level, CancellationToken.None).AsTask());
         }
 
         if (level.Fallback is { } next)
@@ -51,7 +51,7 @@ internal sealed class ReadBudget(TimeProvider time)
             return await RunAsync(store, query, next, limits, read).ConfigureAwait(false);
         }
 
-        KeyValueReadResult local = await store
+        KeyValueReadResult local = await store.Unguarded
             .GetAsync(AnyKey, ReadConsistency.ConsistentPrefix, limits.CancellationToken).ConfigureAwait(false);
         bool isSession = level.Level == ReadLevel.Session;
         string goal = isSession ? "reach the session token" : $"meet the staleness bound of {level.MaxStaleness}";

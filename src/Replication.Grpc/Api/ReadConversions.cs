@@ -34,6 +34,12 @@ internal static class ReadConversions
         _ => ReadLevel.Linearizable,
     };
 
+    public static ReadConsistency ConsistencyOf(
+        ReadLevel level, ReadOptions? options, bool useDefault, in ReadConsistency standard) =>
+        !useDefault ? ConsistencyOf(level, options)
+        : level == default && options is null ? standard
+        : throw new ArgumentException("The read sets use_default_level and a level or options. Set only one.");
+
     public static ReadConsistency ConsistencyOf(ReadLevel level, ReadOptions? options)
     {
         options ??= NoOptions;
@@ -134,6 +140,22 @@ internal static class ReadConversions
         ModRevision = item.ModRevision,
         ChangeCount = item.ChangeCount,
         LeaseId = item.LeaseId,
+    };
+
+    public static KeyValueReadResult ToStore(this GetResponse response) => new()
+    {
+        Found = response.Found,
+        Value = response.Value.Memory,
+        Version = new(response.Version),
+        Level = (Kv.ReadLevel)response.Header.Level,
+        AppliedId = response.Header.Applied.ToLogId(),
+        Node = new(response.Header.NodeId),
+        CreateRevision = response.CreateRevision,
+        ModRevision = response.ModRevision,
+        ChangeCount = response.ChangeCount,
+        LeaseId = response.LeaseId,
+        Position = response.Header.Position,
+        Staleness = response.Header.Staleness,
     };
 
     public static KeyValuePage ToStore(this ScanResponse response) => new()

@@ -3,7 +3,9 @@ using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Replication.Access;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
@@ -27,7 +29,7 @@ internal sealed class ServedPipeline
     // Gets that share a read are looked up by one thread, one after the other.
     private const int SharedGetsMax = 64;
     private static readonly TimeSpan LingerMax = TimeSpan.FromMilliseconds(250);
-    private readonly KeyValueApi _api;
+    private readonly IPipelineApi _api;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly IBatchStream<PipelinedCall, PipelinedAnswer> _stream;
@@ -43,12 +45,15 @@ internal sealed class ServedPipeline
     private TaskCompletionSource? _awaited;
 
     public ServedPipeline(
-        KeyValueApi api, TimeProvider time, ILogger logger, IBatchStream<PipelinedCall, PipelinedAnswer> stream)
+        IPipelineApi api, TimeProvider time, ILogger logger, IBatchStream<PipelinedCall, PipelinedAnswer> stream)
     {
         (_api, _time, _logger, _stream) = (api, time, logger, stream);
         _deadlines = new SharedDeadlines(time);
         _answers = new BatchWriter<PipelinedAnswer>(stream.WriteAsync, static () => { });
     }
+
+    /// <summary>Gets who opened the stream; null without a policy.</summary>
+    public Caller? Caller { get; init; }
 
     /// <summary>Serves until the client ends the stream and has its answers, or the node stops.</summary>
     /// <param name="ending">Fires when the client went away or the node stops.</param>
@@ -100,9 +105,21 @@ internal sealed class ServedPipeline
         }
     }
 
+    private IPipelineApi ApiOf(PipelinedCall call)
+    {
+        if (Caller is null)
+        {
+            return _api;
+        }
+
+        Caller.RequireCurrent("KeyValue/Pipeline");
+        return _api.For(Caller.OnBehalfOf(call.Get?.OnBehalfOf ?? call.Range?.OnBehalfOf ?? ""));
+    }
+
     // The store runs a local get on its caller's thread, where a disk read would stall every call of the stream.
-    private ConfiguredTaskAwaitable YieldIfLocalGet(PipelinedCall call) => Task.CompletedTask.ConfigureAwait(
-        call.Get is { } get && _api.Reads.IsLocal(get) ? ConfigureAwaitOptions.ForceYielding : default);
+    private static ConfiguredTaskAwaitable YieldIfLocalGet(IPipelineApi api, PipelinedCall call) =>
+        Task.CompletedTask.ConfigureAwait(
+            call.Get is { } get && api.IsLocal(get) ? ConfigureAwaitOptions.ForceYielding : default);
 
     private async Task EndAllAsync()
     {
@@ -145,7 +162,7 @@ internal sealed class ServedPipeline
         for (ReadOnlySpan<PipelinedCall> rest = CollectionsMarshal.AsSpan(calls); !rest.IsEmpty;)
         {
             CancellationToken deadline = _deadlines.After(rest[0].TimeoutMs);
-            int count = CountAlike(rest);
+            int count = _api.SharesGets ? CountAlike(rest) : 1;
             _ = count == 1 ? AnswerAsync(rest[0], deadline) : AnswerGetsAsync([.. rest[..count]], null, deadline);
             rest = rest[count..];
         }
@@ -180,8 +197,9 @@ internal sealed class ServedPipeline
                 await _answers.WaitForRoomAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
             }
 
-            await YieldIfLocalGet(call);
-            answer = await _api.AnswerAsync(call, cancellationToken).ConfigureAwait(false);
+            IPipelineApi api = ApiOf(call);
+            await YieldIfLocalGet(api, call);
+            answer = await api.AnswerAsync(call, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -212,7 +230,7 @@ internal sealed class ServedPipeline
         {
             if (confirmed is null)
             {
-                await YieldIfLocalGet(gets[0]);
+                await YieldIfLocalGet(ApiOf(gets[0]), gets[0]);
             }
             else
             {
@@ -222,7 +240,7 @@ internal sealed class ServedPipeline
                     .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
-            answers = await _api.Reads.AnswerGetsAsync(gets, confirmed, cancellationToken).ConfigureAwait(false);
+            answers = await ApiOf(gets[0]).AnswerGetsAsync(gets, confirmed, cancellationToken).ConfigureAwait(false);
         }
         catch (Exception e)
         {
@@ -285,6 +303,8 @@ internal sealed class ServedPipeline
         {
             case RpcException known:
                 return ErrorDetails.ToFailure(known);
+            case AccessDeniedException denial:
+                return ErrorDetails.ToFailure(Denials.ToStatus(denial));
             case OperationCanceledException when cancellationToken.IsCancellationRequested:
                 return _isEnding
                     ? FailureOf(StatusCode.Unavailable, "The server is stopping.")

@@ -62,6 +62,8 @@ internal sealed class NodeChannel : IDisposable
 
     public Api.V1.Bootstrap.BootstrapClient Bootstrap => new(_channel);
 
+    public Api.V1.Gateway.GatewayClient Gateway => new(_channel);
+
     /// <summary>Makes a unary call and classifies its failure.</summary>
     /// <exception cref="CallException">The call failed.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled; the call may have been executed.</exception>

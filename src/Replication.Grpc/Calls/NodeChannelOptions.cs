@@ -1,3 +1,4 @@
+using Replication.Grpc.Authentication;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Calls;
@@ -7,6 +8,9 @@ internal sealed class NodeChannelOptions
 {
     /// <summary>Gets what performs the TLS handshake on a new connection; null for plain text.</summary>
     public Func<Stream, CancellationToken, Task<Stream>>? Tls { get; init; }
+
+    /// <summary>Gets the source of the bearer token; null for none.</summary>
+    public ClientTokens? Tokens { get; init; }
 
     /// <summary>Gets the longest time to wait for a connection, TLS handshake included.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Calls;
@@ -33,6 +34,12 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
     {
         CallAttempt? attempt = CallAttempt.Current;
         request.Content = attempt?.Track(request.Content!) ?? request.Content;
+        if (_options.Tokens is { } tokens && !RouteRules.IsPublic(request.RequestUri!.AbsolutePath)
+            && await tokens.GetHeaderAsync(cancellationToken).ConfigureAwait(false) is { } header)
+        {
+            request.Headers.TryAddWithoutValidation("authorization", header);
+        }
+
         HttpResponseMessage response = await _invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
         attempt?.Response = response;
 

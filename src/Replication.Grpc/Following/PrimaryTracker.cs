@@ -1,3 +1,4 @@
+using Replication.Access;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc.Remote;
@@ -50,6 +51,11 @@ internal sealed class PrimaryTracker : IDisposable
             if (_clusters is [{ Failure: ArgumentException unknownGroup }, { Failure: ArgumentException }])
             {
                 throw new ArgumentException(unknownGroup.Message);
+            }
+
+            if (_clusters is [{ Failure: AccessDeniedException denial }, { Failure: AccessDeniedException }])
+            {
+                throw new AccessDeniedException(denial.Message) { IsUnauthenticated = denial.IsUnauthenticated };
             }
         }
 

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
 
@@ -44,6 +45,10 @@ internal sealed class BootstrapRun(
                 problem = hasActed || nodes.Exists(node => node.Waiting is not null)
                     ? ""
                     : " The nodes run but have never elected a leader. Founding members must not have Join set.";
+            }
+            catch (CallException e) when (Denials.Find(e) is { } denial)
+            {
+                throw denial;
             }
             catch (CallException e) when (e.StatusCode is StatusCode.PermissionDenied or StatusCode.FailedPrecondition)
             {

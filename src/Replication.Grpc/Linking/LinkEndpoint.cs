@@ -171,6 +171,8 @@ internal sealed class LinkEndpoint : IDisposable
         {
             _ when failure.Status.DebugException?.GetBaseException() is LinkException refusal =>
                 new(refusal.Error, refusal.Message),
+            _ when ErrorDetails.Find(failure)?.Reason is RejectReason.AccessDenied or RejectReason.Unauthenticated =>
+                new(LinkError.Denied, $"{_address.Authority}: {failure.Status.Detail}"),
             { StatusCode: StatusCode.Unimplemented } => new(
                 LinkError.Incompatible, $"The node at {_address.Authority} does not support links. Upgrade it."),
             _ when ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup => new(

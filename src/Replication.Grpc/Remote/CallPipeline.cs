@@ -170,6 +170,12 @@ internal sealed class CallPipeline : IDisposable
             }
             else if (Take(answer.Id) is { } call)
             {
+                if (answer.Failure?.Error?.Reason == RejectReason.CredentialsExpired)
+                {
+                    // The retry opens a new stream, with the current token.
+                    Retire();
+                }
+
                 last?.Queue();
                 call.Keep(answer);
                 last = call;

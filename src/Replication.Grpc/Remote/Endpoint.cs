@@ -1,4 +1,5 @@
 using System.Net;
+using Replication.Grpc.Authentication;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
@@ -18,7 +19,8 @@ internal sealed class Endpoint : IDisposable
     private uint _turn;
 
     public Endpoint(
-        Uri address, ReplicationClientOptions options, TimeProvider time, ClientTls tls, HostResolver resolver)
+        Uri address, ReplicationClientOptions options, TimeProvider time, ClientTls tls, HostResolver resolver,
+        ClientTokens? tokens = null)
     {
         Address = address;
         (_failed, Used, Served, Listed) = (new(time), new(time), new(time), new(time));
@@ -34,6 +36,7 @@ internal sealed class Endpoint : IDisposable
                     Tls = address.Scheme == Uri.UriSchemeHttps
                         ? (stream, token) => tls.SecureAsync(stream, address.Host, token)
                         : null,
+                    Tokens = tokens,
                     ConnectTimeout = options.ConnectTimeout,
                     AllowsManyConnections = true,
                     Time = time,

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authentication;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 
@@ -15,6 +16,7 @@ internal sealed class EndpointSet : IDisposable
     private readonly ReplicationClientOptions _options;
     private readonly TimeProvider _time;
     private readonly ClientTls _tls;
+    private readonly ClientTokens _tokens;
     private readonly HostResolver _resolver;
     private volatile Endpoint[] _endpoints = [];
     private volatile bool _isDisposed;
@@ -22,6 +24,7 @@ internal sealed class EndpointSet : IDisposable
     public EndpointSet(ReplicationClientOptions options, TimeProvider time, ILogger logger, HostResolver resolver)
     {
         (_options, _time, _tls, _resolver) = (options, time, new ClientTls(options, time, logger), resolver);
+        _tokens = new ClientTokens(options, time);
         foreach (Uri address in options.Endpoints)
         {
             if (Find(address) is null)
@@ -77,7 +80,7 @@ internal sealed class EndpointSet : IDisposable
             Remove(discovered.MinBy(e => e.Listed.Timestamp)!);
         }
 
-        Endpoint endpoint = new(address, _options, _time, _tls, _resolver) { IsConfigured = isConfigured };
+        Endpoint endpoint = new(address, _options, _time, _tls, _resolver, _tokens) { IsConfigured = isConfigured };
         endpoint.Health.MembersListed += members => Update(endpoint, members);
         _endpoints = [.. _endpoints, endpoint];
         return endpoint;

@@ -54,5 +54,6 @@ internal readonly record struct FailureVerdict(bool MayHaveEntered, bool MayRetr
 
     private static bool IsPassing(RejectReason reason) => reason is
         RejectReason.NotLeader or RejectReason.NoQuorum or RejectReason.Overloaded or RejectReason.TransferInProgress
-        or RejectReason.Stopping or RejectReason.Starting or RejectReason.NodeFailed or RejectReason.UnknownGroup;
+        or RejectReason.Stopping or RejectReason.Starting or RejectReason.NodeFailed or RejectReason.UnknownGroup
+        or RejectReason.CredentialsExpired;
 }

@@ -4,6 +4,7 @@ using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 
 namespace Replication.Grpc.Remote;
 
@@ -50,6 +51,10 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
                 }
 
                 failures.Add((node.Address, new Status(StatusCode.DataLoss, "The stream ended early.")));
+            }
+            catch (RpcException error) when (Denials.Find(error) is { } denial)
+            {
+                throw denial;
             }
             catch (RpcException error)
             {

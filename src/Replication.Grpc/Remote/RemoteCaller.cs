@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 
 namespace Replication.Grpc.Remote;
@@ -173,6 +174,7 @@ internal sealed class RemoteCaller(
             endpoint.Avoid();
         }
         else if (error?.Reason is RejectReason.Overloaded or RejectReason.InvalidArgument or RejectReason.LogTrimmed
+            || Denials.IsDenial(error)
             || error is { PrimaryEndpoints.Count: > 0 }
             || (error?.Reason == RejectReason.StoreError && !verdict.MayRetry))
         {

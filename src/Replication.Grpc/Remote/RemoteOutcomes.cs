@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using RejectReason = Replication.Primitives.RejectReason;
@@ -100,6 +101,11 @@ internal static class RemoteOutcomes
 
     private static void ThrowIfMistake(string? detail, ReplicationError? error, string group)
     {
+        if (Denials.Find(error, detail) is { } denial)
+        {
+            throw denial;
+        }
+
         switch (error?.Reason)
         {
             case WireReason.StoreError:

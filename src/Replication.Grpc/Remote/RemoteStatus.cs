@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Raft.Primitives;
 
@@ -26,7 +27,8 @@ internal static class RemoteStatus
         }
         catch (CallException e)
         {
-            throw new ReplicationException($"No status from {endpoint.Address.Authority}: {e.Status.Detail}", e);
+            throw Denials.Find(e)
+                ?? new ReplicationException($"No status from {endpoint.Address.Authority}: {e.Status.Detail}", e);
         }
     }
 

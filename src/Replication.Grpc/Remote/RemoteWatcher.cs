@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Grpc.Core;
+using Replication.Access;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -103,20 +104,39 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
             throw calls.ReadFailure(ended, token);
         }
 
-        caller.StreamFailed(node);
+        if (ended.Error?.Reason != RejectReason.CredentialsExpired)
+        {
+            caller.StreamFailed(node);
+        }
+
         await Task.Delay(ResumePause, caller.Time, token).ConfigureAwait(false);
         if (needsLeader)
         {
-            // A linearizable read fails unless some node has a leader.
-            GetRequest probe = new() { Group = name, Key = ByteString.CopyFrom(0) };
-            RemoteResult<GetResponse> read =
-                await caller.CallAsync(StoreMethods.Get, probe, CallKind.Read, token).ConfigureAwait(false);
-
-            // A standby refuses the read only after its leader has confirmed it.
-            if (read is { Response: null, Error: not { Reason: RejectReason.NotPrimary } })
+            try
             {
-                throw calls.ReadFailure(read, token);
+                await ProbeAsync(StoreMethods.Get, new() { Group = name, Key = ByteString.CopyFrom(0) }, token)
+                    .ConfigureAwait(false);
             }
+            catch (AccessDeniedException)
+            {
+                // A range read skips the keys that the policy hides.
+                RangeRequest first = new() { Group = name, Query = new() { Limit = 1, KeysOnly = true } };
+                await ProbeAsync(StoreMethods.Range, first, token).ConfigureAwait(false);
+            }
+        }
+    }
+
+    // A linearizable read fails unless some node has a leader.
+    private async Task ProbeAsync<TRequest, TResponse>(
+        RemoteMethod<TRequest, TResponse> method, TRequest probe, CancellationToken token)
+        where TResponse : class
+    {
+        var read = await caller.CallAsync(method, probe, CallKind.Read, token).ConfigureAwait(false);
+
+        // A standby refuses the read only after its leader has confirmed it.
+        if (read is { Response: null, Error: not { Reason: RejectReason.NotPrimary } })
+        {
+            throw calls.ReadFailure(read, token);
         }
     }
 

@@ -37,16 +37,11 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         throw new WriteFailedException(failed.Outcome, failed.Reason);
     }
 
-    public ValueTask<KeyValuePage> ReadRangeAsync(RangeQuery query, ReadConsistency level, CancellationToken token)
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency level, string onBehalfOf, CancellationToken token)
     {
-        RangeRequest request = new()
-        {
-            Group = name,
-            Query = query.ToApi(),
-            Level = (Api.V1.ReadLevel)level.Level,
-            Options = ReadConversions.OptionsOf(level),
-            UseDefaultLevel = !level.IsSpecified,
-        };
+        RangeRequest request = ReadRequests.Range(name, query, level);
+        request.OnBehalfOf = onBehalfOf;
         return ReadAsync(
             IsLarge(request.Query) ? StoreMethods.LargeRange : StoreMethods.Range, request, CallKinds.Of(level),
             ReadConversions.ToStore, token);

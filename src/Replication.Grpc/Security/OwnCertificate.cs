@@ -40,6 +40,23 @@ internal static class OwnCertificate
             CertificateJudge.Judge(own, credentials.Intermediates, credentials.Authorities, use, now);
     }
 
+    /// <summary>Checks a gateway's key, dates and usage. Its issuer may differ from that of its clients.</summary>
+    public static void ValidateGateway(TlsCredentials credentials, DateTimeOffset now)
+    {
+        X509Certificate2 own = credentials.Certificate
+            ?? throw new ArgumentException("CertificateFiles is set, but neither its CertificatePath nor Certificate.");
+        Require(own, own.HasPrivateKey, "has no private key.");
+        ValidateDates(own, now);
+        Require(
+            own,
+            own.Extensions.OfType<X509EnhancedKeyUsageExtension>()
+                .All(usage => usage.EnhancedKeyUsages[CertificateJudge.ServerUse] is not null),
+            "lacks the extended key usage serverAuth. Issue it again, as 'replication certs --gateways' does.");
+
+        // Otherwise any public authority could issue an identity.
+        Require(own, credentials.Authorities.Count > 0, "needs the authority of client certificates. Add its root.");
+    }
+
     /// <summary>Checks that a certificate is valid now.</summary>
     public static void ValidateDates(X509Certificate2 own, DateTimeOffset now)
     {

@@ -1,14 +1,16 @@
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
+using Replication.Access;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>Applies the connection limit, response compression and error mapping to every call.</summary>
-internal sealed class CallInterceptor(ILogger logger, CancellationToken stopping) : Interceptor
+/// <summary>Applies authorization, the connection limit, compression and error mapping to every call.</summary>
+internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, CancellationToken stopping) : Interceptor
 {
     private const int MaxPlainLinkBytes = 4096;
 
@@ -18,10 +20,13 @@ internal sealed class CallInterceptor(ILogger logger, CancellationToken stopping
     public override async Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
-        Admit(context);
+        CallGuard? guard = null;
         try
         {
+            guard = gate is null ? null : await gate.AdmitAsync(context, request, false).ConfigureAwait(false);
+            Admit(context);
             TResponse response = await continuation(request, context).ConfigureAwait(false);
+            guard?.BeforeResponse();
             if (IsCompressed(context) || response is LinkResponse { Message.Length: > MaxPlainLinkBytes })
             {
                 await context.WriteResponseHeadersAsync(CompressResponse).ConfigureAwait(false);
@@ -29,21 +34,26 @@ internal sealed class CallInterceptor(ILogger logger, CancellationToken stopping
 
             return response;
         }
-        catch (Exception e) when (e is not RpcException)
+        catch (Exception e) when (e is not RpcException || guard?.Denial is not null)
         {
-            throw new RpcException(StatusOf(e, context));
+            throw FailureOf(guard?.Denial ?? e, context);
         }
     }
+
+    public override Task<TResponse> ClientStreamingServerHandler<TRequest, TResponse>(
+        IAsyncStreamReader<TRequest> requestStream, ServerCallContext context,
+        ClientStreamingServerMethod<TRequest, TResponse> continuation) =>
+        UnaryServerHandler(requestStream, context, (requests, call) => continuation(requests, call));
 
     public override Task ServerStreamingServerHandler<TRequest, TResponse>(
         TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context,
         ServerStreamingServerMethod<TRequest, TResponse> continuation) =>
-        StreamAsync(context, () => continuation(request, responseStream, context));
+        StreamAsync(context, request, responseStream, responses => continuation(request, responses, context));
 
     public override Task DuplexStreamingServerHandler<TRequest, TResponse>(
         IAsyncStreamReader<TRequest> requestStream, IServerStreamWriter<TResponse> responseStream,
         ServerCallContext context, DuplexStreamingServerMethod<TRequest, TResponse> continuation) =>
-        StreamAsync(context, () => continuation(requestStream, responseStream, context));
+        StreamAsync(context, null, responseStream, responses => continuation(requestStream, responses, context));
 
     // Most clients accept gzip by default, so only a compressed request shows that it is worth the CPU time.
     private static bool IsCompressed(ServerCallContext context) =>
@@ -61,21 +71,33 @@ internal sealed class CallInterceptor(ILogger logger, CancellationToken stopping
         }
     }
 
-    private async Task StreamAsync(ServerCallContext context, Func<Task> handler)
+    private async Task StreamAsync<T>(
+        ServerCallContext context, object? request, IServerStreamWriter<T> responses,
+        Func<IServerStreamWriter<T>, Task> handler)
     {
-        Admit(context);
+        CallGuard? guard = null;
         try
         {
+            guard = gate is null ? null : await gate.AdmitAsync(context, request, true).ConfigureAwait(false);
+            Admit(context);
+
             // Clients send no call until the headers show that the stream was accepted.
             await context.WriteResponseHeadersAsync(IsCompressed(context) ? CompressResponse : Metadata.Empty)
                 .ConfigureAwait(false);
-            await handler().ConfigureAwait(false);
+            await handler(guard?.Wrap(responses) ?? responses).ConfigureAwait(false);
         }
-        catch (Exception e) when (e is not RpcException)
+        catch (Exception e) when (e is not RpcException || guard?.Denial is not null)
         {
-            throw new RpcException(StatusOf(e, context));
+            throw FailureOf(guard?.Denial ?? e, context);
         }
     }
+
+    private RpcException FailureOf(Exception error, ServerCallContext context) => error switch
+    {
+        RpcException known => known,
+        AccessDeniedException denial => Denials.ToStatus(denial),
+        _ => new RpcException(StatusOf(error, context)),
+    };
 
     private Status StatusOf(Exception error, ServerCallContext context)
     {

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
+using Replication.Grpc.Authorization;
 
 namespace Replication.Grpc.Serving;
 
@@ -10,11 +11,14 @@ internal static class CallTokens
     public static CancellationToken ConnectionToken(this ServerCallContext context) =>
         context.GetHttpContext().Features.GetRequiredFeature<GatheredOutput>().Ended;
 
-    /// <summary>Creates a token that also fires when the caller cancels or the deadline passes.</summary>
+    /// <summary>Creates a token that also fires when the caller cancels, the deadline passes or access ends.
+    /// </summary>
     public static CancellationToken WorkToken(this ServerCallContext context)
     {
-        CancellationTokenSource source =
-            CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, context.ConnectionToken());
+        (CancellationToken call, CancellationToken connection) = (context.CancellationToken, context.ConnectionToken());
+        CancellationTokenSource source = context.GetHttpContext().Features.Get<CallGuard>() is { } guard
+            ? CancellationTokenSource.CreateLinkedTokenSource(call, connection, guard.Denied)
+            : CancellationTokenSource.CreateLinkedTokenSource(call, connection);
         context.GetHttpContext().Response.RegisterForDispose(source);
         return source.Token;
     }

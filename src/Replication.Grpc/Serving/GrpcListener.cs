@@ -1,15 +1,18 @@
 using System.Buffers;
 using System.Net;
+using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
+using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;
 
 namespace Replication.Grpc.Serving;
@@ -37,13 +40,14 @@ internal sealed class GrpcListener : IAsyncDisposable
         ILoggerFactory loggers,
         TimeSpan stopGrace,
         ConnectionFilter? filter = null,
-        ConnectionLimiter? limiter = null)
+        ConnectionLimiter? limiter = null,
+        AccessGate? gate = null)
     {
         _stopGrace = stopGrace;
         // An empty builder reads no configuration or environment variables. Its host is never started.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton<ILoggerFactory>(new ServerLoggerFactory(loggers));
-        services.Register(builder.Services, new(loggers.CreateLogger("Replication.Grpc"), _stopping.Token));
+        services.Register(builder.Services, new(gate, loggers.CreateLogger("Replication.Grpc"), _stopping.Token));
         builder.WebHost.UseKestrelCore().ConfigureKestrel(options =>
         {
             options.AddServerHeader = false;
@@ -97,6 +101,10 @@ internal sealed class GrpcListener : IAsyncDisposable
     /// Gets the bound address; its port is the real one after <see cref="StartAsync"/>, also where 0 was asked for.
     /// </summary>
     public Uri Address => new(_server.Features.Get<IServerAddressesFeature>()!.Addresses.First());
+
+    /// <summary>Gets the path of every method that is served.</summary>
+    public IEnumerable<string> Routes => _container.Services.GetRequiredService<EndpointDataSource>().Endpoints
+        .Select(endpoint => endpoint.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.FullName).OfType<string>();
 
     /// <summary>Binds and serves.</summary>
     /// <exception cref="IOException">The endpoint is in use or not of this machine.</exception>

@@ -12,7 +12,7 @@ public sealed class ProjectLayerTests
         ["Replication.Access"] = ["Replication"],
         ["Replication.Federation"] = ["Replication.Access"],
         ["Replication.Faster"] = ["Replication", "Replication.Raft"],
-        ["Replication.Grpc"] = ["Replication", "Replication.Raft"],
+        ["Replication.Grpc"] = ["Replication", "Replication.Access", "Replication.Raft"],
         ["Replication.Testing"] = ["Replication", "Replication.Federation", "Replication.Raft"],
         ["Replication.Federation.PostgreSql"] = ["Replication.Federation"],
         ["Replication.Federation.Redis"] = ["Replication.Federation"],

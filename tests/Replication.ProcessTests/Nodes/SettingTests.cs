@@ -204,7 +204,7 @@ public sealed class SettingTests
             .SelectMany(t => t.GetProperties())
             .Where(p => !Attribute.IsDefined(p, typeof(System.ComponentModel.EditorBrowsableAttribute)))
             .Select(p => p.Name)
-            .Except(["CertificateFiles", "IntermediateCertificates"])
+            .Except(["CertificateFiles", "IntermediateCertificates", "Access"])
             .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"]);
 
         Assert.All(options, o => Assert.Contains(o, known));

@@ -1,0 +1,93 @@
+using System.Collections.Concurrent;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.IdentityModel.JsonWebTokens;
+using Replication.Access;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Serving;
+
+namespace Replication.Grpc.Authentication;
+
+/// <summary>Finds the caller from the connection's certificate and the call's token. Thread-safe.</summary>
+internal sealed class Authenticator(AccessController access, SigningKeys? keys, string? audience, TimeProvider time)
+{
+    private const int MaxCachedCallers = 4096;
+
+    private readonly TokenValidator? _tokens = keys is null ? null : new(keys, audience!, time);
+
+    // Only verified credentials are cached, so an unauthenticated client cannot evict them.
+    private readonly ConcurrentDictionary<(string Connection, string Header), Caller> _callers = new();
+
+    /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
+    public ValueTask<Caller> AuthenticateAsync(ServerCallContext context)
+    {
+        HttpContext http = context.GetHttpContext();
+        (string, string) key = (http.Connection.Id, http.Request.Headers.Authorization.ToString());
+        return _callers.TryGetValue(key, out Caller? known) && known.IsCurrent ? new(known) : VerifyAsync(context, key);
+    }
+
+    private async ValueTask<Caller> VerifyAsync(ServerCallContext context, (string Connection, string Header) key)
+    {
+        // Signature checks must not occupy a socket thread, which also receives heartbeats.
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        HttpContext http = context.GetHttpContext();
+        X509Certificate2? certificate = http.Connection.ClientCertificate;
+        Principal holder = certificate is null ? Principal.Anonymous : Principal.FromCertificate(certificate);
+        DateTime expiry = certificate?.NotAfter.ToUniversalTime() ?? DateTime.MaxValue;
+        Caller caller = new(access, holder, () => time.GetUtcNow().UtcDateTime <= expiry);
+        if (!caller.IsCurrent)
+        {
+            // Only a new connection can present the renewed certificate.
+            http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            caller.RequireCurrent(context.Method);
+        }
+
+        try
+        {
+            if (key.Header.Length > 0)
+            {
+                TokenValidator tokens = _tokens
+                    ?? throw new AuthenticationException("This server accepts no tokens. Send only a certificate.");
+                JsonWebToken token = await tokens.ValidateAsync(key.Header, context.WorkToken()).ConfigureAwait(false);
+                caller = CallerOf(holder, token, token.ValidTo < expiry ? token.ValidTo : expiry);
+            }
+            else if (!holder.IsAuthenticated)
+            {
+                throw new AuthenticationException("Credentials are required. Send a client certificate or a token.");
+            }
+        }
+        catch (AuthenticationException e)
+        {
+            _ = access.Deny(holder, AccessPolicy.AllStores, context.Method, e.Message);
+            throw Denials.ToStatus(new AccessDeniedException(e.Message) { IsUnauthenticated = true });
+        }
+
+        if (_callers.Count >= MaxCachedCallers)
+        {
+            _callers.Clear();
+        }
+
+        return _callers[key] = caller;
+    }
+
+    private Caller CallerOf(Principal holder, JsonWebToken token, DateTime expiry)
+    {
+        Principal principal = new()
+        {
+            CertificateNames = holder.CertificateNames,
+            Region = holder.Region,
+            Subject = token.Subject,
+            Issuer = token.Issuer,
+            Claims = [.. token.Claims.SelectMany(claim => ValuesOf(claim.Type, claim.Value))],
+        };
+        var signer = token.SigningKey;
+        return new(access, principal, () => time.GetUtcNow().UtcDateTime < expiry && keys!.Current.Contains(signer));
+    }
+
+    // OAuth lists scopes in one string.
+    private static IEnumerable<KeyValuePair<string, string>> ValuesOf(string name, string value) =>
+        (name is "scope" or "scp" ? value.Split(' ') : [value]).Select(part => KeyValuePair.Create(name, part));
+}

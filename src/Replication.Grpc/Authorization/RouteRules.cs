@@ -1,0 +1,125 @@
+using Replication.Access;
+using Replication.Grpc.Api.V1;
+using static Replication.Access.AccessRights;
+
+namespace Replication.Grpc.Authorization;
+
+/// <summary>What each route requires before its handler runs. A route that is not listed is denied.</summary>
+internal sealed class RouteRules
+{
+    private const string Package = "/replication.v1.";
+
+    private readonly Dictionary<string, Rule> _rules = new(StringComparer.Ordinal);
+    private readonly Func<IEnumerable<string>?> _groups;
+
+    /// <param name="groups">Lists the server's groups; null while it starts.</param>
+    /// <param name="links">The rules for link messages.</param>
+    public RouteRules(Func<IEnumerable<string>?> groups, LinkAuthorization links)
+    {
+        _groups = groups;
+        AddStores();
+        AddLogsAndMachines();
+        Add<StatusRequest>("KeyValue/Status", (call, request) => DemandStatus(call, request.Group));
+        Add<GetMembersRequest>("Membership/GetMembers", (call, request) => DemandStatus(call, request.Group));
+        Add<ChangeMembersRequest>("Membership/ChangeMembers", (call, r) => Describe(call, r).Demand(Admin, r.Group));
+        Whole<TransferLeadershipRequest>("Membership/TransferLeadership", Admin, r => r.Group);
+        Whole<object>("Bootstrap/GetState", Admin, _ => AccessPolicy.AllStores);
+        Whole<object>("Bootstrap/Prepare", Admin, _ => AccessPolicy.AllStores);
+        Whole<object>("Bootstrap/Start", Admin, _ => AccessPolicy.AllStores);
+        Whole<GetRequest>("Gateway/Explain", Admin, r => r.Group);
+        Visible<LinkRequest>("GeoLinks/Locate", r => r.Group);
+        Add<LinkRequest>("GeoLinks/Exchange", (call, request) => links.Demand(call, request, isStream: false));
+        Add<LinkRequest>("GeoLinks/Pull", (call, request) => links.Demand(call, request, isStream: true));
+        Add<ExportGroupRequest>("Backups/Export", (call, request) =>
+        {
+            call.DemandVisible(request.Group);
+            call.DemandPlacement(request.Group, call.Caller.Principal.Region);
+            call.Demand(Read | Admin, request.Group);
+        });
+        _rules["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] =
+            _rules["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
+                new("Reflection", (call, _) => DemandStatus(call, ""));
+    }
+
+    public static bool IsPublic(string route) => route.StartsWith("/grpc.health.v1.Health/", StringComparison.Ordinal);
+
+    /// <summary>Tells whether a stream checks each of its calls. Ending it would lose the results of writes.</summary>
+    public static bool IsPipeline(string route) =>
+        route is Package + "KeyValue/Pipeline" or Package + "KeyValue/PipelineMany";
+
+    public Rule? Find(string route) => _rules.GetValueOrDefault(route);
+
+    private static RouteCall Describe(RouteCall call, ChangeMembersRequest change)
+    {
+        IEnumerable<string> steps = change.Voters.Concat(change.Learners).Select(member => $" +{member.NodeId}")
+            .Concat(change.Removed.Select(node => $" -{node}"));
+        return call with { Operation = call.Operation + string.Concat(steps.Take(16)) };
+    }
+
+    // These handlers reach a store only through a GuardedStore, which checks keys, ranges and leases.
+    private void AddStores()
+    {
+        Visible<GetRequest>("KeyValue/Get", r => r.Group);
+        Visible<ScanRequest>("KeyValue/Scan", r => r.Group);
+        Visible<RangeRequest>("KeyValue/Range", r => r.Group);
+        Visible<PutRequest>("KeyValue/Put", r => r.Group);
+        Visible<DeleteRequest>("KeyValue/Delete", r => r.Group);
+        Visible<CompareAndSetRequest>("KeyValue/CompareAndSet", r => r.Group);
+        Visible<AppendRequest>("KeyValue/Append", r => r.Group);
+        Visible<BatchRequest>("KeyValue/Batch", r => r.Group);
+        Visible<CommitBatchRequest>("KeyValue/CommitBatch", r => r.Batch?.Group ?? "");
+        Visible<TxnRequest>("KeyValue/Txn", r => r.Group);
+        Visible<TxnRequest>("KeyValue/TentativeTxn", r => r.Group);
+        Visible<GetOutcomeRequest>("KeyValue/GetOutcome", r => r.Group);
+        Visible<OpenSessionRequest>("KeyValue/OpenSession", r => r.Group);
+        Visible<CloseSessionRequest>("KeyValue/CloseSession", r => r.Group);
+        Visible<ChangesRequest>("History/Watch", r => r.Group);
+        Visible<ChangesRequest>("History/ReadChanges", r => r.Group);
+        Visible<CompactRequest>("History/Compact", r => r.Group);
+        Visible<HoldRequest>("History/Hold", r => r.Group);
+        Visible<GrantLeaseRequest>("Leases/Grant", r => r.Group);
+        Visible<LeaseRequest>("Leases/KeepAlive", r => r.Group);
+        Visible<LeaseRequest>("Leases/Revoke", r => r.Group);
+        Visible<LeaseRequest>("Leases/Get", r => r.Group);
+        Add<object>("KeyValue/Pipeline", (call, _) => DemandStatus(call, ""));
+        Add<object>("KeyValue/PipelineMany", (call, _) => DemandStatus(call, ""));
+        Add<object>("History/WatchMany", (call, _) => DemandStatus(call, ""));
+    }
+
+    private void AddLogsAndMachines()
+    {
+        Whole<LogReadRequest>("Log/Read", Read, r => r.Group);
+        Whole<LogSubscribeRequest>("Log/Subscribe", Read, r => r.Group);
+        Whole<LogAppendRequest>("Log/Append", Write, r => r.Group);
+        Whole<LogTrimRequest>("Log/Trim", Write | Admin, r => r.Group);
+        Whole<OpenSessionRequest>("Log/OpenSession", Write, r => r.Group);
+        Whole<CloseSessionRequest>("Log/CloseSession", Write, r => r.Group);
+        Whole<QueryRequest>("StateMachine/Query", Read, r => r.Group);
+
+        // The result of a command may reveal any part of the state.
+        Whole<ProposeRequest>("StateMachine/Propose", Read | Write, r => r.Group);
+        Whole<OpenSessionRequest>("StateMachine/OpenSession", Write, r => r.Group);
+        Whole<CloseSessionRequest>("StateMachine/CloseSession", Write, r => r.Group);
+    }
+
+    // Without a name, any group will do. A node that is starting only says so, and its client tries another.
+    private void DemandStatus(RouteCall call, string group)
+    {
+        if (group.Length > 0 || _groups()?.Any(call.Caller.Sees) == false)
+        {
+            call.DemandVisible(group.Length > 0 ? group : AccessPolicy.AllStores);
+        }
+    }
+
+    private void Visible<T>(string route, Func<T, string> groupOf) =>
+        Add<T>(route, (call, request) => call.DemandVisible(groupOf(request)));
+
+    private void Whole<T>(string route, AccessRights rights, Func<T, string> groupOf) =>
+        Add<T>(route, (call, request) => call.Demand(rights, groupOf(request)));
+
+    private void Add<T>(string route, Action<RouteCall, T> demand) =>
+        _rules.Add(Package + route, new(route, (call, request) => demand(call, (T)request!)));
+
+    /// <summary>The check of one route. Its request is null if the client streams.</summary>
+    internal sealed record Rule(string Operation, Action<RouteCall, object?> Demand);
+}
