@@ -1,0 +1,140 @@
+using Microsoft.Data.Sqlite;
+using Replication.Errors;
+using Replication.Federation.Sqlite;
+using Replication.Testing.Conformance.Stores;
+
+namespace Replication.Federation.Tests.Databases;
+
+public sealed class SqliteSourceTests : IDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("sqlite-source-");
+    private readonly SqliteConnection _writer;
+
+    public SqliteSourceTests()
+    {
+        _writer = new($"Data Source={Path.Combine(_directory.FullName, "test.db")};Pooling=false");
+        _writer.Open();
+        using SqliteCommand command = new("PRAGMA synchronous = OFF", _writer);
+        command.ExecuteNonQuery();
+    }
+
+    [Fact]
+    public async Task Text_keys_conform_under_a_collation_that_ignores_case()
+    {
+        // snippet: suite
+        FederatedSourceSuite suite = new(async () =>
+        {
+            await ExecuteAsync("DROP TABLE IF EXISTS items; CREATE TABLE items (k TEXT COLLATE NOCASE, v TEXT)");
+            return new SourceUnderTest(Source(), write: WriteAsync, fail: () => ExecuteAsync("DROP TABLE items"));
+        });
+        await suite.RunAllAsync();
+        // end
+    }
+
+    [Theory]
+    [InlineData("INTEGER", SqlKeyType.Integer, "9 10 -1 -2 -3 -10 0 -9223372036854775808 9223372036854775807")]
+    [InlineData("STRING", SqlKeyType.Text, "1x 5x 9x a")] // This type has numeric affinity.
+    [InlineData("UUID", SqlKeyType.Uuid, "00000000-0000-0000-0000-000000000000 FFFFFFFF-FFFF-FFFF-FFFF-FFFFFFFFFFFF "
+        + "a0000001-0000-4000-8000-00000000000b B1000000-0000-4000-8000-00000000000A")]
+    public Task Other_key_columns_conform(string column, SqlKeyType type, string keys)
+    {
+        Dictionary<string, string> stored = keys.Split(' ').ToDictionary(key => key.ToLowerInvariant());
+        return new FederatedSourceSuite(
+            async () =>
+            {
+                await ExecuteAsync($"DROP TABLE IF EXISTS items; CREATE TABLE items (k {column} PRIMARY KEY, v)");
+                return new(Source(type), (k, v) => WriteAsync(stored[k], v), () => ExecuteAsync("DROP TABLE items"));
+            },
+            stored.Keys).RunAllAsync();
+    }
+
+    [Fact]
+    public async Task Values_keep_their_content_and_NULL_is_absent()
+    {
+        await ExecuteAsync("""
+            CREATE TABLE items (k, v);
+            INSERT INTO items VALUES ('a', NULL), ('b', 7), ('c', 1.5), ('d', x'4100'), ('e', 'é"'), (NULL, 1), ('', 1);
+            CREATE VIEW "a ""view"" of it" AS SELECT * FROM items
+            """);
+        Assert.False((await Source().GetAsync("a")).Found);
+        Assert.Equal(["7", "1.5", "A\0", "é\""], await ValuesAsync(Source()));
+        Assert.Equal(
+            """{"k":"a","v":null}{"k":"b","v":7}{"k":"c","v":1.5}{"k":"d","v":"QQA="}{"k":"e","v":"é\""}""",
+            string.Concat(await ValuesAsync(Source(table: "a \"view\" of it", value: null))));
+    }
+
+    [Theory]
+    [InlineData("CREATE TABLE other (k, v)", "no such table")]
+    [InlineData("CREATE TABLE items (id, v)", "no such column")]
+    [InlineData("CREATE TABLE items AS SELECT 1 AS k, 1 AS v", "does not match KeyType Text")]
+    [InlineData("CREATE TABLE items AS SELECT '1' AS k, 1 AS v UNION SELECT x'00', 2", "does not match KeyType Text")]
+    [InlineData("CREATE TABLE items AS SELECT '1' AS k, 1 AS v UNION SELECT '1', 2", "must be unique")]
+    [InlineData("PRAGMA encoding = 'UTF-16le'; CREATE TABLE items (k, v)", "UTF-16le")]
+    public async Task A_wrong_mapping_is_an_error(string setup, string message)
+    {
+        await ExecuteAsync(setup);
+        Assert.Contains(message, await ErrorAsync(Source().GetAsync("1")));
+        Assert.Contains(message, await ErrorAsync(Source().ScanPageAsync(default, default, 1)));
+    }
+
+    [Fact]
+    public async Task A_missing_file_is_an_error_and_is_not_created()
+    {
+        string path = Path.Combine(_directory.FullName, "missing.db");
+        Assert.Contains("KeyColumn",
+            Assert.Throws<ArgumentException>(() => new SqliteSource(new() { Path = path, Table = "t" })).Message);
+        await using SqliteSource source = new(new() { Path = path, Table = "t", KeyColumn = "k" });
+        Assert.Contains(path, await ErrorAsync(source.GetAsync("a")));
+        Assert.False(File.Exists(path));
+    }
+
+    [Fact]
+    public async Task Large_values_end_a_page_early()
+    {
+        await ExecuteAsync("CREATE VIEW items AS SELECT 'a' AS k, zeroblob(2500000) AS v UNION ALL SELECT 'b', 1");
+        Assert.True(await Source().ScanPageAsync(default, default, 10) is { Items.Count: 1, HasMore: true });
+    }
+
+    [Fact]
+    public async Task Cancellation_interrupts_a_long_query_and_frees_its_thread()
+    {
+        await ExecuteAsync("CREATE VIEW items AS WITH RECURSIVE n(i) AS "
+            + "(SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000000000) SELECT 'k' || i AS k, i AS v FROM n");
+        await using SqliteSource source = Source();
+        for (int i = 0; i < 10; i++)
+        {
+            using CancellationTokenSource soon = new(10);
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(
+                () => source.GetAsync("a", default, soon.Token).AsTask());
+        }
+
+        await ExecuteAsync("DROP VIEW items; CREATE TABLE items AS SELECT 'a' AS k, 1 AS v");
+        Assert.Equal("1", await source.GetStringAsync("a"));
+    }
+
+    public void Dispose()
+    {
+        _writer.Dispose();
+        _directory.Delete(recursive: true);
+    }
+
+    private static async Task<string> ErrorAsync<T>(ValueTask<T> read) =>
+        (await Assert.ThrowsAsync<ReplicationException>(read.AsTask)).Message;
+
+    private static async Task<IEnumerable<string>> ValuesAsync(SqliteSource source) =>
+        (await source.ScanPageAsync(default, default, 100)).Items.Select(item => item.ValueAsString());
+
+    private SqliteSource Source(SqlKeyType type = default, string table = "items", string? value = "v") =>
+        new(new() { Path = _writer.DataSource, Table = table, KeyColumn = "k", KeyType = type, ValueColumn = value });
+
+    private Task WriteAsync(string key, string? value) =>
+        ExecuteAsync("DELETE FROM items WHERE k = $k COLLATE BINARY; INSERT INTO items VALUES ($k, $v)", key, value);
+
+    private async Task ExecuteAsync(string sql, string key = "", object? value = null)
+    {
+        using SqliteCommand command = new(sql, _writer);
+        command.Parameters.AddWithValue("$k", key);
+        command.Parameters.AddWithValue("$v", value ?? DBNull.Value);
+        await command.ExecuteNonQueryAsync();
+    }
+}
