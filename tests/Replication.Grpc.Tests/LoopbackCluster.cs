@@ -22,6 +22,10 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
 
     public Guid ClusterId { get; init; } = MemoryJudge.Cluster;
 
+    public TimeProvider? TransportTime { get; init; }
+
+    public Dictionary<int, GrpcTransport> Transports { get; } = [];
+
     public ReplicaHost this[int node] => _hosts[node];
 
     public static async Task UntilAsync(Func<Task<bool>> condition)
@@ -51,7 +55,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
                 StopGrace = TimeSpan.Zero,
             };
             Configure(node, options);
-            GrpcTransport transport = new(options, directory);
+            GrpcTransport transport = Transports[node] = new(options, directory, null, TransportTime);
             ReplicaHostDefinition definition = new()
             {
                 Options = new() { ClusterId = ClusterId, NodeId = self.NodeId },

@@ -34,6 +34,7 @@ internal sealed class Site : IAsyncDisposable
                 options.RequireClientCertificate = true;
                 options.ConnectTimeout = TimeSpan.FromSeconds(2);
                 options.StopGrace = StopGrace;
+                Configure?.Invoke(this, options);
             },
         };
         Client = new(Options(authority.Issue([$"replication://{Id}/operator"])));
@@ -42,6 +43,8 @@ internal sealed class Site : IAsyncDisposable
     public Guid Id { get; } = Guid.NewGuid();
 
     public TimeSpan StopGrace { get; init; }
+
+    public Action<Site, GrpcTransportOptions>? Configure { get; init; }
 
     public LoopbackCluster Nodes { get; }
 
