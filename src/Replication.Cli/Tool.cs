@@ -48,7 +48,7 @@ internal static class Tool
             LinkCommands.Create(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
-            BackupCommands.Create(),
+            BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

@@ -1,0 +1,122 @@
+using System.CommandLine;
+using Replication.Access;
+using Replication.Access.Rules;
+using Replication.Cli.Output;
+using Replication.Kv;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>The commands for policy files. They need no cluster.</summary>
+internal static class PolicyCommands
+{
+    private static readonly Argument<string> PolicyFile = new("FILE") { Description = "the policy" };
+
+    private static readonly Argument<string> Key =
+        CommandLine.Argument("KEY", "a key (default: all keys)", text => text, isOptional: true);
+
+    private static readonly Option<string> Prefix = Text("--prefix", "explain a prefix instead of a key");
+    private static readonly Option<string> Store = Text("--store", "the store, log or state machine (default: kv)");
+    private static readonly Option<string> Subject = Text("--subject", "the subject of the caller's token");
+    private static readonly Option<string> Issuer = Text("--issuer", "the issuer of the caller's token");
+    private static readonly Option<string> Region = Text("--region", "the caller's attested region");
+
+    private static readonly Option<string[]> Names =
+        new("--certificate-name") { HelpName = "NAME", Description = "a name in the caller's certificate; repeatable" };
+
+    private static readonly Option<string[]> Claims =
+        new("--claim") { HelpName = "NAME=VALUE", Description = "a claim of the caller's token; repeatable" };
+
+    public static Command Create() => new("policy", "Check, test or explain an access policy file.")
+    {
+        Define(new("check", "Validate a policy.") { PolicyFile }, Check),
+        Define(new("test", "Run the 'tests' section of a policy.") { PolicyFile }, Test),
+        Define(
+            new("explain", "Show a caller's rights and the rules behind them.")
+            {
+                PolicyFile, Key, Prefix, Store, Names, Subject, Issuer, Claims, Region,
+            },
+            Explain),
+    };
+
+    private static Option<string> Text(string name, string description) =>
+        CommandLine.Option(name, "TEXT", description, text => text);
+
+    private static Command Define(Command command, Func<ParseResult, AccessPolicy, ExitCode> action) => command.Runs(
+        parsed => Task.FromResult(action(parsed, AccessPolicy.Load(parsed.GetRequiredValue(PolicyFile)))));
+
+    private static ExitCode Check(ParseResult parsed, AccessPolicy policy)
+    {
+        int rules = policy.Document.Rules.Length + policy.Document.Residency.Length;
+        Print(
+            parsed, new { valid = true, rules, fingerprint = policy.Fingerprint },
+            $"{policy.Source} is valid (rules: {rules}, sha256 {policy.Fingerprint}).");
+        return ExitCode.Stopped;
+    }
+
+    private static ExitCode Test(ParseResult parsed, AccessPolicy policy)
+    {
+        PolicyTest[] tests = policy.Document.Tests is [_, ..] found
+            ? found
+            : throw new ArgumentException($"{policy.Source} has no tests. Add a 'tests' section.");
+        var failures = tests.Select(test => new { line = test.Line, problem = test.Run(policy) })
+            .Where(result => result.problem is not null).ToList();
+        int passed = tests.Length - failures.Count;
+        Print(
+            parsed, new { passed, failures },
+            failures.Select(failure => $"{policy.Source}:{failure.line}: {failure.problem}")
+                .Append($"{passed} passed, {failures.Count} failed"));
+        return failures.Count == 0 ? ExitCode.Stopped : ExitCode.ConditionFailed;
+    }
+
+    private static ExitCode Explain(ParseResult parsed, AccessPolicy policy)
+    {
+        KeyRange range = (parsed.GetValue(Key), parsed.GetValue(Prefix)) switch
+        {
+            (null, var prefix) => KeyRange.Prefix(prefix ?? ""),
+            ({ Length: > 0 } key, null) => KeyRange.Key(key),
+            _ => throw new ArgumentException("Give either a non-empty KEY or --prefix."),
+        };
+        (Principal caller, string store) = (CallerOf(parsed), parsed.GetValue(Store) ?? "kv");
+        StoreRights rights = policy.RightsOf(caller, store);
+        var result = new
+        {
+            read = Verdict(AccessRights.Read),
+            write = Verdict(AccessRights.Write),
+            admin = Verdict(AccessRights.Admin),
+            masked = rights.IsMasked(range),
+            reasons = policy.Explain(caller, store, range),
+        };
+        Print(
+            parsed, result,
+            [$"read: {result.read}", $"write: {result.write}", $"admin: {result.admin}", .. result.reasons]);
+        return ExitCode.Stopped;
+
+        string Verdict(AccessRights right) =>
+            rights.AllowsAll(right, range) ? "allowed" : rights.AllowsAny(right, range) ? "partly allowed" : "denied";
+    }
+
+    private static Principal CallerOf(ParseResult parsed) => new()
+    {
+        CertificateNames = parsed.GetValue(Names) ?? [],
+        Subject = parsed.GetValue(Subject),
+        Issuer = parsed.GetValue(Issuer),
+        Region = parsed.GetValue(Region),
+        Claims = [.. (parsed.GetValue(Claims) ?? []).Select(ClaimOf)],
+    };
+
+    private static KeyValuePair<string, string> ClaimOf(string text) => text.Split('=', 2) is [var name, var value]
+        ? new(name, value)
+        : throw new ArgumentException($"--claim is \"{text}\": NAME=VALUE is expected.");
+
+    private static void Print(ParseResult parsed, object json, params IEnumerable<string> lines)
+    {
+        if (parsed.GetValue(CommandLine.Json))
+        {
+            ReportLine.Write(json);
+        }
+        else
+        {
+            Console.WriteLine(string.Join(Environment.NewLine, lines.Select(DataText.Printable)));
+        }
+    }
+}
