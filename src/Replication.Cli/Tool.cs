@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using Replication.Cli.Commands;
+using Replication.Cli.Gateway;
 using Replication.Cli.Output;
 using Replication.Errors;
 
@@ -45,7 +46,7 @@ internal static class Tool
             DevCommand.Create(), KeyCommands.Put(), KeyCommands.Get(), KeyCommands.Delete(), ScanCommand.Create(),
             KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
-            LinkCommands.Create(),
+            LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(),

@@ -19,7 +19,11 @@ public sealed class ProjectLayerTests
         ["Replication.Federation.Sqlite"] = ["Replication.Federation"],
         ["Replication.AspNetCore"] = ["Replication.Faster", "Replication.Grpc"],
         ["Replication.Backup.S3"] = ["Replication"],
-        ["Replication.Cli"] = ["Replication.Backup.S3", "Replication.Faster", "Replication.Grpc"],
+        ["Replication.Cli"] =
+        [
+            "Replication.Backup.S3", "Replication.Faster", "Replication.Grpc",
+            "Replication.Federation.PostgreSql", "Replication.Federation.Redis", "Replication.Federation.Sqlite",
+        ],
     };
 
     [Fact]

@@ -1,0 +1,118 @@
+using System.CommandLine;
+using Replication.Access;
+using Replication.Access.Yaml;
+using Replication.Cli.Settings;
+using Replication.Federation;
+using Replication.Kv;
+
+namespace Replication.Cli.Gateway;
+
+/// <summary>A gateway's YAML file: its settings, sources and mounts. It owns the sources' cluster clients.</summary>
+internal sealed class GatewayFile : IDisposable
+{
+    /// <summary>The tool's settings that apply to a gateway. Each is also a top-level key.</summary>
+    public static readonly string[] SettingNames =
+    [
+        "Listen", "Certificate", "CertificateKey", "CertificatePasswordFile", "CertificatePassword", "Authority",
+        "RequireClientCertificate", "AllowPlaintextBeyondLoopback", "MaxClientConnections", "Policy", "TokenIssuer",
+        "TokenAudience", "TokenKeys", "TokenAuthority", "LogLevel",
+    ];
+
+    private readonly ConfigValues _values;
+    private readonly SourceFactory _sources;
+
+    /// <summary>Reads a file, without contacting a source.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="environment">Looks up an environment variable.</param>
+    /// <param name="settings">The settings from the command line.</param>
+    /// <param name="isSet">Tells whether the command line has set a setting, which overrides the file.</param>
+    /// <exception cref="YamlFileException">The file is unreadable or invalid.</exception>
+    public GatewayFile(string path, Func<string, string?> environment, NodeSettings settings, Predicate<Setting> isSet)
+    {
+        YamlValue root = YamlValue.Load(path);
+        ConfigValues values = new(Path.GetDirectoryName(Path.GetFullPath(path))!, environment);
+        (_values, _sources, Settings) = (values, new(values), settings);
+        Setting[] known = [.. SettingTable.All.Where(setting => SettingNames.Contains(setting.Name))];
+        root.Only(
+        [
+            "version", "store", "region", "hedgeBudget", "sources", "mounts", "audit",
+            .. known.Select(ConfigValues.KeyOf),
+        ]);
+        if (root["version"] is { Text: not "1" } version)
+        {
+            throw version.Error($"Version '{version.Text}' is not supported. This release reads version 1.");
+        }
+
+        values.Apply(root, known.Where(setting => !isSet(setting)), settings);
+        values.Set(root, "store", text => Federation.Store = text);
+        values.Set(root, "region", text => Federation.Region = text);
+        values.Set(root, "hedgeBudget", text => Federation.HedgeBudget = Quantities.Ratio(text));
+        try
+        {
+            _sources.AddAll(root.Required("sources"), Federation);
+            AddMounts(root.Required("mounts"));
+            if (root["audit"]?.Only("source", "log") is { } audit)
+            {
+                RequirePolicy(audit, "An audit log");
+                AuditLog = ConfigValues.At(audit, "audit", () =>
+                    _sources.ClusterOf(audit.Required("source")).Client.ReplicatedLog(values.Required(audit, "log")));
+            }
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
+    }
+
+    public NodeSettings Settings { get; }
+
+    public FederationOptions Federation { get; } = new();
+
+    public IReplicatedLog? AuditLog { get; }
+
+    public static GatewayFile Load(string path, ParseResult parsed) => new(
+        path, Environment.GetEnvironmentVariable, SettingSources.ReadCommandLine(parsed),
+        setting => parsed.ValuesOf(setting.Option).Any());
+
+    public void Dispose() => _sources.Dispose();
+
+    private void AddMounts(YamlValue mounts)
+    {
+        foreach (YamlValue map in mounts.Items.Count > 0 ? mounts.Items : throw mounts.Error("Add at least one mount."))
+        {
+            map.Only("prefix", "sources", "sourcePrefix", "consistency", "required", "union", "placement", "egress");
+            YamlValue sources = map.Required("sources");
+            MountOptions mount = ConfigValues.At(
+                sources, "sources", () => Federation.Mount(_values.Required(map, "prefix"), _values.List(sources)));
+            _values.Set(map, "sourcePrefix", text => mount.SourcePrefix = text);
+            _values.Set(map, "required", text => mount.Required = SettingText.Flag(text));
+            _values.Set(map, "union", text => mount.Union = SettingText.Flag(text));
+            if (map["consistency"] is { } levels)
+            {
+                string text = levels.IsList ? string.Join(',', _values.List(levels)) : _values.Text(levels);
+                mount.Consistency = ConfigValues.At(levels, "consistency", () => ReadConsistency.Parse(text));
+            }
+
+            mount.Placement.UnionWith(map["placement"] is { } placement ? _values.List(placement) : []);
+            if (map["egress"] is { } egress)
+            {
+                RequirePolicy(egress, "An egress rule");
+                mount.Egress.UnionWith(_values.List(egress));
+            }
+
+            if (mount.FindConflict(Federation.Mounts) is { } conflict)
+            {
+                throw map.Error(conflict);
+            }
+        }
+    }
+
+    private void RequirePolicy(YamlValue at, string subject)
+    {
+        if (Settings.Network.Access.PolicyFile is null)
+        {
+            throw at.Error($"{subject} needs identified callers. Add 'policy: FILE'.");
+        }
+    }
+}

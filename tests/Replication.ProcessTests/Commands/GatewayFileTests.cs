@@ -1,0 +1,88 @@
+using Replication.Access;
+using Replication.Cli.Gateway;
+
+namespace Replication.ProcessTests.Commands;
+
+public sealed class GatewayFileTests : ToolTestBase
+{
+    // Loading a file opens no connection.
+    private const string Valid = """
+        version: 1
+        region: ${REGION}
+        hedgeBudget: 2%
+        sources:
+          hot: {type: cache, of: eu, maxBytes: 1MiB}
+          eu:
+            type: cluster
+            endpoints: [{env: ENDPOINT}]
+            timeout: 500ms
+          old: {type: sqlite, path: old.db, table: t, keyColumn: id, keyType: integer}
+          pg: {type: postgresql, connectionString: {env: PG}, table: t, keyColumn: id}
+          carts: {type: redis, connectionString: {env: ENDPOINT}, maxScanKeys: 100}
+        mounts:
+          - prefix: a/
+            sources: [hot, eu]
+            consistency: bounded:2s,prefix
+          - {prefix: b/, sources: old, required: false, placement: [eu]}
+        """;
+
+    private static readonly Dictionary<string, string> Variables =
+        new() { ["REGION"] = "eu", ["ENDPOINT"] = "127.0.0.1:7001", ["PG"] = "Host=127.0.0.1;Password=hunter2" };
+
+    [Fact]
+    public void Values_come_from_the_document_the_environment_and_files()
+    {
+        File.WriteAllText(PathOf("name"), "orders\r\n");
+        using GatewayFile file = Parse(Valid + "\nstore: {file: name}\npolicy: p.yaml");
+        Assert.True(file.Federation is { Region: "eu", Store: "orders", HedgeBudget: 0.02 });
+        Assert.Equal(PathOf("p.yaml"), file.Settings.Network.Access.PolicyFile);
+    }
+
+    [Theory]
+    [InlineData("version: 1", "version: 2", 1, "reads version 1")]
+    [InlineData("${REGION}", "${NOWHERE}", 2, "'NOWHERE' is not set")]
+    [InlineData("2%", "2", 3, "from 0 to 1")]
+    [InlineData("of: eu", "of: old", 5, "not a source of type cluster")]
+    [InlineData("type: cluster", "type: mysql", 7, "Unknown source type 'mysql'")]
+    [InlineData("500ms", "500", 9, "no unit")]
+    [InlineData("timeout", "timout", 9, "Unknown key 'timout'")]
+    [InlineData("{env: PG}", "{file: no-such-secret}", 11, "no-such-secret")]
+    [InlineData("of: eu", "of: eu, prefix: x", 14, "must equal the source prefix")]
+    [InlineData("[hot, eu]", "[hot, us]", 15, "unknown source 'us'")]
+    [InlineData("bounded:2s", "strong", 16, "not a consistency level")]
+    [InlineData("b/", "a/", 17, "mounted twice")]
+    [InlineData("[eu]", "[]", 17, "list is empty")]
+    [InlineData("placement", "egress", 17, "policy: FILE")]
+    public void An_error_names_its_line(string right, string wrong, int line, string message)
+    {
+        YamlFileException error = Assert.Throws<YamlFileException>(() => Parse(Valid.Replace(right, wrong)));
+        Assert.Contains($"g.yaml:{line}: ", error.Message);
+        Assert.Contains(message, error.Message);
+    }
+
+    [Fact]
+    public void A_mutated_file_loads_or_names_a_line_and_never_shows_a_secret()
+    {
+        string[] pieces = ["", " ", "\n", ":", "[", "]", "{", "}", "\"", "-", "#", ",", "*", "&", "é", "9999999999"];
+        int loaded = 0;
+        for (int seed = 0; seed < 600; seed++)
+        {
+            Random random = new(seed);
+            int at = random.Next(Valid.Length - 8);
+            string text = Valid[..at] + pieces[random.Next(pieces.Length)] + Valid[(at + random.Next(8))..];
+            Exception? error = Record.Exception(() => Parse(text).Dispose());
+            Assert.True(error is null or YamlFileException { Line: >= 1 and <= 19 }, $"Seed {seed}: {error}");
+            Assert.DoesNotContain("hunter2", $"{error}");
+            loaded += error is null ? 1 : 0;
+        }
+
+        Assert.InRange(loaded, 5, 500);
+    }
+
+    private GatewayFile Parse(string text)
+    {
+        string path = PathOf($"{Guid.NewGuid():N}-g.yaml");
+        File.WriteAllText(path, text);
+        return new(path, name => Variables.GetValueOrDefault(name), new(), _ => false);
+    }
+}
