@@ -27,7 +27,7 @@ internal static class CampaignPage
             .Append(CultureInfo.InvariantCulture, $"- Machine: {Environment.ProcessorCount} cores, {Memory()} GiB, ")
             .Append(CultureInfo.InvariantCulture, $"{RuntimeInformation.OSDescription}\n")
             .Append("- Faults that had an effect: ").AppendJoin(", ", Faults(rows)).Append('\n')
-            .Append("- Partitions among them: ").AppendJoin(", ", Partitions(rows)).Append('\n')
+            .Append(Partitions(rows).Any() ? $"- Partitions among them: {string.Join(", ", Partitions(rows))}\n" : "")
             .Append(Snapshots(rows)).Append('\n')
             .Append("| Run | Driver | Workload | Faults | Expected | Verdict | Ok | Unknown outcome | ")
             .Append("Longest gap, ms | Longest recovery, ms | Reason |\n")

@@ -1,3 +1,4 @@
+using Harness.Federation;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
@@ -21,6 +22,7 @@ internal static class HarnessChecks
         checks.Add("contiguity", (history, _) => Verdict.All(
             LogCheck.Contiguity(history), LogFreshness.Check(history)));
         checks.Add("exactly-once", (history, _) => CounterCheck.ExactlyOnce(history));
+        checks.Add("federation", (history, _) => FederationCheck.Check(history));
         checks.Add("geo-forced-failover", (history, _) => GeoCheck.Check(history, isSinglePrimary: false));
         checks.Add("leases-and-locks", (history, _) => Verdict.All(
             StoreCheck.Leases(history), StoreCheck.Locks(history), StoreCheck.Reads(history)));

@@ -44,6 +44,9 @@ internal sealed class Link
     /// <summary>Gets how many chunks of up to 64 KiB each connection can have in transit.</summary>
     public int MaxChunks { get; init; } = 64;
 
+    /// <summary>Gets a function that sees each chunk when it is sent. It must not keep the buffer.</summary>
+    public Action<ReadOnlyMemory<byte>>? Observer { get; init; }
+
     /// <summary>Cuts the way; each cut needs its <see cref="Heal"/>.</summary>
     public void Cut()
     {

@@ -81,6 +81,7 @@ internal sealed class ProxiedConnection : IDisposable
                     break;
                 }
 
+                link.Observer?.Invoke(buffer.AsMemory(0, read));
                 TimeSpan delay = link.Delay;
                 if (delay > TimeSpan.Zero)
                 {

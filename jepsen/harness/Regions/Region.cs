@@ -14,12 +14,12 @@ internal sealed class Region : IAsyncDisposable
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(2);
     private readonly LoopbackPlacement _placement;
-    private readonly ReplicationClient _client;
     private readonly ReplicationClient[] _pinned;
     private int _restarts;
 
     /// <param name="nodeOffset">How many nodes the earlier clusters of the run have.</param>
-    public Region(string name, int nodeOffset, TestOptions options, string directory)
+    public Region(
+        string name, int nodeOffset, TestOptions options, string directory, string stores = ClusterClient.Group)
     {
         Name = name;
         NodeProgram program = NodeProgram.KeyValue with
@@ -27,12 +27,12 @@ internal sealed class Region : IAsyncDisposable
             Assembly = options.Program ?? NodeProgram.KeyValue.Assembly,
 
             // Several clusters share the machine.
-            Options = ["--log-busy-polling", "false", "--connect-timeout", "3s"],
+            Options = ["--log-busy-polling", "false", "--connect-timeout", "3s", "--stores", stores],
         };
         _placement = new LoopbackPlacement(options.Nodes);
         Driver = new ProcessDriver(
             new ClusterSpec(options.Nodes, directory, program) { NodeOffset = nodeOffset }, _placement);
-        _client = Connect(Driver.Nodes);
+        Client = Connect(Driver.Nodes);
         _pinned = [.. Driver.Nodes.Select(node => Connect([node]))];
     }
 
@@ -40,9 +40,11 @@ internal sealed class Region : IAsyncDisposable
 
     public IClusterDriver Driver { get; }
 
-    public RemoteKeyValueStore Store => _client.KeyValueStore(ClusterClient.Group);
+    public ReplicationClient Client { get; }
 
-    public GroupLinks Links => _client.Links(ClusterClient.Group);
+    public RemoteKeyValueStore Store => Client.KeyValueStore(ClusterClient.Group);
+
+    public GroupLinks Links => Client.Links(ClusterClient.Group);
 
     /// <summary>Gets a count that rises before each restart of a node.</summary>
     public int Restarts => Volatile.Read(ref _restarts);
@@ -69,7 +71,7 @@ internal sealed class Region : IAsyncDisposable
 
     public ValueTask DisposeAsync()
     {
-        _client.Dispose();
+        Client.Dispose();
         Array.ForEach(_pinned, client => client.Dispose());
         return Driver.DisposeAsync();
     }

@@ -1,3 +1,4 @@
+using Harness.Federation;
 using Harness.Geo;
 
 namespace Harness.Runs;
@@ -14,6 +15,9 @@ internal static class DeploymentTable
 
     private static readonly SortedDictionary<string, Entry> Entries = new(StringComparer.Ordinal)
     {
+        ["federation"] = new(
+            (options, directory) => new FederationDeployment(options, directory),
+            ["partition", "region-cut", "one-way-cut", "slow-source", "leader-kill", "pause"]),
         ["geo"] = new(
             (options, directory) => new GeoDeployment(options, directory),
             ["region-cut", "one-way-cut", "leader-kill", "compaction", "failover", "switchover"]),
@@ -36,10 +40,10 @@ internal static class DeploymentTable
         { Driver: not "processes" } => $"needs --driver processes, not {options.Driver}",
         { Witnesses: > 0 } or { Learners: > 0 } => "takes no --witnesses or --learners",
         { Level: not "linearizable" } => "chooses its own read levels. Omit --level",
-        { Client: not "sound" } => $"has no {options.Client} clients",
+        { Workload: "geo", Client: not "sound" } => $"has no {options.Client} clients",
         { Clients: < MinClients } => $"needs at least {MinClients} clients, not {options.Clients}",
-        { Nodes: < 3 } when options.Nemeses.Contains("leader-kill") =>
-            $"needs 3 nodes for leader-kill, not {options.Nodes}",
+        { Nodes: < 3 } when options.Nemeses.FirstOrDefault(n => n is "leader-kill" or "partition") is { } name =>
+            $"needs 3 nodes for {name}, not {options.Nodes}",
         _ when options.Seconds > MaxSeconds || options.Seconds * options.Rate > MaxOperations =>
             $"allows at most {MaxSeconds} s and {MaxOperations} operations. Lower --time {options.Seconds} or "
             + $"--rate {options.Rate}",

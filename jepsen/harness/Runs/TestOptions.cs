@@ -78,7 +78,8 @@ internal sealed record TestOptions
         Symbols.Choice("--level", "Read level; not for counter, lease or watch. consistent-prefix must fail the check.",
             ReadLevels.Names, Defaults.Level),
         Symbols.Choice("--client", "A careless client must fail the check (counter: retries without a request id; "
-            + "bank: a transfer is two writes; log: repeats appends).", ["sound", "careless"], Defaults.Client),
+            + "bank: a transfer is two writes; log: repeats appends; federation: has no residency rules).",
+            ["sound", "careless"], Defaults.Client),
         Symbols.Text("--nemesis", "names", $"Comma-separated faults, or none: {string.Join(", ", NemesisTable.Names)}. "
             + "slow and reset need the processes driver; unplug and lossy need namespaces or docker; disk-error and "
             + "slow-disk need strace; disk-full and power loss need root; clock and drift need libfaketime; snapshot "
