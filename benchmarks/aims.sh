@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
-(($# > 0)) || set -- puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
+(($# > 0)) || set -- federation policy puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
     puts-gets transactions-scans watchers read-levels overwrites geo
 node=$(mktemp -d)
@@ -93,6 +93,7 @@ for name in "$@"; do
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;
         embedded-groups) printed Replication.Embedded 8 48 4096 ;;
+        federation | policy) printed Replication.Embedded "$name" ;;
         parts) parts ;;
         idle) printed Replication.Embedded idle 10000 ;;
         restart) recovery 1000000 256 20 ;;

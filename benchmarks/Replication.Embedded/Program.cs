@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Net.NetworkInformation;
 using KvProcesses.Workloads;
 using Replication.Embedded;
+using Replication.Embedded.Federated;
 using Replication.Kv;
 using Replication.Tooling;
 
@@ -19,6 +20,11 @@ Command idle = new("idle", "Measures the resources that an idle node uses.")
     new Argument<int>("count") { Description = "Groups on the node." },
 };
 idle.SetAction(line => IdleAsync(line.GetValue<int>("count")));
+Option<int> percent = Symbols.Number("--percent", "Scales the length of each phase.", 1, 1000, 100);
+Command federation = new("federation", "Measures a federated reader over remote clusters.") { percent };
+federation.SetAction(line => FederationBenchmark.RunAsync(TimeSpan.FromSeconds(5) * line.GetValue(percent) / 100));
+Command policy = new("policy", "Measures the throughput that an access policy costs a cluster.") { percent };
+policy.SetAction(line => PolicyBenchmark.RunAsync(TimeSpan.FromSeconds(1) * line.GetValue(percent) / 100));
 RootCommand command = new("Measures embedded callers, with no client protocol in the way.")
 {
     Symbols.NumberArgument("seconds", "Length of each load (default: 5).", min: 0),
@@ -26,6 +32,8 @@ RootCommand command = new("Measures embedded callers, with no client protocol in
     Symbols.NumberArgument("in-flight", "Concurrent puts."),
     memory,
     idle,
+    federation,
+    policy,
 };
 command.SetAction(line =>
 {
