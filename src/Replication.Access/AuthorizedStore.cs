@@ -105,20 +105,20 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(store.WriteAsync(batch, request, cancellationToken));
+        CheckBatch(batch).ApplyAsync(InSession(request).WriteAsync(batch, request, cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> CommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(store.CommitBatchAsync(batch, options, cancellationToken));
+        CheckBatch(batch).ApplyAsync(InSession(options.Request).CommitBatchAsync(batch, options, cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
         TransactionFilter.Check(Check("Txn"), transaction) is { } filter
-            ? filter.CommitAsync(store, options, cancellationToken)
-            : store.CommitAsync(transaction, options, cancellationToken);
+            ? filter.CommitAsync(InSession(options.Request), options, cancellationToken)
+            : InSession(options.Request).CommitAsync(transaction, options, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<TentativeWrite> WriteTentativeAsync(
@@ -168,11 +168,11 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     /// <inheritdoc/>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Demand(ReadOrWrite, "OpenSession").OpenSessionAsync(timeout, cancellationToken);
+        Demand(AccessRights.Write, "OpenSession").OpenSessionAsync(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
-        Demand(ReadOrWrite, "CloseSession").CloseSessionAsync(session, cancellationToken);
+        Demand(AccessRights.Write, "CloseSession").CloseSessionAsync(session, cancellationToken);
 
     private static async ValueTask<KeyValueReadResult> MaskAsync(ValueTask<KeyValueReadResult> read, JsonMask mask)
     {
@@ -187,6 +187,10 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
 
     private StoreRights DemandRead(KeyRange range, string operation) =>
         access.DemandAny(principal, AccessRights.Read, Name, range, operation);
+
+    // A request id changes its session, even if the request only reads.
+    private IKeyValueStore InSession(RequestId request) =>
+        request == default ? store : Demand(AccessRights.Write, "Session");
 
     private IKeyValueStore Demand(AccessRights anyOf, string operation)
     {

@@ -62,6 +62,20 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_reader_sees_no_field_inside_a_string_and_cannot_disturb_a_session()
+    {
+        await using AccessController access = new(PolicyOf("allow: read, mask: card.pin"));
+        AuthorizedStore reader = new(Real, access, Ana);
+        await Real.PutStringAsync("k", """{"card":"{\"pin\":1}","name":"a"}""");
+        var session = await Real.OpenSessionAsync();
+
+        Assert.Equal("""{"card":"","name":"a"}""", await reader.GetStringAsync("k"));
+        await DeniedAsync(() => reader.CloseSessionAsync(session));
+        await DeniedAsync(() => reader.WriteAsync(new KeyValueBatch().Get(Bytes("k")), new(session.Id, 9, 8)));
+        await DeniedAsync(() => reader.CommitAsync(Txn(TxnOperation.Get("k")), new() { Request = new(1, 9, 8) }));
+    }
+
+    [Fact]
     public async Task The_size_of_masked_fields_does_not_end_a_page()
     {
         for (int i = 0; i < 5; i++)

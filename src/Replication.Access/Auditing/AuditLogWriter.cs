@@ -11,6 +11,7 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
 {
     public const int Capacity = 4096;
 
+    private const int WarningAttempt = 5;
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(1);
 
@@ -53,8 +54,10 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
             long before = position + 1 - maxRecords;
             if (before - _firstKept > maxRecords / 10)
             {
-                _firstKept = await CommitAsync(name, () => open().TrimAsync(before, default, _stop.Token))
+                // A refused trim must not stop the appends. The next one makes up for it.
+                await CommitAsync(name, () => open().TrimAsync(before, default, _stop.Token), WarningAttempt)
                     .ConfigureAwait(false);
+                _firstKept = before;
             }
 
             if ((++written % Capacity == 0 || _queue.Reader.Count == 0)
@@ -65,9 +68,10 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
         }
     }
 
-    private async Task<long> CommitAsync(string name, Func<ValueTask<LogAppendResult>> write)
+    private async Task<long> CommitAsync(
+        string name, Func<ValueTask<LogAppendResult>> write, long maxAttempts = long.MaxValue)
     {
-        for (long attempt = 1; ; attempt++)
+        for (long attempt = 1; attempt <= maxAttempts; attempt++)
         {
             string reason;
             try
@@ -86,12 +90,14 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
             }
 
             // Warn once per outage, but not for an ordinary start or election.
-            if (attempt == 5)
+            if (attempt == WarningAttempt)
             {
                 AuditMessages.Unavailable(logger, name, reason);
             }
 
             await Task.Delay(RetryDelay, time, _stop.Token).ConfigureAwait(false);
         }
+
+        return 0;
     }
 }

@@ -43,6 +43,13 @@ internal sealed class JsonMask(string[] paths)
             throw new JsonException();
         }
 
+        // A string on the path to a masked field may be JSON itself, as in a SQL text column.
+        if (masked.Length > 0 && reader.TokenType == JsonTokenType.String)
+        {
+            output.Write("\"\""u8);
+            return;
+        }
+
         WriteToken(ref reader, output);
         if (reader.TokenType is not (JsonTokenType.StartObject or JsonTokenType.StartArray))
         {
