@@ -43,9 +43,15 @@ public sealed class FederatedReader : IAsyncDisposable
         }
 
         _sources = options.Sources.ToDictionary(pair => pair.Key, pair => new IsolatedSource(pair.Value, options));
-        _mounts = new([.. options.Mounts.Select(mount => new Mount(
-            mount, Array.ConvertAll(mount.Sources, source => _sources[source.Name]), options.HedgeBudget))]);
+        Mount[] mounts = [.. options.Mounts.Select(mount => new Mount(
+            mount, Array.ConvertAll(mount.Sources, source => _sources[source.Name]), options.HedgeBudget))];
+        _mounts = new(mounts);
         (_router, _access, _store) = (new(_mounts, options), options.Access, options.Store);
+        foreach (IsolatedSource source in _sources.Values)
+        {
+            (source.Source as WatchCache)?.MayCopy =
+                () => mounts.All(mount => !mount.Sources.Contains(source) || _router.MayCopy(mount.Range, source));
+        }
     }
 
     /// <summary>Reads a key. A key outside every mount is absent.</summary>

@@ -33,6 +33,9 @@ public sealed class FederationOptions
     /// <summary>Gets or sets the clock for timeouts, hedging and circuit breakers.</summary>
     public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
+    /// <summary>Gets or sets whether residency trusts only the region that <see cref="Access"/> attests.</summary>
+    internal bool RequiresAttestedRegion { get; set; }
+
     internal Dictionary<string, SourceOptions> Sources { get; } = new(StringComparer.Ordinal);
 
     internal List<MountOptions> Mounts { get; } = [];

@@ -6,17 +6,28 @@ namespace Replication.Federation;
 /// <summary>Presents a federation to callers that know nothing of coverage maps.</summary>
 internal sealed class PlainReader(FederatedReader reader, Principal? principal) : IKeyValueReader
 {
-    public static KeyValuePage Flatten(FederatedPage page, ReadConsistency requested) => new()
+    public static KeyValuePage Flatten(FederatedPage page, ReadConsistency requested)
     {
-        Items = page.Items,
-        Count = page.Count,
-        HasMore = page.HasMore,
-        Level = page.Coverage.WeakestLevel ?? requested.Level,
-        Staleness = page.Coverage.Staleness,
+        // Without a resume token, the next page would come from a newer snapshot.
+        if (page.HasMore && requested is { Revision: 0, Timestamp.Value: 0 }
+            && page.Coverage.Any(entry => entry.Level == ReadLevel.Snapshot))
+        {
+            throw new NotSupportedException("The range needs several pages, which cannot share the newest snapshot. "
+                + "Read at a timestamp or revision, or choose another level.");
+        }
 
-        // Given a revision, a client would ask for the next page at that revision, even from another mount.
-        Position = page is { HasMore: false, Coverage: [var only] } ? only.Position : default,
-    };
+        return new()
+        {
+            Items = page.Items,
+            Count = page.Count,
+            HasMore = page.HasMore,
+            Level = page.Coverage.WeakestLevel ?? requested.Level,
+            Staleness = page.Coverage.Staleness,
+
+            // Given a revision, a client would ask for the next page at that revision, even from another mount.
+            Position = page is { HasMore: false, Coverage: [var only] } ? only.Position : default,
+        };
+    }
 
     public async ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>

@@ -50,7 +50,10 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
 
     internal string Prefix { get; }
 
-    /// <summary>Starts loading now, without a residency check, and waits for the first attempt.</summary>
+    /// <summary>Gets or sets the reader's residency check, whose result a new policy can change.</summary>
+    internal Func<bool>? MayCopy { get; set; }
+
+    /// <summary>Starts loading now, and waits for the first attempt.</summary>
     /// <exception cref="KeyValueStoreException">The cache has no copy. It keeps trying in the background.</exception>
     public async Task LoadAsync(CancellationToken cancellationToken = default)
     {
@@ -138,6 +141,7 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
         {
             try
             {
+                RequireResidency();
                 Copy copy = _copy ??= await ListAsync(stop).ConfigureAwait(false);
                 _loaded.TrySetResult();
 
@@ -182,6 +186,7 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
 
     private Copy Apply(Copy copy, IEnumerable<(KeyValueItem, bool)> changes, StorePosition position)
     {
+        RequireResidency();
         (ImmutableSortedSet<KeyValueItem>.Builder items, long bytes) = (copy.Items.ToBuilder(), copy.Bytes);
         foreach ((KeyValueItem item, bool isDelete) in changes)
         {
@@ -201,6 +206,14 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
 
         return bytes <= _maxBytes ? new(items.ToImmutable(), bytes, position) : throw new KeyValueStoreException(
             StoreError.NotReplicated, $"The data exceeds {_maxBytes} bytes. Raise maxBytes, or cache fewer keys.");
+    }
+
+    private void RequireResidency()
+    {
+        if (MayCopy?.Invoke() == false)
+        {
+            throw new AccessDeniedException("A residency rule forbids a copy in this region.");
+        }
     }
 
     private sealed record Copy(ImmutableSortedSet<KeyValueItem> Items, long Bytes, StorePosition Position)

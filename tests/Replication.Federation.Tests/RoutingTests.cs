@@ -186,6 +186,22 @@ public sealed class RoutingTests
         FederatedValue value = await reader.GetAsync("both/k", AllowAny with { Principal = new() { Region = caller } });
         Assert.Equal(allowed ? CoverageStatus.Ok : CoverageStatus.Denied, value.Coverage.Single().Status);
         Assert.Equal(allowed ? 1 : 0, _near.Calls + _far.Calls);
+
+        Principal forwarded = new() { Region = caller, Gateway = new() { Region = "us" } };
+        Assert.False((await reader.GetAsync("both/k", AllowAny with { Principal = forwarded })).Found);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_source_that_lags_or_refuses_the_readers_credentials_ranks_last(bool lags)
+    {
+        _near.Before = _ => throw (lags
+            ? new KeyValueStoreException(StoreError.TooStale, "Behind.")
+            : new AccessDeniedException("Expired.") { IsUnauthenticated = true });
+        await using FederatedReader reader = Open();
+        await ReadAsync(reader, 3);
+        Assert.Equal((1, 3), (_near.Calls, _far.Calls));
     }
 
     private static async Task<string?> SourceAsync(FederatedReader reader, ReadConsistency level = default) =>

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Replication.Access;
 using Replication.Kv;
 using static Replication.Federation.Tests.FakeSource;
 
@@ -75,6 +76,8 @@ public sealed class StoreSourceTests : IAsyncLifetime
             () => NextAsync(ReadConsistency.Parse("snapshot:1s")));
         Assert.Equal(StoreError.Compacted, error.Error);
         await Assert.ThrowsAsync<ArgumentException>(() => NextAsync(ReadConsistency.Snapshot(revision)));
+        await Assert.ThrowsAsync<NotSupportedException>(
+            () => reader.AsReader().ScanPageAsync(default, default, 1, ReadConsistency.Parse("snapshot:1m")).AsTask());
 
         async Task<(string, ReadLevel, long)> NextAsync(ReadConsistency level)
         {
@@ -140,6 +143,31 @@ public sealed class StoreSourceTests : IAsyncLifetime
         });
         PlannedSource excluded = reader.Explain("c/a", ReadConsistency.Eventual).Single().Excluded.Single();
         Assert.Equal(("cache", "a residency rule forbids a copy in its region"), (excluded.Source, excluded.Reason));
+    }
+
+    [Fact]
+    public async Task A_cache_drops_its_copy_when_a_new_policy_forbids_it()
+    {
+        const string Policy = "version: 1\nrules: [{principals: ['*'], stores: [kv], allow: [read]}]\n";
+        await using AccessController access = new(AccessPolicy.Parse(Policy));
+        WatchCache cache = new(_eu);
+        await using FederatedReader reader = Open(options =>
+        {
+            (options.Region, options.Access) = ("us", access);
+            options.AddSource("cache", cache);
+            options.Mount("c/", "cache");
+        });
+        await cache.LoadAsync();
+        access.Update(AccessPolicy.Parse(Policy + "residency: [{stores: [kv], prefixes: [c/a], placement: [eu]}]"));
+        await _eu.PutAsync("a", "new");
+        using CancellationTokenSource patience = new(TimeSpan.FromSeconds(60));
+        await Assert.ThrowsAsync<KeyValueStoreException>(async () =>
+        {
+            while (await cache.GetStringAsync("a", ReadConsistency.Eventual) == "old")
+            {
+                await Task.Delay(5, patience.Token);
+            }
+        });
     }
 
     private FederatedReader Open(Action<FederationOptions>? configure = null) => new(options =>

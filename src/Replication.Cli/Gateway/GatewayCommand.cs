@@ -35,6 +35,7 @@ internal static class GatewayCommand
         using ILoggerFactory loggers = RunCommand.CreateLoggers(file.Settings.LogLevel);
         GatewayServer server = Tls.Create(() => new GatewayServer(network, file.Federation.Store, loggers));
         (file.Federation.Access, file.Federation.LoggerFactory) = (server.Access, loggers);
+        file.Federation.RequiresAttestedRegion = server.Access is not null;
         string? region = file.Federation.Region ??= server.Access?.Region;
 
         // The server stops before the sources do.

@@ -13,7 +13,7 @@ internal sealed record Attempt(IsolatedSource Source, SourceResponse? Response, 
     public bool IsHedged { get; init; }
 
     /// <summary>Gets whether no other source may be asked. A copy must not bypass a denial.</summary>
-    public bool IsFinal => Error is null or AccessDeniedException;
+    public bool IsFinal => Error is null or AccessDeniedException { IsUnauthenticated: false };
 
     /// <summary>Gets whether the request names a state that the store does not have.</summary>
     public bool HasBadPosition => Error is KeyValueStoreException
@@ -26,7 +26,7 @@ internal sealed record Attempt(IsolatedSource Source, SourceResponse? Response, 
     {
         null => CoverageStatus.Ok,
         TimeoutException or TimeoutRejectedException => CoverageStatus.TimedOut,
-        AccessDeniedException => CoverageStatus.Denied,
+        AccessDeniedException { IsUnauthenticated: false } => CoverageStatus.Denied,
         NotSupportedException or ArgumentException or KeyValueStoreException { Error: StoreError.NotMergeable } =>
             CoverageStatus.Unsupported,
         _ => CoverageStatus.Missing,
@@ -43,8 +43,9 @@ internal sealed record Attempt(IsolatedSource Source, SourceResponse? Response, 
     };
 
     /// <summary>Tells a fault of the source from a refusal, which one caller could provoke at the others' expense.
-    /// </summary>
+    /// Invalid credentials are a fault, because they are the reader's own.</summary>
     public static bool IsFault(Exception? error) => error is not (null or OperationCanceledException
-        or ArgumentException or NotSupportedException or AccessDeniedException or KeyValueStoreException
-        or RateLimiterRejectedException or BrokenCircuitException or TimeoutRejectedException);
+        or ArgumentException or NotSupportedException or AccessDeniedException { IsUnauthenticated: false }
+        or KeyValueStoreException or RateLimiterRejectedException or BrokenCircuitException
+        or TimeoutRejectedException);
 }

@@ -2,6 +2,7 @@ using System.Threading.RateLimiting;
 using Microsoft.Extensions.Logging;
 using Polly;
 using Polly.CircuitBreaker;
+using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 
@@ -65,11 +66,14 @@ internal sealed partial class Circuit
 
     public void End(Exception? error)
     {
+        // A lagging copy ranks last. Its circuit stays closed, because it may still meet other bounds and tokens.
+        bool hasFailed = Attempt.IsFault(error)
+            || error is KeyValueStoreException { Error: StoreError.TooStale or StoreError.SessionNotReady };
         if (error is null && Interlocked.Exchange(ref _failedAt, Never) != Never)
         {
             LogRecovered(_logger, _name);
         }
-        else if (Attempt.IsFault(error) && Interlocked.Exchange(ref _failedAt, _time.GetTimestamp()) == Never)
+        else if (hasFailed && Interlocked.Exchange(ref _failedAt, _time.GetTimestamp()) == Never)
         {
             LogFailed(_logger, _name, error);
         }

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using Replication.Access;
 using Replication.Kv;
 
 namespace Replication.Federation.Routing;
@@ -30,6 +31,10 @@ internal sealed class Mount(MountOptions options, IsolatedSource[] sources, doub
     public bool AllowsPlacement(string? region) => _placement.Count == 0 || _placement.Contains(region);
 
     public bool AllowsEgress(string? region) => _egress.Count == 0 || _egress.Contains(region);
+
+    /// <summary>Checks a caller and every gateway between it and this reader.</summary>
+    public bool MaySendTo(Principal? caller) =>
+        caller is null || (AllowsEgress(caller.Region) && MaySendTo(caller.Gateway));
 
     public ReadOnlyMemory<byte> ToSource(ReadOnlyMemory<byte> key) => Replace(key, Range.From, _sourceRange.From);
 

@@ -28,6 +28,9 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
     private readonly string? _region = options.Region;
     private readonly AccessController? _access = options.Access;
     private readonly TimeProvider _time = options.TimeProvider;
+    private readonly bool _isAttested = options.RequiresAttestedRegion;
+
+    private string? Region => _isAttested ? _access?.Region : _region;
 
     public async ValueTask<MountResult> ReadAsync(MountRead read, CancellationToken cancellationToken)
     {
@@ -92,6 +95,9 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         return new(read.Mount.Prefix, read.Request.Key, steps, excluded);
     }
 
+    public bool MayCopy(KeyRange range, IsolatedSource cache) => mounts.Split(range).All(
+        segment => segment.Mounts.All(mount => ResidencyOf(mount, segment.Range, cache) == Exclusion.None));
+
     private static ReadLevel LevelOf(SourceCapabilities source, ReadLevel level) => source.LevelFor(level) ?? level;
 
     private static Task<Attempt> SendAsync(
@@ -138,7 +144,7 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
 
     private Exclusion ResidencyOf(MountRead read, IsolatedSource source)
     {
-        Exclusion verdict = read.Options.Principal is { } caller && !read.Mount.AllowsEgress(caller.Region)
+        Exclusion verdict = !read.Mount.MaySendTo(read.Options.Principal)
             ? Exclusion.Egress
             : ResidencyOf(read.Mount, read.Range, source);
 
@@ -148,16 +154,14 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
             : verdict;
     }
 
-    private bool MayCopy(KeyRange range, IsolatedSource cache) => mounts.Split(range).All(
-        segment => segment.Mounts.All(mount => ResidencyOf(mount, segment.Range, cache) == Exclusion.None));
-
-    private Exclusion ResidencyOf(Mount mount, KeyRange range, IsolatedSource source) =>
-        !mount.AllowsEgress(_region) || _access?.Policy.AllowsEgress(_store, range, _region) == false
-            ? Exclusion.Egress
-        : !mount.AllowsPlacement(source.Region)
-            || _access?.Policy.AllowsPlacement(_store, range, source.Region) == false
-            ? Exclusion.Placement
-        : Exclusion.None;
+    private Exclusion ResidencyOf(Mount mount, KeyRange range, IsolatedSource source)
+    {
+        (string? here, AccessPolicy? policy) = (Region, _access?.Policy);
+        string? at = source.Source is WatchCache ? here : source.Region;
+        return !mount.AllowsEgress(here) || policy?.AllowsEgress(_store, range, here) == false ? Exclusion.Egress
+            : !mount.AllowsPlacement(at) || policy?.AllowsPlacement(_store, range, at) == false ? Exclusion.Placement
+            : Exclusion.None;
+    }
 
     private async ValueTask<(Attempt Last, Attempt? Failed)> HedgeAsync(
         MountRead read, Candidate first, Candidate second, ReadConsistency level, CancellationToken cancellationToken)

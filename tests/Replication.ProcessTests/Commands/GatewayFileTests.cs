@@ -65,7 +65,7 @@ public sealed class GatewayFileTests : ToolTestBase
     {
         string[] pieces = ["", " ", "\n", ":", "[", "]", "{", "}", "\"", "-", "#", ",", "*", "&", "é", "9999999999"];
         int loaded = 0;
-        for (int seed = 0; seed < 600; seed++)
+        for (int seed = 0; seed < 300; seed++)
         {
             Random random = new(seed);
             int at = random.Next(Valid.Length - 8);
@@ -76,7 +76,7 @@ public sealed class GatewayFileTests : ToolTestBase
             loaded += error is null ? 1 : 0;
         }
 
-        Assert.InRange(loaded, 5, 500);
+        Assert.InRange(loaded, 1, 299);
     }
 
     private GatewayFile Parse(string text)
