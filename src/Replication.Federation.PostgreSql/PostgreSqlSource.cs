@@ -80,11 +80,16 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
         }
         catch (NpgsqlException e)
         {
-            // Data errors (class 22) and those raised by functions (P0) can quote values that a policy hides.
-            throw e.SqlState is ['2', '2', ..] or ['P', '0', ..]
-                ? new ReplicationException(
-                    $"Reading {_table.Name} from PostgreSQL failed with SQLSTATE {e.SqlState}. See the server's log.")
-                : new ReplicationException($"Reading {_table.Name} from PostgreSQL failed: {e.Message}", e);
+            // A gateway sends the message to its callers. Class 42 describes the mapping. Classes 22 and P0 can quote
+            // data, which must not be logged either. The rest can name hosts and users.
+            string failed = $"Reading {_table.Name} from PostgreSQL failed";
+            throw e.SqlState switch
+            {
+                ['4', '2', ..] => new ReplicationException($"{failed}: {e.Message}", e),
+                ['2', '2', ..] or ['P', '0', ..] => new($"{failed} with SQLSTATE {e.SqlState}. See the server's log."),
+                null => new($"{failed}: the server is unreachable or did not respond.", e),
+                _ => new($"{failed} with SQLSTATE {e.SqlState}. The reader's log has the details.", e),
+            };
         }
     }
 

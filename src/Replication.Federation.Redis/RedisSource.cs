@@ -149,7 +149,9 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
         }
         catch (Exception e) when (e is RedisException or RedisTimeoutException or RedisCommandException)
         {
-            throw new ReplicationException($"Reading from Redis failed: {e.Message}", e);
+            // A gateway sends the message to its callers, and the driver's can name hosts and users.
+            string reason = e is RedisServerException ? "refused the read" : "is not connected or did not respond";
+            throw new ReplicationException($"Redis {reason}. The reader's log has the details.", e);
         }
     }
 }

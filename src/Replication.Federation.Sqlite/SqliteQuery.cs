@@ -30,6 +30,10 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
             _ => ($"{table.Key} = {Bound} AND {Exact} = {Bound}", page.From),
         };
         Fill(page, table.Select(Columns, lookup.Condition, "1", page.Rows), lookup.Key);
+        if (page.IsEmpty)
+        {
+            CheckKeyType();
+        }
     }
 
     // Rows are produced on demand, so it is enough that the page applies the upper bound.
@@ -42,6 +46,7 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
             SqlKeyType.Uuid => table.Select(Columns, $"{lower} >= +{Bound}", lower, page.Rows),
             _ => table.Select(Columns, $"{binary} >= {Bound} AND {Exact} >= {Bound}", binary, page.Rows),
         };
+        CheckKeyType();
         Fill(page, sql, page.From);
     }
 
@@ -83,7 +88,12 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
 
     private void Fill(PageBuilder page, string sql, object? key)
     {
-        CheckMapping();
+        using SqliteCommand pragma = new("PRAGMA encoding", connection);
+        if (pragma.ExecuteScalar() is not "UTF-8" and var encoding)
+        {
+            throw new ReplicationException($"The SQLite file has the encoding {encoding}; it must be UTF-8.");
+        }
+
         using SqliteCommand command = new(sql, connection);
         command.Parameters.AddWithValue("$key", key ?? DBNull.Value);
         using SqliteDataReader rows = command.ExecuteReader();
@@ -96,19 +106,14 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
 
     // SQLite compares different types without an error, so a wrong KeyType would look like an empty table.
     // Values sort by type first, which puts any other type at one of the two ends.
-    private void CheckMapping()
+    private void CheckKeyType()
     {
         using SqliteCommand command = new(
             $"SELECT (SELECT min({table.Key}) FROM {table.Name} AS t), "
-                + $"(SELECT max({table.Key}) FROM {table.Name} AS t), encoding FROM pragma_encoding",
+                + $"(SELECT max({table.Key}) FROM {table.Name} AS t)",
             connection);
         using SqliteDataReader row = command.ExecuteReader();
         row.Read();
-        if (row.GetString(2) is not "UTF-8" and var encoding)
-        {
-            throw new ReplicationException($"'{connection.DataSource}' has the encoding {encoding}; it must be UTF-8.");
-        }
-
         if (!row.IsDBNull(0))
         {
             _ = (Key(row, 0), Key(row, 1));

@@ -102,7 +102,9 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         }
         catch (SqliteException e)
         {
-            throw new ReplicationException($"Reading {_table.Name} from '{_path}' failed: {e.Message}", e);
+            // A gateway sends the message to its callers, and only logs the inner exception.
+            throw new ReplicationException(
+                $"Reading {_table.Name} failed: {e.Message}", new IOException($"'{_path}' cannot be read.", e));
         }
         finally
         {

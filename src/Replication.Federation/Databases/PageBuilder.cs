@@ -34,6 +34,8 @@ internal sealed class PageBuilder
     /// </summary>
     public int Rows => _limit + 1;
 
+    public bool IsEmpty => _items.Count == 0;
+
     public static PageBuilder ForKey(ReadOnlyMemory<byte> key) => key.IsEmpty
         ? throw new ArgumentException("The key is empty; it needs at least one byte.", nameof(key))
         : new(key, default, 1);

@@ -67,7 +67,7 @@ public sealed class SqliteSourceTests : IDisposable
     [InlineData("CREATE TABLE other (k, v)", "no such table")]
     [InlineData("CREATE TABLE items (id, v)", "no such column")]
     [InlineData("CREATE TABLE items AS SELECT 1 AS k, 1 AS v", "does not match KeyType Text")]
-    [InlineData("CREATE TABLE items AS SELECT '1' AS k, 1 AS v UNION SELECT x'00', 2", "does not match KeyType Text")]
+    [InlineData("CREATE TABLE items AS SELECT '2' AS k, 1 AS v UNION SELECT x'31', 2", "does not match KeyType Text")]
     [InlineData("CREATE TABLE items AS SELECT '1' AS k, 1 AS v UNION SELECT '1', 2", "must be unique")]
     [InlineData("PRAGMA encoding = 'UTF-16le'; CREATE TABLE items (k, v)", "UTF-16le")]
     public async Task A_wrong_mapping_is_an_error(string setup, string message)
@@ -84,7 +84,9 @@ public sealed class SqliteSourceTests : IDisposable
         Assert.Contains("KeyColumn",
             Assert.Throws<ArgumentException>(() => new SqliteSource(new() { Path = path, Table = "t" })).Message);
         await using SqliteSource source = new(new() { Path = path, Table = "t", KeyColumn = "k" });
-        Assert.Contains(path, await ErrorAsync(source.GetAsync("a")));
+        Exception error = await Assert.ThrowsAsync<ReplicationException>(() => source.GetStringAsync("a"));
+        Assert.DoesNotContain(path, error.Message);
+        Assert.Contains(path, error.InnerException!.Message);
         Assert.False(File.Exists(path));
     }
 

@@ -22,6 +22,7 @@ internal static class SourceChecks
         FederatedReadOptions partial = new(Partial: PartialResults.AllowAny);
         CoverageEntry gap = Assert.Single((await reader.ScanPageAsync(query, partial, page.ResumeToken)).Coverage);
         Assert.Equal(CoverageStatus.Missing, gap.Status);
+        Assert.DoesNotContain("127.0.0.1", gap.Reason);
         Assert.True(gap.Range.Contains("db/99"u8) && !gap.Range.Contains(items[^1].Key.Span));
 
         await server.StartAsync();
