@@ -15,7 +15,7 @@ public class GrpcTransportOptionsBindingTests
         {
             // Certificate objects have no text form: configuration names their files.
             if (property.PropertyType == typeof(IConfigurationSection) || property.Name
-                is "Certificate" or "Authorities" or "IntermediateCertificates" or "CertificateFiles")
+                is "Certificate" or "Authorities" or "IntermediateCertificates" or "CertificateFiles" or "Access")
             {
                 continue;
             }
@@ -36,6 +36,8 @@ public class GrpcTransportOptionsBindingTests
 
         Assert.All(typeof(CertificateFiles).GetProperties(), property =>
             Assert.Equal("x", property.GetValue(Bind($"CertificateFiles:{property.Name}", "x").CertificateFiles)));
+        Assert.All(typeof(AccessOptions).GetProperties(), property =>
+            Assert.Equal("x", $"{property.GetValue(Bind($"Access:{property.Name}", "x").Access)}"));
         Assert.Equal("127.0.0.1:7", Bind("Listen:Port", "7").Listen.ToString());
         Assert.Equal("127.0.0.2:0", Bind("Listen:Address", "127.0.0.2").Listen.ToString());
         Assert.False(Bind("Listen:Port", "7").UsesTls);

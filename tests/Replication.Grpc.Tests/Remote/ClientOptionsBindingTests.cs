@@ -12,7 +12,7 @@ public sealed class ClientOptionsBindingTests
         [
             "Endpoints:0=https://127.0.0.1:1", "Endpoints:1=https://127.0.0.1:2", $"ClusterId={cluster}",
             "CallTimeout=00:00:07", "AttemptTimeout=00:00:06", "ConnectTimeout=00:00:05", "ConnectionsPerNode=4",
-            "DiscoverMembers=false",
+            "DiscoverMembers=false", "Token=t", "TokenFile=f",
             "AllowPlaintextBeyondLoopback=true", "CertificateFiles:CertificatePath=client.pfx",
             "CertificateFiles:AuthorityPath=ca.pem",
         ]).Build();
@@ -26,10 +26,11 @@ public sealed class ClientOptionsBindingTests
             (4, true, cluster), (bound.ConnectionsPerNode, bound.AllowPlaintextBeyondLoopback, bound.ClusterId));
         Assert.Equal(
             ("client.pfx", "ca.pem"), (bound.CertificateFiles!.CertificatePath, bound.CertificateFiles.AuthorityPath));
+        Assert.Equal(("t", "f"), (bound.Token, bound.TokenFile));
 
-        // CertificateFiles stands in for these. A new option must be added to the configuration above.
+        // Files stand in for these. A new option must be added to the configuration above.
         Assert.Equal(
-            ["Authorities", "Certificate", "IntermediateCertificates"],
+            ["Authorities", "Certificate", "IntermediateCertificates", "TokenProvider"],
             bound.GetType().GetProperties().Where(p => p.PropertyType != typeof(IConfigurationSection))
                 .Select(p => p.Name)
                 .Where(name => !configuration.GetSection(name).Exists()).Order());
