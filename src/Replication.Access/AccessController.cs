@@ -37,6 +37,10 @@ public sealed class AccessController : IAsyncDisposable
     /// <summary>Gets or sets this node's attested region. Writes of keys that it may not store are denied.</summary>
     public string? Region { get; set; }
 
+    /// <summary>Gets or sets what tells, from a store and the allowed regions, why a replica may not store a write.
+    /// </summary>
+    internal Func<string, string[], string?>? ReplicaProblem { get; set; }
+
     /// <summary>Enforces a policy file, and applies its changes within about a second.</summary>
     /// <exception cref="YamlFileException">The file is unreadable or invalid. Later errors are audited instead.
     /// </exception>

@@ -321,6 +321,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         RouteRules rules = new(() => _host?.Groups, new(group => _host?.FindLinks(group)?.Status));
         AccessGate gate = new(_options.Access, $"{_judge.Hello.Identity.NodeId}", rules, _loggers, _time);
         gate.SetCertificate(_certificates.Current.Certificate);
+        gate.Access.ReplicaProblem = (group, allowed) => _membership.Placement.FindProblem(_host, group, allowed);
         if (_options.Access.AuditLog is { } log)
         {
             gate.Access.Audit.AttachLog(log, () => _host?.FindLog(log)
@@ -384,7 +385,9 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         {
             Peer = peer,
             Address = address,
-            Tls = _options.UsesTls ? () => _tls.ToNode(address.Host, name) : null,
+            Tls = _options.UsesTls
+                ? () => _tls.ToNode(address.Host, name, shown => _membership.Placement.Observe(peer, shown))
+                : null,
             ConnectTimeout = _options.ConnectTimeout,
             ReconnectDelayMin = _options.ReconnectDelayMin,
             ReconnectDelayMax = _options.ReconnectDelayMax,

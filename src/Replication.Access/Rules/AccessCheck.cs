@@ -75,6 +75,8 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
             ? "the result would depend on masked fields"
         : !deletes && (rights & AccessRights.Write) != 0 && !ResidencyRule.Permits(segment.Placement, access.Region)
             ? PlacementProblem(access.Region)
+        : !deletes && (rights & AccessRights.Write) != 0 && segment.Placement is { } allowed
+            ? access.ReplicaProblem?.Invoke(store, allowed)
         : null;
 
     private bool IsAudited(Segment segment, AccessRights rights) =>

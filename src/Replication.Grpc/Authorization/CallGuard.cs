@@ -54,6 +54,12 @@ internal sealed class CallGuard : IDisposable
             {
                 _call.Caller.RequireCurrent(_call.Operation);
                 AccessPolicy policy = _call.Caller.Access.Policy;
+                if (policy != _allowedBy && _allowedBy is not null && _request is Api.V1.LinkRequest)
+                {
+                    // The link's name may stand for other keys by now. The standby resumes on a new stream.
+                    throw new RpcException(new Status(StatusCode.Unavailable, "The access policy has changed."));
+                }
+
                 if (policy != _allowedBy && (isResponding || _allowedBy is not null))
                 {
                     _rule.Demand(_call, _request);

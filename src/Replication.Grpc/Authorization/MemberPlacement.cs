@@ -1,25 +1,52 @@
+using System.Collections.Concurrent;
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Replication.Access;
+using Replication.Access.Rules;
+using Replication.Grpc.Api;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Raft.Members;
+using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Authorization;
 
-/// <summary>Applies placement rules to new members, by the region in each one's own certificate.</summary>
+/// <summary>Applies residency rules to members, by the region in each one's own certificate.</summary>
 internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings tls, Guid cluster, TimeProvider time)
 {
+    private readonly ConcurrentDictionary<NodeId, string?> _regions = new();
+
+    /// <summary>Records the region of a peer from its verified certificate.</summary>
+    public void Observe(NodeId peer, X509Certificate2 certificate) =>
+        _regions[peer] = Principal.FromCertificate(certificate).Region;
+
+    /// <summary>Tells why a write may not be replicated; null if it may. This catches founding members, and those that
+    /// are older than the rule. A peer that was never reached does not count, so that it cannot stop writes.</summary>
+    public string? FindProblem(IServedHost? host, string group, string[] allowed)
+    {
+        foreach ((NodeId peer, string? region) in _regions)
+        {
+            if (!ResidencyRule.Permits(allowed, region) && host?.Groups.Contains(group) == true
+                && host.StatusOf(group).Raft.Membership.Find(peer) is { HoldsData: true })
+            {
+                return $"{AccessCheck.PlacementProblem(region)}, but member {peer} would store a copy. Replace it";
+            }
+        }
+
+        return null;
+    }
+
     public async Task DemandAsync(
         Caller caller, string group, Membership current, MembershipChange change, CancellationToken token)
     {
-        if (caller.Access.Policy.AllowsPlacement(group, KeyRange.All, region: null))
+        AccessPolicy policy = caller.Access.Policy;
+        if (policy.AllowsPlacement(group, KeyRange.All, null) && policy.AllowsEgress(group, KeyRange.All, null))
         {
             return;
         }
@@ -30,8 +57,12 @@ internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings 
                 || known != member.Address)
             {
                 string? region = options.UsesTls ? await ReadRegionAsync(member, token).ConfigureAwait(false) : null;
-                new RouteCall(caller, null, $"Membership/ChangeMembers +{member.NodeId}")
-                    .DemandPlacement(group, region);
+                RouteCall call = new(caller, null, $"Membership/ChangeMembers +{member.NodeId}");
+                call.DemandPlacement(group, region);
+                if (!policy.AllowsEgress(group, KeyRange.All, region))
+                {
+                    throw call.Deny(group, $"a residency rule forbids egress to its region ({region ?? "none"})");
+                }
             }
         }
     }
@@ -55,7 +86,7 @@ internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings 
         {
             throw new RpcException(new Status(
                 StatusCode.Unavailable,
-                $"A placement rule applies, so node {member.NodeId} must be running at {address.Authority} to prove "
+                $"A residency rule applies, so node {member.NodeId} must be running at {address.Authority} to prove "
                     + $"its region: {e.Message}"));
         }
     }

@@ -93,7 +93,7 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
     // A client that has not opted in does not look at the coverage, and would take a gap for absent keys.
     private static IEnumerable<RangeCoverage> Checked(IEnumerable<GatewayCoverage> parts, PartialResults partial) =>
         parts.Select(part =>
-            partial != PartialResults.Fail || part.Status is GatewayCoverageStatus.Ok or GatewayCoverageStatus.Denied
+            partial != PartialResults.Fail || part.Status == GatewayCoverageStatus.Ok
                 ? CoverageConversions.ToApi(part)
                 : throw new ReplicationException($"The result from '{part.Source}' is incomplete: {part.Reason}"));
 

@@ -32,11 +32,18 @@ internal sealed class TlsSettings(Func<TlsCredentials> current, TimeProvider tim
     };
 
     /// <summary>The options of a dialler that expects one node, whatever host name it stands behind.</summary>
-    public SslClientAuthenticationOptions ToNode(string host, NodeCertificateName expected) =>
+    public SslClientAuthenticationOptions ToNode(
+        string host, NodeCertificateName expected, Action<X509Certificate2>? accepted = null) =>
         Client(host, certificate =>
-            NodeCertificateName.TryFind(certificate, out NodeCertificateName name) && name == expected
-            ? null
-            : $"it should be for {expected}, but it is {NodeCertificateName.Describe(certificate)}");
+        {
+            if (!NodeCertificateName.TryFind(certificate, out NodeCertificateName name) || name != expected)
+            {
+                return $"it should be for {expected}, but it is {NodeCertificateName.Describe(certificate)}";
+            }
+
+            accepted?.Invoke(certificate);
+            return null;
+        });
 
     /// <summary>The options of a client that takes any node of a cluster.</summary>
     public SslClientAuthenticationOptions ToCluster(string host, Guid clusterId) =>

@@ -37,7 +37,7 @@ public sealed class GatewayTests : GuardedNodeTest
     {
         RecordingLog log = new();
         await using GatewayServer gateway = new(new() { StopGrace = default }, "all", log);
-        await gateway.StartAsync(new Reader(_ => Local, GatewayCoverageStatus.TimedOut));
+        await gateway.StartAsync(new Reader(_ => Local, GatewayCoverageStatus.Denied));
         ReplicationClient client = Connect(_ => { }, gateway.Address);
         RemoteKeyValueStore store = client.KeyValueStore("all");
 
@@ -48,7 +48,7 @@ public sealed class GatewayTests : GuardedNodeTest
         Assert.Equal("secret", Text(Assert.Single(page.Result.Items).Key));
         GatewayCoverage part = Assert.Single(page.Coverage);
         Assert.Equal(
-            "a b owner TimedOut Eventual 7",
+            "a b owner Denied Eventual 7",
             $"{Text(part.Range.From)} {Text(part.Range.To)} {part.Source} {part.Status} {part.Level} {part.Revision}");
         Assert.Equal("plan", await client.Gateway("all").ExplainAsync(new byte[1]));
         await Assert.ThrowsAsync<ArgumentException>(() => store.PutStringAsync("a", "1"));

@@ -33,16 +33,17 @@ public abstract class GuardedNodeTest : IAsyncLifetime
     private readonly List<IDisposable> _owned = [];
     private readonly ClusterMember[] _members;
 
-    protected GuardedNodeTest(int nodes = 1)
+    protected GuardedNodeTest(params string[] otherRegions)
     {
-        _members = TestNode.Members(nodes, "https");
+        string[] regions = ["eu", .. otherRegions];
+        _members = TestNode.Members(regions.Length, "https");
         File.WriteAllText(PathOf("policy.yaml"), Policy);
         File.WriteAllText(PathOf("keys"), Issuer.Pem);
         Cluster = new(_members)
         {
             TransportTime = Issuer,
             Define = definition => Array.ForEach(["log", "audit"], definition.ReplicatedLogs.Add),
-            Configure = (node, options) => Secure(options, node).Access.AuditLog = "audit",
+            Configure = (node, options) => Secure(options, node, regions[node - 1]).Access.AuditLog = "audit",
         };
     }
 

@@ -43,6 +43,8 @@ public sealed class ResidencyTests : GuardedNodeTest
         Assert.True(await ReloadAsync(Policy + KeptInEurope));
 
         await DeniedAsync(() => AddAsync(2, "us"), "placement in region 'us'");
+        Assert.True(await ReloadAsync(Policy + "residency: [{stores: [kv], egress: [eu]}]"));
+        await DeniedAsync(() => AddAsync(2, "us"), "egress");
 
         Assert.Equal([1, 3], (await AddAsync(3, "eu")).Members.Members.Select(member => member.Id.Value));
 
@@ -69,6 +71,7 @@ public sealed class ResidencyTests : GuardedNodeTest
         Assert.Empty((await eu.Links.GetStatusAsync()).Links);
 
         await us.FollowAsync(eu, prefix: "shared/"u8.ToArray());
+        Update(eu, Open);
         await us.ReachAsync((await eu.Store.FillAsync("shared/1")).Revision);
         Update(eu, Open + "residency: [{stores: [kv], placement: [eu]}]");
         await eu.Store.FillAsync("shared/2");

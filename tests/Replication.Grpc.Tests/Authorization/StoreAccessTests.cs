@@ -85,8 +85,18 @@ public sealed class StoreAccessTests : GuardedNodeTest
     }
 }
 
-public sealed class AuditQuorumTests() : GuardedNodeTest(nodes: 2)
+public sealed class TwoRegionTests() : GuardedNodeTest("us")
 {
+    [Fact]
+    public async Task A_write_is_denied_if_a_founding_member_may_not_store_it()
+    {
+        RemoteKeyValueStore store = As("root").KeyValueStore("kv");
+        Assert.True(await ReloadAsync(Policy + "residency: [{stores: [kv], prefixes: [eu/], placement: [eu]}]"));
+
+        await DeniedAsync(() => store.PutStringAsync("eu/1", "1"), "region 'us', but member 2");
+        await store.FillAsync("shared/1");
+    }
+
     [Fact]
     public async Task Denials_need_no_quorum_and_reach_the_audit_log_later()
     {
