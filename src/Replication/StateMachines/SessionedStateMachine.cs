@@ -195,7 +195,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         in ApplyContext context, RequestId request, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
         // Tells a retry from another command under the same number. Who may write to this group may use any session of
-        // it: a hash that withstands forgers would keep nobody out.
+        // it. The hash is part of the format and does not withstand forgers: see docs/access-policy.md.
         UInt128 hash = XxHash128.HashToUInt128(command.Span);
         switch (_sessions.Judge(request, hash, context.Timestamp, out StoredResult stored))
         {
