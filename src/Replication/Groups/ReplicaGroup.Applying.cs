@@ -12,6 +12,7 @@ internal sealed partial class ReplicaGroup
     private static readonly TimeSpan ReclaimDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(1);
     private Instant _reclaimAt;
+    private Instant _handOverAt;
     private LogIndex _requestedCheckpoint;
 
     /// <summary>Gets whether entries wait that the budget of the turn did not allow to apply.</summary>
@@ -147,7 +148,12 @@ internal sealed partial class ReplicaGroup
         {
             // Heartbeats go on, so nobody else would replace this leader.
             _turn.Logger.StateMachineStuck(Name, (long)_settings.WriteTimeout.TotalMilliseconds);
-            TransferLeadership(NodeId.None);
+            if (IsLeader && _turn.Now >= _handOverAt)
+            {
+                // A transfer refuses writes, so a failed one is not repeated at once.
+                _handOverAt = _turn.Now + (2 * ElectionTimeoutMax);
+                TransferLeadership(NodeId.None);
+            }
         }
     }
 

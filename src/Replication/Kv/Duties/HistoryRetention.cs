@@ -22,6 +22,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private readonly LeaderProposer _proposer = new();
     private StoreHead? _checked;
+    private (HybridTimestamp Time, Instant SeenAt) _log;
     private Instant _checkAt;
     private Instant _dueAt;
     private Instant _raiseAt;
@@ -63,7 +64,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
         _dueAt = Instant.Min(
             limits == head.Limits ? Instant.Never
                 : limits.HistoryBytes < head.Limits.HistoryBytes ? turn.Now : _raiseAt,
-            TrimAt(head, turn.Now, Math.Max(turn.UtcUnixMilliseconds, logTime.UnixMilliseconds)));
+            TrimAt(head, turn.Now, EstimateLogTime(turn, logTime)));
         _dueAt = Instant.Min(_dueAt, _discardAt);
         if (_dueAt > turn.Now)
         {
@@ -78,6 +79,14 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
     }
 
     private static long RoundDown(long bytes) => 1L << BitOperations.Log2((ulong)bytes);
+
+    // While the log is ahead of the clock, its time runs at half speed, but only a new entry shows that.
+    private long EstimateLogTime(TurnContext turn, HybridTimestamp logTime)
+    {
+        _log = logTime == _log.Time ? _log : (logTime, turn.Now);
+        long elapsed = (long)(turn.Now - _log.SeenAt).TotalMilliseconds;
+        return Math.Max(turn.UtcUnixMilliseconds, logTime.UnixMilliseconds + (elapsed / 2));
+    }
 
     private Instant TrimAt(StoreHead head, Instant now, long logMilliseconds)
     {
