@@ -36,6 +36,8 @@ public sealed class AccessPolicy
 
     internal string Source { get; }
 
+    internal IEnumerable<string> NamedStores => _stores.Where(store => store != AllStores);
+
     internal PolicyDocument Document { get; }
 
     /// <summary>Reads a policy file.</summary>

@@ -83,7 +83,7 @@ public sealed class Principal
     public override string ToString() => this switch
     {
         { Subject.Length: > 0 } => $"subject:{Subject}",
-        { CertificateNames: [string name, ..] } => $"certificate:{name}",
+        { CertificateNames: [string name, ..] } => $"certificate:{CertificateNames.FirstOrDefault(IsNode, name)}",
         _ => IsAuthenticated ? "token" : "anonymous",
     } + (Gateway is null ? "" : $" via {Gateway}");
 
@@ -94,6 +94,10 @@ public sealed class Principal
         return CertificateNames.Any(name =>
             pattern is [.. var start, '*'] ? name.StartsWith(start, comparison) : name.Equals(pattern, comparison));
     }
+
+    // The common names of nodes repeat across clusters.
+    private static bool IsNode(string name) =>
+        name.StartsWith("replication://", StringComparison.Ordinal) && name.Split('/') is [.., "node", _];
 
     private static bool IsUri(string name) => name.Contains("://", StringComparison.Ordinal);
 

@@ -46,7 +46,7 @@ public sealed class FederatedReadException(CoverageEntry failure, Exception? inn
         $"Mount '{failure.Mount}' cannot be read: {failure.Reason}. " + failure.Status switch
         {
             CoverageStatus.Denied => "Read another range, or allow partial results.",
-            CoverageStatus.Unsupported => "Change the request, or allow partial results.",
-            _ => "Retry, or allow partial results.",
+            CoverageStatus.Unsupported => "Change the request or the source's settings, or allow partial results.",
+            _ => "Check the source and its settings, or allow partial results.",
         };
 }

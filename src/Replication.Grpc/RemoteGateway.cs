@@ -61,7 +61,9 @@ public sealed class RemoteGateway
         long start = _caller.Time.GetTimestamp();
         Attempt<TRequest, TResponse> attempt = new(method, () => _timeout - _caller.Time.GetElapsedTime(start));
         var result = await _caller.CallAsync(attempt, request, CallKind.Read, token).ConfigureAwait(false);
-        return result.Response ?? throw RemoteOutcomes.OfFailedRead(result, _store, token);
+        return result.Response ?? throw (result.Failure?.StatusCode == global::Grpc.Core.StatusCode.Unimplemented
+            ? new ArgumentException("The server is not a gateway. Give the address of 'replication gateway'.")
+            : RemoteOutcomes.OfFailedRead(result, _store, token));
     }
 
     private sealed class Attempt<TRequest, TResponse>(UnaryMethod<TRequest, TResponse> method, Func<TimeSpan> timeLeft)

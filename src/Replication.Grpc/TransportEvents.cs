@@ -96,6 +96,10 @@ internal static partial class TransportEvents
         "No access policy is set, so every client of {Address} may use all data. Set Access.PolicyFile (--policy).")]
     public static partial void NoPolicy(this ILogger logger, Uri address);
 
+    [LoggerMessage(2089, LogLevel.Warning,
+        "The access policy names '{Store}', which this server does not have. Check the spelling of its rules.")]
+    public static partial void PolicyStoreUnknown(this ILogger logger, string store);
+
     [LoggerMessage(2081, LogLevel.Error, "The token keys were not loaded; any previous keys stay in use. {Reason}")]
     public static partial void TokenKeysNotLoaded(this ILogger logger, string reason);
 

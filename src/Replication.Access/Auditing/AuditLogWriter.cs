@@ -95,7 +95,9 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
                 AuditMessages.Unavailable(logger, name, reason);
             }
 
-            await Task.Delay(RetryDelay, time, _stop.Token).ConfigureAwait(false);
+            // A denied attempt is itself audited, so a long failure slows down.
+            await Task.Delay(RetryDelay * Math.Clamp(attempt - WarningAttempt, 1, 10), time, _stop.Token)
+                .ConfigureAwait(false);
         }
 
         return 0;

@@ -27,6 +27,8 @@ internal sealed record Segment(KeyRange Range)
 
     public string WhyNot(AccessRights rights) =>
         (Denied & rights) != 0 ? $"a rule denies {DisplayText.Of(Denied & rights)}"
+        : (rights & ~Allowed) == (AccessRights.Read | AccessRights.Write | AccessRights.Admin)
+            ? "no rule allows any access"
         : (rights & ~Allowed) != 0 ? $"no rule allows {DisplayText.Of(rights & ~Allowed)}"
         : "a residency rule forbids egress to the region of the caller or its gateway";
 }

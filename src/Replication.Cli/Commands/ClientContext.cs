@@ -20,7 +20,7 @@ internal sealed class ClientContext : IDisposable
     ];
 
     private static readonly Option<string> StoreOption = CommandLine.Option(
-        "--store", "NAME", "the store (default: kv for keys, otherwise all)",
+        "--store", "NAME", "the store (default: kv for keys and links, otherwise all)",
         text => text.Length > 0 ? text : throw new FormatException("a name is expected"));
 
     private static readonly Option<TimeSpan?> TimeoutOption = CommandLine.Option<TimeSpan?>(
@@ -140,7 +140,10 @@ internal sealed class ClientContext : IDisposable
         }
         catch (ReplicationException e) when (e is not AccessDeniedException)
         {
-            throw new ReplicationException($"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {e.Message}", e);
+            string hint = EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp)
+                ? " If the nodes use TLS, add --authority." : "";
+            throw new ReplicationException(
+                $"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {e.Message}{hint}", e);
         }
     }
 

@@ -107,7 +107,8 @@ internal static class MergeCommands
     }
 
     private static string Row(ConflictingWrite write) =>
-        $"{write.ClusterId}\t{write.Timestamp.Value}\t{TypeOf(write)}{(write.IsTruncated ? " (truncated)" : "")}\t"
+        $"{write.ClusterId}\t{DateTimeOffset.FromUnixTimeMilliseconds(write.Timestamp.UnixMilliseconds):O}\t"
+        + $"{TypeOf(write)}{(write.IsTruncated ? " (truncated)" : "")}\t"
         + DataText.Escape(write.Value.Span);
 
     private static JsonObject ToJson(ConflictingWrite write) => new()

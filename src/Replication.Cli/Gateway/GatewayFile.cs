@@ -49,7 +49,7 @@ internal sealed class GatewayFile : IDisposable
         values.Set(root, "hedgeBudget", text => Federation.HedgeBudget = Quantities.Ratio(text));
         try
         {
-            _sources.AddAll(root.Required("sources"), Federation);
+            _sources.AddAll(root.Required("sources"), Federation, settings.Network.Access.PolicyFile is not null);
             AddMounts(root.Required("mounts"));
             if (root["audit"]?.Only("source", "log") is { } audit)
             {

@@ -40,12 +40,20 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         Cache,
     }
 
-    public void AddAll(YamlValue sources, FederationOptions federation)
+    public void AddAll(YamlValue sources, FederationOptions federation, bool hasPolicy)
     {
         foreach ((string name, YamlValue map) in sources.Entries.OrderBy(entry => TypeOf(entry.Value)))
         {
             SourceOptions options = ConfigValues.At(map, $"Source '{name}'", () =>
                 federation.AddSource(name, region: values.Optional(map, "region"), source: Create(name, map)));
+            bool isAllowed = !hasPolicy || TypeOf(map) != SourceType.Cache;
+            values.Set(map, "bypassOwnerPolicy", text => isAllowed |= SettingText.Flag(text));
+            if (!isAllowed)
+            {
+                throw map.Error($"Cache '{name}' would bypass its cluster's rules and masks for each caller. Repeat "
+                    + "them in the gateway's policy, and add 'bypassOwnerPolicy: true'.");
+            }
+
             options.Timeout = DefaultTimeout;
             values.Set(map, "timeout", text => options.Timeout = Quantities.Duration(text));
             values.Set(map, "breakDuration", text => options.BreakDuration = Quantities.Duration(text));
@@ -81,7 +89,8 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
 
     private IFederatedSource Create(string name, YamlValue map) => TypeOf(map) switch
     {
-        SourceType.Cache => Cache(map.Only([.. Common.Except(["region"]), "of", "prefix", "maxBytes"])),
+        SourceType.Cache =>
+            Cache(map.Only([.. Common.Except(["region"]), "of", "prefix", "maxBytes", "bypassOwnerPolicy"])),
         SourceType.PostgreSql => PostgreSql(map.Only([.. Sql, "connectionString", "schema", "standby"])),
         SourceType.Redis =>
             Redis(map.Only([.. Common, "connectionString", "keyPrefix", "index", "maxScanKeys", "replica"])),

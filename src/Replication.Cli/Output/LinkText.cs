@@ -39,7 +39,8 @@ internal static class LinkText
 
         if (status.Links.Count == 0)
         {
-            Console.WriteLine(status.ActiveActive is null ? "It has no links." : "It has no peers.");
+            Console.WriteLine(status.ActiveActive is null
+                ? "It has no links. Select another group with --store or --log." : "It has no peers.");
         }
         else
         {

@@ -16,12 +16,15 @@ internal sealed class AccessGate : IAsyncDisposable
     private readonly RouteRules _rules;
     private readonly TimeProvider _time;
     private readonly bool _hasFile;
+    private readonly ILogger _logger;
+    private AccessPolicy? _checked;
 
     /// <exception cref="ArgumentException">The policy or the token keys cannot be used.</exception>
     public AccessGate(AccessOptions options, string server, RouteRules rules, ILoggerFactory loggers, TimeProvider time)
     {
         (_rules, _time, _hasFile) = (rules, time, options.PolicyFile is not null);
-        _keys = options.AcceptsTokens ? new(options, time, loggers.CreateLogger("Replication.Grpc")) : null;
+        _logger = loggers.CreateLogger("Replication.Grpc");
+        _keys = options.AcceptsTokens ? new(options, time, _logger) : null;
         AuditTrail audit = new(loggers.CreateLogger("Replication.Audit"), server, time);
         try
         {
@@ -70,6 +73,7 @@ internal sealed class AccessGate : IAsyncDisposable
         HttpContext http = context.GetHttpContext();
         RouteCall call = new(caller, http.Connection.ClientCertificate, rule.Operation);
         AccessPolicy policy = Access.Policy;
+        WarnOfUnknownStores(policy);
         rule.Demand(call, request);
         http.Features.Set(caller);
         if (isStream ? RouteRules.IsPipeline(route) : request is not LogReadRequest { WaitMs: > 0 })
@@ -94,5 +98,17 @@ internal sealed class AccessGate : IAsyncDisposable
         await (_keys?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
         await Access.DisposeAsync().ConfigureAwait(false);
         await Access.Audit.DisposeAsync().ConfigureAwait(false);
+    }
+
+    // A misspelled name disables a denial. The groups are known only once the server has started.
+    private void WarnOfUnknownStores(AccessPolicy policy)
+    {
+        if (policy != _checked && _rules.Groups is { } groups && Interlocked.Exchange(ref _checked, policy) != policy)
+        {
+            foreach (string store in policy.NamedStores.Except(groups))
+            {
+                _logger.PolicyStoreUnknown(store);
+            }
+        }
     }
 }

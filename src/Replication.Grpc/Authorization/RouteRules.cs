@@ -41,6 +41,9 @@ internal sealed class RouteRules
                 new("Reflection", (call, _) => DemandStatus(call, ""));
     }
 
+    /// <summary>Gets the server's groups; null while it starts.</summary>
+    public IEnumerable<string>? Groups => _groups();
+
     public static bool IsPublic(string route) => route.StartsWith("/grpc.health.v1.Health/", StringComparison.Ordinal);
 
     /// <summary>Tells whether a stream checks each of its calls. Ending it would lose the results of writes.</summary>

@@ -33,6 +33,19 @@ public sealed class GatewayTests : GuardedNodeTest
     }
 
     [Fact]
+    public async Task A_store_that_only_the_policy_knows_is_reported()
+    {
+        RecordingLog log = new();
+        await using GatewayServer gateway = new(Secure(new()), "other", log);
+        await gateway.StartAsync(new Reader(_ => Local));
+
+        await As("root", gateway.Address).GetGroupsAsync();
+
+        await log.LineAsync(2089, "'kv'");
+        await Assert.ThrowsAsync<ArgumentException>(() => As("root").Gateway("kv").ExplainAsync(new byte[1]).AsTask());
+    }
+
+    [Fact]
     public async Task A_gap_fails_the_read_unless_the_request_opts_in()
     {
         RecordingLog log = new();

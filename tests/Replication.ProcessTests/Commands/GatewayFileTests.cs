@@ -33,7 +33,8 @@ public sealed class GatewayFileTests : ToolTestBase
     public void Values_come_from_the_document_the_environment_and_files()
     {
         File.WriteAllText(PathOf("name"), "orders\r\n");
-        using GatewayFile file = Parse(Valid + "\nstore: {file: name}\npolicy: p.yaml");
+        using GatewayFile file = Parse(
+            Valid.Replace("1MiB", "1MiB, bypassOwnerPolicy: true") + "\nstore: {file: name}\npolicy: p.yaml");
         Assert.True(file.Federation is { Region: "eu", Store: "orders", HedgeBudget: 0.02 });
         Assert.Equal(PathOf("p.yaml"), file.Settings.Network.Access.PolicyFile);
     }
@@ -41,6 +42,7 @@ public sealed class GatewayFileTests : ToolTestBase
     [Theory]
     [InlineData("version: 1", "version: 2", 1, "reads version 1")]
     [InlineData("${REGION}", "${NOWHERE}", 2, "'NOWHERE' is not set")]
+    [InlineData("version: 1", "policy: p.yaml", 5, "bypassOwnerPolicy")]
     [InlineData("2%", "2", 3, "from 0 to 1")]
     [InlineData("of: eu", "of: old", 5, "not a source of type cluster")]
     [InlineData("type: cluster", "type: mysql", 7, "Unknown source type 'mysql'")]
