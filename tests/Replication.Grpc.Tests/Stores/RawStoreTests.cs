@@ -130,7 +130,8 @@ public sealed class RawStoreTests : SingleNodeTest
     [Fact]
     public void Wire_enums_have_the_names_and_numbers_of_the_store()
     {
-        Assert.Equal(Members<StoreError>(), Members<StoreErrorCode>());
+        // NotPrimary is sent as a reject reason.
+        Assert.Equal(Members<StoreError>().Except(["NotPrimary=15"]), Members<StoreErrorCode>());
         Assert.Equal(Members<Kv.ReadLevel>(), Members<ReadLevel>());
         Assert.Equal(Members<TxnComparison>(), Members<TxnCompare.Types.Operator>());
         Assert.Equal(Members<TentativeState>(), Members<GetOutcomeResponse.Types.State>());

@@ -126,7 +126,9 @@ public sealed class ToolTests : ToolTestBase
     [InlineData(2, "either VALUE or --file", "put", "a")]
     [InlineData(2, "--limit is \"0\"", "scan", "--limit", "0")]
     [InlineData(2, "is malformed", "get", "a", "--session", "AAAA")]
-    [InlineData(2, "would ignore --session", "get", "a", "--session=", "--consistency", "prefix")]
+    [InlineData(2, "would ignore --session", "get", "a", "--consistency", "prefix",
+        "--session=AQEAAAAAAAAAAQAAAAAAAAABAAAAAAAAAAEAAAAAAAAA_FuzXg")]
+    [InlineData(2, "token is empty", "get", "a", "--session=")]
     [InlineData(2, "Give only one", "get", "a", "--revision", "2", "--consistency", "linearizable")]
     [InlineData(2, "inverted", "scan", "--from", "b", "--to", "a")]
     [InlineData(2, "that is not empty", "delete", "--prefix", "")]
