@@ -18,9 +18,9 @@ public static class PeerMessageCodec
     /// <summary>The oldest supported protocol version; peers agree on one at the handshake.</summary>
     public const int Version = 1;
 
-    /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports, and 4 says that
-    /// the node can apply the commands of links.</summary>
-    public static int VersionMax => 4;
+    /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports, 4 says that
+    /// the node can apply the commands of links, and 5 adds the replicated catalog.</summary>
+    public static int VersionMax => 5;
 
     /// <summary>Writes a message.</summary>
     /// <param name="message">The message.</param>
