@@ -29,12 +29,14 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
         return _callers.TryGetValue(key, out Caller? known) && known.IsCurrent ? new(known) : VerifyAsync(context, key);
     }
 
-    private async ValueTask<Caller> VerifyAsync(ServerCallContext context, (string Connection, string Header) key)
+    /// <summary>Verifies the token of a request, without the cache. The caller has verified the certificate.</summary>
+    /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
+    public async ValueTask<Caller> VerifyAsync(
+        HttpContext http, X509Certificate2? certificate, string operation, CancellationToken cancellationToken)
     {
         // Signature checks must not occupy a socket thread, which also receives heartbeats.
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        HttpContext http = context.GetHttpContext();
-        X509Certificate2? certificate = http.Connection.ClientCertificate;
+        string header = http.Request.Headers.Authorization.ToString();
         Principal holder = certificate is null ? Principal.Anonymous : Principal.FromCertificate(certificate);
         DateTime expiry = certificate?.NotAfter.ToUniversalTime() ?? DateTime.MaxValue;
         Caller caller = new(access, holder, () => time.GetUtcNow().UtcDateTime <= expiry);
@@ -42,16 +44,16 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
         {
             // Only a new connection can present the renewed certificate.
             http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
-            caller.RequireCurrent(context.Method);
+            caller.RequireCurrent(operation);
         }
 
         try
         {
-            if (key.Header.Length > 0)
+            if (header.Length > 0)
             {
                 TokenValidator tokens = _tokens
                     ?? throw new AuthenticationException("This server accepts no tokens. Send only a certificate.");
-                JsonWebToken token = await tokens.ValidateAsync(key.Header, context.WorkToken()).ConfigureAwait(false);
+                JsonWebToken token = await tokens.ValidateAsync(header, cancellationToken).ConfigureAwait(false);
                 caller = CallerOf(holder, token, token.ValidTo < expiry ? token.ValidTo : expiry);
             }
             else if (!holder.IsAuthenticated)
@@ -61,10 +63,18 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
         }
         catch (AuthenticationException e)
         {
-            _ = access.Deny(holder, AccessPolicy.AllStores, context.Method, e.Message);
+            _ = access.Deny(holder, AccessPolicy.AllStores, operation, e.Message);
             throw Denials.ToStatus(new AccessDeniedException(e.Message) { IsUnauthenticated = true });
         }
 
+        return caller;
+    }
+
+    private async ValueTask<Caller> VerifyAsync(ServerCallContext context, (string Connection, string Header) key)
+    {
+        HttpContext http = context.GetHttpContext();
+        Caller caller = await VerifyAsync(http, http.Connection.ClientCertificate, context.Method, context.WorkToken())
+            .ConfigureAwait(false);
         if (_callers.Count >= MaxCachedCallers)
         {
             _callers.Clear();

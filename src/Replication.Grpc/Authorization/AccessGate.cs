@@ -88,6 +88,20 @@ internal sealed class AccessGate : IAsyncDisposable
         return guard;
     }
 
+    /// <summary>Admits a plain HTTP request for status, which needs some right in some group.</summary>
+    /// <inheritdoc cref="AdmitAsync" path="/exception"/>
+    public async ValueTask<Caller> AdmitViewerAsync(HttpContext http, X509Certificate2? verified, string operation)
+    {
+        Caller caller =
+            await _authenticator.VerifyAsync(http, verified, operation, http.RequestAborted).ConfigureAwait(false);
+        if (_rules.Groups?.Any(caller.Sees) != true)
+        {
+            caller.RequireVisible(AccessPolicy.AllStores, operation);
+        }
+
+        return caller;
+    }
+
     /// <summary>Reads the policy file and the token keys now. Returns false if either is invalid.</summary>
     public async Task<bool> ReloadAsync() =>
         (!_hasFile || await Task.Run(Access.Reload).ConfigureAwait(false))
