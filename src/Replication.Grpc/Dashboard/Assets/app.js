@@ -1,0 +1,180 @@
+// Polls the server, and holds the token and what the viewer has selected.
+import { drawChart } from './charts.js';
+import { drawDiagram } from './diagram.js';
+import { byId, html, render } from './dom.js';
+import { clock, count, duration } from './format.js';
+import { eventList, groupTable, linkTable, pageSize, sourceTable, summary, verdict } from './panels.js';
+import { clusterModel, gatewayModel } from './topology.js';
+
+const interval = 1000, timeout = 8000;
+const tokenKey = `replication-token:${location.pathname}`;
+const main = document.querySelector('main');
+const limits = { groups: pageSize, links: pageSize, sources: pageSize };
+const pointers = {};
+let token = stored(storage => storage.getItem(tokenKey));
+let state = null, failure = null, selected = null, timer = 0, polls = 0;
+
+async function poll() {
+  clearTimeout(timer);
+  const number = ++polls;
+  const { status, body } = await request();
+  if (number !== polls) return;
+
+  const isDenied = status === 401 || status === 403;
+  byId('sign-in').hidden = !isDenied;
+  failure = status === 200 || isDenied ? null : { status, reason: body.error };
+  if (isDenied) {
+    byId('sign-in-error').textContent = token || status === 403 ? body.error : '';
+    byId('token').focus();
+    setToken(null);
+  } else {
+    timer = setTimeout(() => document.hidden || poll(), interval);
+    state = status === 200 ? body : state;
+  }
+  draw();
+}
+
+async function request() {
+  try {
+    const response = await fetch('dashboard/state', {
+      headers: token ? { Authorization: `Bearer ${token}` } : {},
+      signal: AbortSignal.timeout(timeout),
+    });
+    const body = await response.json().catch(() => null);
+    return body && (response.ok || body.error) ? { status: response.status, body }
+      : { status: response.ok ? 0 : response.status, body: { error: `Unexpected response (HTTP ${response.status}).` } };
+  } catch {
+    return { status: 0, body: { error: 'It does not respond.' } };
+  }
+}
+
+// The state belongs to the token, and goes with it.
+function setToken(value) {
+  [token, state, selected] = [value, null, null];
+  stored(storage => value ? storage.setItem(tokenKey, value) : storage.removeItem(tokenKey));
+  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'links', 'sources', 'events']
+    .forEach(id => render(byId(id)));
+}
+
+// A browser that blocks storage throws. The token then lasts until the page is reloaded.
+function stored(use) {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return null;
+  }
+}
+
+function draw() {
+  const result = state && verdict(state);
+  const status = failure ? 'Disconnected' : result?.status;
+  document.title = status ? `${status} · Replication` : 'Replication';
+  main.hidden = !state;
+  main.classList.toggle('stale', failure != null);
+  byId('sign-out').hidden = !token;
+  byId('connection').className = failure ? 'critical' : state ? 'ok' : '';
+  render(byId('connection'), failure ? 'Disconnected' : state && 'Live');
+  render(byId('identity'), state &&
+    [state.server, state.clusterId && `cluster …${state.clusterId.slice(-8)}`, state.viewer].filter(Boolean).join(' · '));
+  render(byId('banner'), failure ? lostBanner() : result?.problems.length > 0 &&
+    html('p', { class: `banner ${result.health}` }, html('b', {}, result.status), result.problems.join(' ')));
+  if (state) {
+    render(byId('summary'), summary(state, result));
+    drawTopology();
+    drawCharts();
+    drawTables();
+  }
+}
+
+function lostBanner() {
+  const name = state?.isGateway ? 'the gateway' : state?.server.toLowerCase();
+  return html('p', { class: 'banner critical' },
+    html('b', {}, state ? `Lost contact with ${name}` : 'Not available'),
+    `${failure.reason} `,
+    state && `This page shows the state at ${clock(state.time)}. `,
+    state?.nodes.length > 1 && 'The other nodes may still be running: open one of their dashboards. ',
+    'Retrying.');
+}
+
+function drawTopology() {
+  const group = state.groups.find(each => each.name === selected);
+  const model = state.isGateway ? gatewayModel(state) : clusterModel(state, group ? [group] : state.groups);
+  byId('topology').hidden = model.regions.length === 0;
+  render(byId('focus'), group
+    ? [html('bdi', {}, group.name), html('button', { type: 'button', 'data-group': group.name }, 'Show all')]
+    : state.groups.length > 1 && 'All groups. Select one below to see it alone.');
+  if (model.regions.length > 0) drawDiagram(byId('diagram'), model);
+}
+
+function drawCharts() {
+  const served = lines => lines.filter(line => !state.isGateway || !line.style.startsWith('writes'));
+  drawChart(byId('throughput'), state.samples, served([
+    { key: 'writes', label: 'Writes', style: 'writes', filled: true },
+    { key: 'reads', label: 'Reads', style: 'reads', filled: true },
+    { key: 'failures', label: 'Failed', style: 'failed' },
+  ]), count, pointers.throughput);
+  drawChart(byId('latency'), state.samples, served([
+    { key: 'writeP99', label: 'Write p99', style: 'writes' },
+    { key: 'writeP50', label: 'p50', style: 'writes median' },
+    { key: 'readP99', label: 'Read p99', style: 'reads' },
+    { key: 'readP50', label: 'p50', style: 'reads median' },
+  ]), duration, pointers.latency);
+}
+
+function drawTables() {
+  const filter = byId('filter').value.toLowerCase();
+  const matches = name => name.toLowerCase().includes(filter);
+  byId('groups-card').hidden = state.isGateway;
+  byId('links-card').hidden = state.links.length === 0;
+  byId('sources-card').hidden = !state.isGateway && state.sources.length === 0;
+  render(byId('groups'), groupTable(state.groups.filter(group => matches(group.name)), selected, limits.groups));
+  render(byId('links'), linkTable(state.links.filter(link => matches(link.group)), limits.links));
+  render(byId('sources'), state.isGateway && state.sources.length === 0
+    ? html('p', { class: 'empty' }, 'Source health needs the admin right on this store.')
+    : sourceTable(state.sources, limits.sources));
+  render(byId('events'), eventList(state.events));
+}
+
+byId('sign-in').addEventListener('submit', event => {
+  event.preventDefault();
+  const value = byId('token').value.trim().replace(/^Bearer\s+/i, '');
+  if (!/^[\w.~+/=-]{1,16000}$/.test(value)) {
+    byId('sign-in-error').textContent = 'This is not a token. Paste a JWT: three parts separated by dots.';
+    return;
+  }
+  byId('token').value = '';
+  setToken(value);
+  poll();
+});
+
+byId('sign-out').addEventListener('click', () => {
+  setToken(null);
+  draw();
+  poll();
+});
+
+main.addEventListener('click', event => {
+  const { group, more } = event.target.closest('button')?.dataset ?? {};
+  if (group != null) {
+    selected = group === selected ? null : group;
+    draw();
+    byId('topology').scrollIntoView({ block: 'nearest' });
+  } else if (more) {
+    limits[more] += 50;
+    draw();
+  }
+});
+
+for (const id of ['throughput', 'latency']) {
+  for (const type of ['pointermove', 'pointerleave']) {
+    byId(id).addEventListener(type, event => {
+      pointers[id] = type === 'pointermove' ? event.clientX - byId(id).getBoundingClientRect().left : null;
+      if (state) drawCharts();
+    });
+  }
+}
+
+byId('filter').addEventListener('input', draw);
+addEventListener('resize', draw);
+document.addEventListener('visibilitychange', () => !document.hidden && byId('sign-in').hidden && poll());
+poll();

@@ -1,0 +1,123 @@
+// The summary, the tables and the events.
+import { html } from './dom.js';
+import { capitalize, clock, count, duration, exact, highest, host, plural, rank } from './format.js';
+
+export const pageSize = 12;
+
+const named = text => html('bdi', {}, text);
+const pill = item => html('span', { class: `pill ${item.health}` }, item.status);
+const worstFirst = items => items.toSorted((a, b) => rank(b) - rank(a));
+const isBad = item => item.health === 'warning' || item.health === 'critical';
+
+/** Sums up the state in one word, with the reasons. */
+export function verdict(state) {
+  const lost = state.groups.filter(group => group.health === 'critical');
+  const problems = [
+    ...[...Map.groupBy(lost, group => group.status)].map(([status, groups]) =>
+      `${status} in ${list(groups.map(group => group.name))}.`),
+    ...state.nodes.filter(isBad).map(node => `Node ${node.id}: ${node.status.toLowerCase()}.`),
+    sentence(state.groups.filter(group => group.status === 'Lagging'), 'A replica lags in'),
+    sentence(state.links.filter(isBad), 'Check link'),
+    sentence(state.sources.filter(isBad), 'Check source'),
+  ].filter(Boolean);
+  return lost.length ? { health: 'critical', status: lost[0].status, problems }
+    : problems.length ? { health: 'warning', status: 'Degraded', problems }
+    : { health: 'ok', status: 'Healthy', problems };
+}
+
+export function summary(state, { health, status }) {
+  const latest = state.samples.at(-1);
+  const ratio = (items, test) => [exact(items.filter(test).length), html('small', {}, ` of ${exact(items.length)}`)];
+  const rpo = state.links.some(link => link.rpo == null) ? 'Unknown' : duration(highest(state.links.map(l => l.rpo)));
+  const tile = (label, value, style = '') =>
+    html('div', { class: `card tile ${style}` }, html('span', {}, label), html('b', {}, value));
+  return [
+    tile('Status', status, `verdict ${health}`),
+    state.isGateway ? tile('Sources in order', ratio(state.sources, source => !isBad(source))) : [
+      tile('Nodes up', ratio(state.nodes, node => node.health === 'ok')),
+      tile('Groups with a leader', ratio(state.groups, group => group.leader != null)),
+    ],
+    tile('Requests per second', count(latest && latest.reads + latest.writes)),
+    state.isGateway ? tile('Read p99', duration(latest?.readP99)) : tile('Write p99', duration(latest?.writeP99)),
+    state.isGateway ? null
+      : state.links.length ? tile('Highest RPO', rpo) : tile('Highest lag', count(highest(state.groups.map(lagOf)))),
+  ];
+}
+
+export function groupTable(groups, selected, limit) {
+  return table('groups', ['Name', 'Status', 'Leader', 'Replicas', '#Lag', '#~Term', '#~Commit index'], groups, limit,
+    group => [
+      [
+        html('button', { type: 'button', class: 'name', 'data-group': group.name,
+          'aria-pressed': group.name === selected }, named(group.name)),
+        html('small', {}, [group.kind, group.geoRole].filter(Boolean).join(' · ')),
+      ],
+      pill(group),
+      group.leader == null ? '–' : `Node ${group.leader}`,
+      group.replicas.map(replica => html('span', {
+        class: `replica ${replica.health} ${replica.role}`,
+        title: `Node ${replica.node}: ${replica.role}, lag ${exact(replica.lag)}`,
+      }, replica.node)),
+      count(lagOf(group)),
+      exact(group.term),
+      exact(group.commitIndex),
+    ]);
+}
+
+export function linkTable(links, limit) {
+  const directions = { out: 'to', in: 'from', both: 'with', none: 'with' };
+  return table('links', ['Link', 'Status', '~Peer', '#Lag', '#RPO', '#~Last contact'], links, limit, link => [
+    [html('b', {}, named(link.name)), html('small', {}, named(link.group))],
+    [pill(link), link.error && html('small', { class: 'error' }, link.error)],
+    `${directions[link.direction]} ${link.peerAddresses.map(host).join(', ')}`,
+    count(link.lag),
+    duration(link.rpo),
+    link.sinceContact == null ? '–' : `${duration(link.sinceContact)} ago`,
+  ]);
+}
+
+export function sourceTable(sources, limit) {
+  return table('sources', ['Source', 'Status', '#Requests/s', '#~Failed/s', '#p99'], sources, limit, source => [
+    html('b', {}, named(source.name)),
+    pill(source),
+    count(source.rate),
+    count(source.failures),
+    duration(source.p99),
+  ]);
+}
+
+export function eventList(events) {
+  return events.length === 0 ? html('li', { class: 'empty' }, 'Nothing has changed yet.') : events.map(event =>
+    html('li', { class: event.health },
+      html('span', {}, capitalize(event.text),
+        event.groups.length > 0 && html('small', {}, named(list(event.groups, event.groupCount)))),
+      html('time', { title: new Date(event.time).toString() }, clock(event.time))));
+}
+
+// In a heading, # aligns the column to the right and ~ hides it on a phone.
+function table(id, headings, items, limit, cells) {
+  if (items.length === 0) return html('p', { class: 'empty' }, 'Nothing to show.');
+  const styles = headings.map(text =>
+    ({ class: `${text.includes('#') ? 'number' : ''} ${text.includes('~') ? 'optional' : ''}` }));
+  return [
+    html('table', {},
+      html('thead', {}, html('tr', {}, headings.map((text, i) => html('th', styles[i], text.replace(/[#~]/g, ''))))),
+      html('tbody', {}, worstFirst(items).slice(0, limit).map(item =>
+        html('tr', {}, cells(item).map((cell, i) => html('td', styles[i], cell)))))),
+    items.length > limit &&
+      html('button', { type: 'button', class: 'more', 'data-more': id }, `Show more (${exact(items.length - limit)})`),
+  ];
+}
+
+function lagOf(group) {
+  return highest(group.replicas.map(replica => replica.lag));
+}
+
+function list(names, total = names.length) {
+  const shown = names.slice(0, 3);
+  return shown.join(', ') + (total > shown.length ? ` and ${plural(total - shown.length, 'other')}` : '');
+}
+
+function sentence(items, start) {
+  return items.length > 0 && `${start} ${list([...new Set(items.map(item => item.name))])}.`;
+}

@@ -1,0 +1,120 @@
+using System.Collections.Frozen;
+using System.Reflection;
+using Grpc.Core;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Replication.Access;
+
+namespace Replication.Grpc.Dashboard;
+
+/// <summary>Serves the page, its files and its state. All URLs are relative, so it works under any prefix.</summary>
+internal static class DashboardEndpoints
+{
+    private const string Folder = "dashboard/";
+    private const string Page = "index.html";
+
+    private const string SecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
+        + "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+        + "require-trusted-types-for 'script'; trusted-types 'none'";
+
+    private static readonly FrozenDictionary<string, byte[]> Files = LoadFiles();
+
+    /// <summary>Maps the dashboard. The feed is null while the server has not started.</summary>
+    public static RouteGroupBuilder Map(IEndpointRouteBuilder routes, string prefix, Func<DashboardFeed?> feed)
+    {
+        RouteGroupBuilder group = routes.MapGroup(prefix);
+        group.MapGet("/", ServePageAsync);
+        group.MapGet(Folder + "state", http => ServeStateAsync(http, feed()));
+        foreach (string name in Files.Keys.Where(name => name != Page))
+        {
+            group.MapGet(Folder + name, http => ServeFileAsync(http, name));
+        }
+
+        return group;
+    }
+
+    private static Task ServePageAsync(HttpContext http)
+    {
+        string path = (http.Request.PathBase + http.Request.Path).ToUriComponent();
+        if (path is "" or [.., '/'])
+        {
+            return ServeFileAsync(http, Page);
+        }
+
+        // A relative location stays correct behind a proxy that strips a prefix.
+        http.Response.Redirect($".{path[path.LastIndexOf('/')..]}/");
+        return Task.CompletedTask;
+    }
+
+    private static Task ServeFileAsync(HttpContext http, string name)
+    {
+        SetHeaders(http.Response);
+        http.Response.ContentLength = Files[name].Length;
+        http.Response.ContentType = Path.GetExtension(name) switch
+        {
+            ".html" => "text/html; charset=utf-8",
+            ".css" => "text/css; charset=utf-8",
+            ".svg" => "image/svg+xml",
+            _ => "text/javascript; charset=utf-8",
+        };
+        return http.Response.Body.WriteAsync(Files[name], http.RequestAborted).AsTask();
+    }
+
+    private static async Task ServeStateAsync(HttpContext http, DashboardFeed? feed)
+    {
+        SetHeaders(http.Response);
+        (int status, string error) = (StatusCodes.Status503ServiceUnavailable,
+            "The server is starting, stopping, or waiting for 'replication bootstrap'.");
+        try
+        {
+            if (feed is not null)
+            {
+                DashboardState state = await feed.ReadAsync(http).ConfigureAwait(false);
+                await http.Response.WriteAsJsonAsync(state, DashboardJson.Web.DashboardState).ConfigureAwait(false);
+                return;
+            }
+        }
+        catch (AccessDeniedException e)
+        {
+            (status, error) = (StatusCodes.Status403Forbidden, e.Message);
+        }
+        catch (RpcException e) when (e.StatusCode == StatusCode.Unauthenticated)
+        {
+            http.Response.Headers.WWWAuthenticate = "Bearer";
+            (status, error) = (StatusCodes.Status401Unauthorized, e.Status.Detail);
+        }
+        catch (RpcException e)
+        {
+            error = e.Status.Detail;
+        }
+        catch (OperationCanceledException) when (!http.Response.HasStarted)
+        {
+            // The viewer has left, or the server is stopping.
+        }
+
+        http.Response.StatusCode = status;
+        await http.Response.WriteAsJsonAsync(new(error), DashboardJson.Web.DashboardError).ConfigureAwait(false);
+    }
+
+    private static void SetHeaders(HttpResponse response)
+    {
+        response.Headers.ContentSecurityPolicy = SecurityPolicy;
+        response.Headers.XContentTypeOptions = "nosniff";
+        response.Headers.CacheControl = "no-store";
+        response.Headers["Referrer-Policy"] = "no-referrer";
+    }
+
+    private static FrozenDictionary<string, byte[]> LoadFiles()
+    {
+        Assembly assembly = typeof(DashboardEndpoints).Assembly;
+        return assembly.GetManifestResourceNames().Where(name => name.StartsWith(Folder, StringComparison.Ordinal))
+            .ToFrozenDictionary(name => name[Folder.Length..], name =>
+            {
+                using Stream stream = assembly.GetManifestResourceStream(name)!;
+                byte[] bytes = new byte[stream.Length];
+                stream.ReadExactly(bytes);
+                return bytes;
+            });
+    }
+}
