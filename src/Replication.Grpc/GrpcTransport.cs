@@ -13,6 +13,7 @@ using Replication.Grpc.Linking;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
+using Replication.Grpc.Surveys;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -47,6 +48,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     private readonly MembershipApi _membership;
     private readonly PeerLinks _links;
     private readonly LinkRoutes _linkRoutes;
+    private readonly NodeReporter _reporter;
+    private readonly PeerChannels _peerChannels;
     private readonly AccessGate? _gate;
     private ITransportHandler? _handler;
     private IServedHost? _host;
@@ -102,6 +105,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         };
         _links = new PeerLinks(CreateLink, _logger);
         _linkRoutes = new LinkRoutes(options, _tls, _time);
+        _reporter = new(identity.ClusterId, _addresses, () => _certificates.Current);
+        _peerChannels = new(options, _tls, identity.ClusterId, _time);
         SetMembers(members);
         _gate = options.Access.HasPolicy ? CreateGate() : null;
     }
@@ -169,12 +174,19 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
 
     internal Task<bool> IsReadyAsync() => _health.IsServing ? _host!.IsReadyAsync() : Task.FromResult(false);
 
+    /// <summary>Collects the reports of all members with this node's credentials; no nodes while it starts. The result
+    /// has all groups of this node, so filter it before showing it to a caller.</summary>
+    internal Task<Survey> SurveyAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+        new ClusterSurvey([], _peerChannels.Find, _time) { Local = () => _reporter.Create(_ => true) }
+            .RunAsync(timeout, cancellationToken);
+
     private async Task ListenAsync(ServiceTable services, ConnectionFilter peers, CancellationToken cancellationToken)
     {
         bool needsOperator = _options.UsesTls && _gate is null;
         services
             .Add(new HealthService(_health, () => _host!.IsReadyAsync(), _time))
             .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, needsOperator))
+            .Add(new DiagnosticsService(_reporter, _errors, needsOperator, _time))
             .Add(new KeyValueService(_keyValue, _time, _logger))
             .Add(new HistoryService(_keyValue, _time, _logger))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
@@ -216,6 +228,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     public void Serve(ReplicaHost host)
     {
         ArgumentNullException.ThrowIfNull(host);
+        _reporter.Host = host;
         Serve(new ServedReplicaHost(host, _time, _logger), host.Faulted);
     }
 
@@ -254,6 +267,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         }
 
         _addresses.Set(members.Select(member => (member.NodeId, AdvertisedAddressOf(member))));
+        _reporter.Members = [.. members];
         _links.SetMembers(dialled);
     }
 
@@ -277,6 +291,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         _health.IsServing = false;
         await _faultWatch.DisposeAsync().ConfigureAwait(false);
         _linkRoutes.Dispose();
+        _peerChannels.Dispose();
         await _links.DisposeAsync().ConfigureAwait(false);
         if (_certificateMonitor is not null)
         {
@@ -318,7 +333,10 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
 
     private AccessGate CreateGate()
     {
-        RouteRules rules = new(() => _host?.Groups, new(group => _host?.FindLinks(group)?.Status));
+        RouteRules rules = new(() => _host?.Groups, new(group => _host?.FindLinks(group)?.Status))
+        {
+            IsMember = certificate => !DiagnosticsService.MemberOf(_reporter, certificate).IsNone,
+        };
         AccessGate gate = new(_options.Access, $"{_judge.Hello.Identity.NodeId}", rules, _loggers, _time);
         gate.SetCertificate(_certificates.Current.Certificate);
         gate.Access.ReplicaProblem = (group, allowed) => _membership.Placement.FindProblem(_host, group, allowed);

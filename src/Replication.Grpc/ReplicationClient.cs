@@ -6,6 +6,7 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Remote;
+using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
@@ -182,6 +183,15 @@ public sealed class ReplicationClient : IDisposable
     /// <remarks>Do not call this at every start: it would hide the loss of all data directories.</remarks>
     public Task<bool> BootstrapAsync(CancellationToken cancellationToken = default) =>
         new BootstrapRun(_endpoints, _callTimeout, _time, cancellationToken).RunAsync();
+
+    /// <summary>Prepares surveys that start at the configured endpoints and use this client's connections.</summary>
+    internal ClusterSurvey CreateSurvey() => new(
+        [
+            .. _endpoints.All.Where(endpoint => endpoint.IsConfigured).Select(
+                endpoint => new Api.V1.MemberReport { Address = endpoint.Address.GetLeftPart(UriPartial.Authority) }),
+        ],
+        node => _endpoints.Learn(node.Address)?.NextConnection(isPipelined: false).Channel,
+        _time);
 
     /// <summary>Closes the connections. Writes under way end as Indeterminate, reads with an exception.</summary>
     public void Dispose()

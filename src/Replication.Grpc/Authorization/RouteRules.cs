@@ -1,3 +1,4 @@
+using System.Security.Cryptography.X509Certificates;
 using Replication.Access;
 using Replication.Grpc.Api.V1;
 using static Replication.Access.AccessRights;
@@ -36,6 +37,7 @@ internal sealed class RouteRules
             call.DemandPlacement(request.Group, call.Caller.Principal.Region);
             call.Demand(Read | Admin, request.Group);
         });
+        AddDiagnostics();
         _rules["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] =
             _rules["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
                 new("Reflection", (call, _) => DemandStatus(call, ""));
@@ -43,6 +45,9 @@ internal sealed class RouteRules
 
     /// <summary>Gets the server's groups; null while it starts.</summary>
     public IEnumerable<string>? Groups => _groups();
+
+    /// <summary>Gets what tells whether a certificate is that of a current member of the server's cluster.</summary>
+    public Func<X509Certificate2?, bool> IsMember { get; init; } = _ => false;
 
     public static bool IsPublic(string route) => route.StartsWith("/grpc.health.v1.Health/", StringComparison.Ordinal);
 
@@ -103,6 +108,21 @@ internal sealed class RouteRules
         Whole<ProposeRequest>("StateMachine/Propose", Read | Write, r => r.Group);
         Whole<OpenSessionRequest>("StateMachine/OpenSession", Write, r => r.Group);
         Whole<CloseSessionRequest>("StateMachine/CloseSession", Write, r => r.Group);
+    }
+
+    private void AddDiagnostics()
+    {
+        // Members read each other's reports for the dashboard.
+        Add<object>("NodeDiagnostics/GetReport", (call, _) =>
+        {
+            if (!IsMember(call.Certificate))
+            {
+                DemandStatus(call, "");
+            }
+        });
+
+        // The handler checks the group of each request.
+        Add<object>("NodeDiagnostics/HashData", (call, _) => DemandStatus(call, ""));
     }
 
     // Without a name, any group will do. A node that is starting only says so, and its client tries another.

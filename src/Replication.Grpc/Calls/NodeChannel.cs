@@ -58,6 +58,8 @@ internal sealed class NodeChannel : IDisposable
 
     public Api.V1.Backups.BackupsClient Backups => new(_channel);
 
+    public Api.V1.NodeDiagnostics.NodeDiagnosticsClient Diagnostics => new(_channel);
+
     public HealthClient Health { get; }
 
     public Api.V1.Bootstrap.BootstrapClient Bootstrap => new(_channel);

@@ -16,7 +16,6 @@ internal sealed class CertificateMonitor : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly Task _running;
     private TlsCredentials? _watched;
-    private X509Certificate2[] _chain = [];
 
     /// <summary>Starts monitoring.</summary>
     public CertificateMonitor(CertificateSource source, TimeProvider time, ILogger logger)
@@ -24,6 +23,10 @@ internal sealed class CertificateMonitor : IAsyncDisposable
         (_time, _logger) = (time, logger);
         _running = RunAsync(source, _stopping.Token);
     }
+
+    /// <summary>Tells whether to warn. Automatic renewal usually starts earlier, with a third of the lifetime left.
+    /// </summary>
+    public static bool IsDue(TimeSpan left, TimeSpan lifetime) => left < MaxNotice && left < lifetime / 5;
 
     public async ValueTask DisposeAsync()
     {
@@ -56,21 +59,16 @@ internal sealed class CertificateMonitor : IAsyncDisposable
         DateTimeOffset now = _time.GetUtcNow();
         if (credentials != _watched)
         {
-            using X509Chain chain = new() { ChainPolicy = CertificateJudge.OfflinePolicy(credentials.Authorities) };
-            chain.ChainPolicy.ExtraStore.AddRange(credentials.Intermediates);
-            _ = chain.Build(credentials.Certificate!);
-            (_watched, _chain) = (credentials, [.. chain.ChainElements.Select(element => element.Certificate)]);
+            _watched = credentials;
             _nextWarnings.Clear();
         }
 
-        foreach (X509Certificate2 certificate in _chain)
+        foreach (X509Certificate2 certificate in credentials.Chain)
         {
             DateTimeOffset expiry = certificate.NotAfter.ToUniversalTime();
             TimeSpan left = expiry - now;
             bool isExpired = left < TimeSpan.Zero;
-
-            // Automatic renewal usually starts when a third of the lifetime is left. Warn only after that.
-            if (left < MaxNotice && left < (certificate.NotAfter - certificate.NotBefore) / 5
+            if (IsDue(left, certificate.NotAfter - certificate.NotBefore)
                 && now >= _nextWarnings.GetValueOrDefault((certificate.Thumbprint, isExpired)))
             {
                 _nextWarnings[(certificate.Thumbprint, isExpired)] = now + WarningInterval;

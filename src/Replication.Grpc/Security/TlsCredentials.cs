@@ -19,4 +19,20 @@ internal sealed class TlsCredentials(
     public SslStreamCertificateContext? Context { get; } = certificate is { HasPrivateKey: true }
         ? SslStreamCertificateContext.Create(certificate, [.. intermediates, .. authorities], offline: true)
         : null;
+
+    /// <summary>Gets the certificate, followed by its issuers; empty without a certificate.</summary>
+    public IReadOnlyList<X509Certificate2> Chain => field ??= BuildChain();
+
+    private X509Certificate2[] BuildChain()
+    {
+        if (certificate is null)
+        {
+            return [];
+        }
+
+        using X509Chain chain = new() { ChainPolicy = CertificateJudge.OfflinePolicy(authorities) };
+        chain.ChainPolicy.ExtraStore.AddRange(intermediates);
+        _ = chain.Build(certificate);
+        return [.. chain.ChainElements.Select(element => element.Certificate)];
+    }
 }

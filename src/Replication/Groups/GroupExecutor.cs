@@ -421,6 +421,7 @@ internal sealed class GroupExecutor
         }
 
         Turn.Batch.HandedOverAt = Turn.Now;
+        Turn.Disk.Flushes.Started(Turn.Now);
         Turn.Batch.MayOverlap = FlushesOverlap;
 
         // Behind much that was sent, and with nothing left to do, this thread would only give way to others than the

@@ -46,6 +46,7 @@ internal sealed class PersistBatch : ExecutorItem
         }
 
         executor.Turn.Metrics.Flushed(executor.Turn.Now - HandedOverAt);
+        executor.Turn.Disk.Flushes.Completed(executor.Turn.Now, executor.Turn.Now - HandedOverAt);
         foreach (Segment segment in _segments)
         {
             for (int i = 0; i < segment.Count; i++)

@@ -35,6 +35,9 @@ internal sealed class TurnContext
     /// <summary>Gets the memory account that all executors of the node share.</summary>
     public NodeMemory Memory { get; init; } = new();
 
+    /// <summary>Gets the observations of the disk that all executors of the node share.</summary>
+    public DiskHealth Disk { get; init; } = new();
+
     /// <summary>Gets where measurements of free space are posted; they must not wait behind a checkpoint.</summary>
     public IInbox Measurements { get => field ?? Background; init; }
 

@@ -44,6 +44,8 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     private readonly WorkerPool _workers = new();
     private readonly ThreadPoolWatch _threadPool;
     private readonly HostLinks _links;
+    private readonly DiskHealth _disk = new();
+    private readonly NodeMemory _memory;
 
     // Groups on several executors tell of their members.
     private readonly Lock _membersGate = new();
@@ -59,6 +61,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     public HostRuntime(HostParts parts)
     {
         _parts = parts;
+        _memory = parts.Memory.CreateAccount();
         _logger = new QueuedLogger(parts.LoggerFactory.CreateLogger("Replication"));
         _threadPool = new ThreadPoolWatch(_logger);
         _links = new HostLinks(parts, _logger, () => _places.Values.Select(place => place.Hosted));
@@ -113,6 +116,10 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
     /// <summary>Gets how long this host has been there, by its own clock.</summary>
     public TimeSpan Uptime => _clock.Now - _startedAt;
+
+    public HostVitals Vitals => new(
+        _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
+        _parts.Options.DiskReserveBytes, _memory.IndexBytes, _memory.IndexBytesMax);
 
     /// <summary>Gets or sets what changes the groups; it ends before the files are closed.</summary>
     public GroupChanges? Changes { get; set; }
@@ -370,7 +377,6 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     {
         // Also with few groups: more may be created.
         ExecutorLoop[] loops = new ExecutorLoop[Environment.ProcessorCount];
-        NodeMemory memory = _parts.Memory.CreateAccount();
         IInbox measurements = _workers.CreateQueue();
         for (int i = 0; i < loops.Length; i++)
         {
@@ -383,7 +389,8 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
                 MembersChanged = MembersChanged,
                 Background = _backgroundInbox,
                 Measurements = measurements,
-                Memory = memory,
+                Memory = _memory,
+                Disk = _disk,
                 Home = inbox,
                 Metrics = _parts.Metrics,
                 Logger = _logger,

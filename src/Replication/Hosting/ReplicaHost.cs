@@ -191,6 +191,10 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal IBackupSource BackupSource { get; }
 
+    internal HostVitals Vitals => _runtime.Vitals;
+
+    internal HostedGroup? FindGroup(string group) => _groups.Find(group);
+
     /// <summary>Gets what a group is on this node.</summary>
     /// <param name="group">Its name.</param>
     /// <returns>A copy as of the group's last turn.</returns>

@@ -67,7 +67,7 @@ public sealed class RouteTests : GuardedNodeTest
         Assert.Equal(
             "GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession KeyValue/GetOutcome "
             + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
-            + "Leases/KeepAlive Leases/Revoke Membership/GetMembers",
+            + "Leases/KeepAlive Leases/Revoke Membership/GetMembers NodeDiagnostics/GetReport",
             string.Join(' ', open.Order(StringComparer.Ordinal)));
         Assert.Equal(revision, (await Local.GetAsync("secret")).ModRevision);
     }

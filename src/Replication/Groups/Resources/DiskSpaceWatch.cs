@@ -65,6 +65,7 @@ internal sealed class DiskSpaceWatch(TurnContext turn, IFileSystem files, long r
         }
 
         CopyBytesMax = isFull ? (available - (reserveBytes / FloorFraction)) / 2 : null;
+        turn.Disk.AvailableBytes = forWrites;
         turn.IsDiskFull = isFull;
         turn.IsDiskExhausted = isExhausted;
         turn.CheckpointSpaceBytes = available - (reserveBytes / MeasureFraction);

@@ -62,6 +62,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private long _valueBytesSincePublish;
     private long _liveBytesAtCheckpoint;
     private long _lastBatchBytes;
+    private int _generation;
 
     /// <summary>Creates an engine in the state that was restored.</summary>
     public CopyOnWriteEngine(
@@ -107,7 +108,6 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
             // The quota leaves room for a second index, as during the installation of a snapshot.
             return Math.Max(BytesOf(_writes), BytesOf(_stagedWrites));
-            static long BytesOf(MutationWriter keys) => keys.LiveKeyBytes + (keys.LiveKeys * IndexBytesPerKey);
         }
     }
 
@@ -157,6 +157,12 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     /// <summary>Gets how many keys there are, applied or published.</summary>
     internal long Keys => _writes.LiveKeys;
 
+    /// <summary>Gets the size of the index and the growth of the data, on any thread; slightly out of date.</summary>
+    internal (long IndexBytes, long GrownBytes) RecentSize => (BytesOf(_writes), _writes.GrownBytes);
+
+    /// <summary>Gets the overwritten bytes that wait to be pruned, on any thread; slightly out of date.</summary>
+    internal long RetainedBytes => _window.RetainedBytes;
+
     /// <summary>Gets the address below which the value log was given up.</summary>
     internal long ValueLogBegin => _log.BeginAddress;
 
@@ -201,7 +207,11 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     public void Prefetch(ReadOnlySpan<KeyValueMutation> mutations) => _writes.Fetch(mutations);
 
-    public void SwapStaging() => (_writes, _stagedWrites, _tree) = (_stagedWrites, _writes, _stagedWrites.Tree);
+    public void SwapStaging()
+    {
+        (_writes, _stagedWrites, _tree) = (_stagedWrites, _writes, _stagedWrites.Tree);
+        _generation++;
+    }
 
     public EngineSnapshot CaptureApplied()
     {
@@ -266,6 +276,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
                 {
                     OtherRoots = state.OtherRoots,
                     Metadata = state.Metadata,
+                    Generation = state.Generation,
                 };
             }
         }
@@ -358,6 +369,33 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         _log.Dispose();
     }
 
+    /// <summary>Captures the state at a log time, even before the version window. The versions that it needs are not
+    /// pruned as long as an earlier snapshot is open. Callable from any thread.</summary>
+    /// <param name="pin">A result of <see cref="CaptureSnapshot"/> that stays open until the result is disposed.</param>
+    /// <param name="timestamp">The log time.</param>
+    /// <returns>Null if it is before the pin or not published yet, or if the state was replaced since the pin.</returns>
+    internal EngineSnapshot? CaptureSince(EngineSnapshot pin, HybridTimestamp timestamp)
+    {
+        while (true)
+        {
+            PublishedState state = Volatile.Read(ref _published);
+            if (timestamp < pin.Timestamp || timestamp > state.Timestamp || state.Generation != pin.Generation)
+            {
+                return null;
+            }
+
+            if (state.TryEnter())
+            {
+                (LogId id, HybridTimestamp at) = state.Timeline.At(timestamp);
+                return new(state.Root, id, at, _values, state.AddressGate, state.VersionGate)
+                {
+                    OtherRoots = state.OtherRoots,
+                    IsReadOnce = true,
+                };
+            }
+        }
+    }
+
     /// <summary>Measures the free disk space. It may block, so only opening and the background worker call it.
     /// </summary>
     internal DiskSpace MeasureSpace() => new(_files.GetFreeBytes(), _options.DiskReserveBytes, SegmentBytes);
@@ -400,11 +438,14 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     private long CopyBytesMax => Math.Max(CopyBytesMin, 2 * _ledger.UnwrittenBytes);
 
+    private static long BytesOf(MutationWriter keys) => keys.LiveKeyBytes + (keys.LiveKeys * IndexBytesPerKey);
+
     [MemberNotNull(
         nameof(_tree), nameof(_ledger), nameof(_writes), nameof(_window), nameof(_timeline), nameof(_checkpoint))]
     [MemberNotNull(nameof(_stagedWrites), nameof(_systemWrites))]
     private void TakeUp(Checkpoint checkpoint, ValueLogRestore restored, DiskSpace space)
     {
+        _generation++;
         _checkpoint = checkpoint;
         _id = checkpoint.Id;
         _timestamp = checkpoint.Timestamp;
@@ -486,6 +527,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         Root = _tree.Seal(),
         OtherRoots = (_systemWrites.Tree.Seal(), _stagedWrites.Tree.Seal()),
         Metadata = Metadata,
+        Generation = _generation,
         Id = _id,
         Timestamp = _timestamp,
         Floor = _window.Floor,

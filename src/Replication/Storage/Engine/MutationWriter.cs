@@ -38,6 +38,9 @@ internal sealed class MutationWriter(
     /// <summary>Gets the total length of those keys.</summary>
     public long LiveKeyBytes { get; private set; } = liveKeyBytes;
 
+    /// <summary>Gets the net change in the size of all keys and values since this writer was created.</summary>
+    public long GrownBytes { get; private set; }
+
     /// <summary>Takes a mutation.</summary>
     /// <param name="context">The entry that makes it.</param>
     /// <param name="mutation">What is written.</param>
@@ -127,6 +130,7 @@ internal sealed class MutationWriter(
         int added = (version.IsTombstone ? 0 : 1) - (head is null or { IsTombstone: true } ? 0 : 1);
         LiveKeys += added;
         LiveKeyBytes += added * key.Length;
+        GrownBytes += (added * key.Length) + version.ValueBytes - (head?.ValueBytes ?? 0);
         LargestValueBytes = Math.Max(LargestValueBytes, version.ValueBytes);
         ledger.Add(version);
         if (head is not null)

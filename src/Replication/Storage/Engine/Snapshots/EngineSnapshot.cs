@@ -44,6 +44,12 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
 
     public IEngineMetadata? Metadata { get; init; }
 
+    /// <inheritdoc cref="PublishedState.Generation"/>
+    public int Generation { get; init; }
+
+    /// <summary>Gets whether values that are read from disk stay out of the cache.</summary>
+    public bool IsReadOnce { get; init; }
+
     /// <summary>Finds a live key without reading its value. Keep the snapshot open while using the result.</summary>
     public KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key) =>
         Visible(VersionTree.Find(RootOf(space), key)) is { IsTombstone: false } version ? version : null;
@@ -131,7 +137,7 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
 
     // A lasting state is read once, to be sent away: it must not push out what others read again and again.
     private bool TryRead(KeyVersion? head, out KeyValueRecord record) =>
-        _values.TryRead(Visible(head), out record, isKept: _versionGate is not null);
+        _values.TryRead(Visible(head), out record, isKept: _versionGate is not null && !IsReadOnce);
 
     // A frozen root has the versions to see. Any other goes on with the owner, who puts newer ones before them.
     private KeyVersion? Visible(KeyVersion? head) => _versionGate is null ? head : head?.At(Timestamp);

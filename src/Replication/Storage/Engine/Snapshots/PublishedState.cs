@@ -14,6 +14,9 @@ internal sealed class PublishedState
 
     public required IEngineMetadata? Metadata { get; init; }
 
+    /// <summary>Gets how often the tree was replaced, by an installation or by the staged keys.</summary>
+    public int Generation { get; init; }
+
     /// <summary>Gets the last entry that the tree holds.</summary>
     public required LogId Id { get; init; }
 

@@ -1,0 +1,196 @@
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Calls;
+
+namespace Replication.Grpc.Surveys;
+
+/// <summary>Collects the reports of all members in parallel. It needs no quorum. Thread-safe.</summary>
+/// <param name="seeds">The nodes to ask first. An id of 0 accepts any node.</param>
+/// <param name="connect">Finds the channel to a node; null if the caller may not dial its address.</param>
+/// <param name="time">The clock.</param>
+internal sealed class ClusterSurvey(
+    IReadOnlyList<MemberReport> seeds, Func<MemberReport, NodeChannel?> connect, TimeProvider time)
+{
+    // The most that a client keeps connections to.
+    private const int MaxNodes = 128;
+
+    private readonly (DateTimeOffset Time, long Timestamp) _origin = (time.GetUtcNow(), time.GetTimestamp());
+
+    /// <summary>Gets where the report of the node that runs the survey comes from.</summary>
+    public Func<NodeReport?>? Local { get; init; }
+
+    private DateTimeOffset Now => _origin.Time + time.GetElapsedTime(_origin.Timestamp);
+
+    /// <summary>Finds the channel to a node of a survey that started from a client's endpoints.</summary>
+    public NodeChannel? ChannelTo(SurveyedNode node) => connect(new() { NodeId = node.Id, Address = node.Address });
+
+    /// <summary>Asks the seeds, and every member as soon as a report names it.</summary>
+    /// <param name="timeout">The time for each node.</param>
+    /// <param name="cancellationToken">Cancels the survey.</param>
+    /// <exception cref="ArgumentException">The seeds belong to different clusters.</exception>
+    public async Task<Survey> RunAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        CallLimits limits = new(timeout, cancellationToken);
+        Dictionary<string, Task<SurveyedNode>> calls = new(StringComparer.OrdinalIgnoreCase);
+        Dictionary<int, SurveyedNode> reached = [];
+        List<Task<SurveyedNode>> pending = [];
+        if (Local?.Invoke() is { } own)
+        {
+            string address = own.Members.FirstOrDefault(member => member.NodeId == own.NodeId)?.Address ?? "";
+            reached[own.NodeId] = new(own.NodeId, address, NodeState.Reported) { Report = own, ReceivedAt = Now };
+        }
+
+        Ask(seeds);
+        Ask(MembersOf(reached.Values));
+        while (pending.Count > 0)
+        {
+            Task<SurveyedNode> done = await Task.WhenAny(pending).ConfigureAwait(false);
+            pending.Remove(done);
+            SurveyedNode node = await done.ConfigureAwait(false);
+            if (node.Report is { } report && IsOfCluster(node, reached.Values) && report.NodeId == node.Id)
+            {
+                reached.TryAdd(node.Id, node);
+                Ask(MembersOf(reached.Values));
+            }
+        }
+
+        return new([.. reached.Count == 0 ? calls.Values.Select(call => call.Result) : Merge(reached, calls)]);
+
+        void Ask(IEnumerable<MemberReport> nodes)
+        {
+            foreach (MemberReport node in nodes)
+            {
+                if (!reached.ContainsKey(node.NodeId) && !calls.ContainsKey(KeyOf(node)) && calls.Count < MaxNodes)
+                {
+                    pending.Add(calls[KeyOf(node)] = AskAsync(node, limits));
+                }
+            }
+        }
+    }
+
+    private static string KeyOf(MemberReport node) => node.Address.Length > 0 ? node.Address : $"{node.NodeId}";
+
+    // A node that is behind may still list removed members, so each group's newest view decides.
+    private static IEnumerable<MemberReport> MembersOf(IEnumerable<SurveyedNode> reached)
+    {
+        Survey survey = new([.. reached]);
+        HashSet<int> current = [.. survey.Groups.SelectMany(Survey.MembersOf).Select(member => member.NodeId)];
+        HashSet<GroupReport> newest = new(survey.Groups, ReferenceEqualityComparer.Instance);
+        return survey.Nodes.OrderByDescending(node => node.Report!.Groups.Count(newest.Contains))
+            .SelectMany(node => node.Report!.Members).DistinctBy(member => member.NodeId)
+            .Where(member => current.Count == 0 || current.Contains(member.NodeId));
+    }
+
+    private static IEnumerable<SurveyedNode> Merge(
+        Dictionary<int, SurveyedNode> reached, Dictionary<string, Task<SurveyedNode>> calls) =>
+        MembersOf(reached.Values)
+            .Select(member => (reached.GetValueOrDefault(member.NodeId)
+                ?? Failure(member, calls.GetValueOrDefault(KeyOf(member))?.Result)) with { Region = member.Region })
+            .UnionBy(reached.Values, node => node.Id).OrderBy(node => node.Id);
+
+    private static SurveyedNode Failure(MemberReport member, SurveyedNode? result) => result is { Report: null }
+        ? result with { Id = member.NodeId }
+        : new(member.NodeId, member.Address, NodeState.Unreachable)
+        {
+            Error = result?.Report is not { } other ? $"A survey asks at most {MaxNodes} nodes."
+                : other.NodeId == member.NodeId ? "Its address leads to another cluster."
+                : $"Its address leads to node {other.NodeId}.",
+        };
+
+    private bool IsOfCluster(SurveyedNode node, IEnumerable<SurveyedNode> reached)
+    {
+        string id = node.Report!.ClusterId;
+        SurveyedNode? other = id.Length == 0
+            ? null
+            : reached.FirstOrDefault(known => known.Report!.ClusterId is { Length: > 0 } theirs && theirs != id);
+        return other is not null && seeds.Any(seed => seed.Address == node.Address)
+            ? throw new ArgumentException(
+                $"{node.Address} and {other.Address} belong to different clusters. Give the endpoints of one cluster.")
+            : other is null;
+    }
+
+    private async Task<SurveyedNode> AskAsync(MemberReport target, CallLimits limits)
+    {
+        SurveyedNode node = new(target.NodeId, target.Address, NodeState.Unreachable);
+        if (connect(target) is not { } channel)
+        {
+            return node with { Error = $"The connection settings do not allow the address '{target.Address}'." };
+        }
+
+        try
+        {
+            DateTimeOffset sentAt = Now;
+            (NodeReport report, NodeState state) = await ReadAsync(channel, limits).ConfigureAwait(false);
+            DateTimeOffset now = Now;
+            return report.NodeId == 0 ? node with { Error = "It is a gateway. Give the address of a node." } : node with
+            {
+                Id = target.NodeId == 0 ? report.NodeId : target.NodeId,
+                State = state,
+                Report = report,
+                ReceivedAt = now,
+                RoundTrip = now - sentAt,
+            };
+        }
+        catch (CallException e)
+        {
+            return node with
+            {
+                State = Denials.Find(e) is null ? NodeState.Unreachable : NodeState.Denied,
+                Error = e.Status.Detail,
+            };
+        }
+    }
+
+    private static async Task<(NodeReport, NodeState)> ReadAsync(NodeChannel channel, CallLimits limits)
+    {
+        try
+        {
+            NodeReport report = await channel.UnaryAsync<NodeReportRequest, NodeReport>(
+                static (node, request, options) => node.Diagnostics.GetReportAsync(request, options), new(), limits)
+                .ConfigureAwait(false);
+            return (report, NodeState.Reported);
+        }
+        catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
+        {
+            return (await ReadLegacyAsync(channel, limits).ConfigureAwait(false), NodeState.Legacy);
+        }
+    }
+
+    private static async Task<NodeReport> ReadLegacyAsync(NodeChannel channel, CallLimits limits)
+    {
+        StatusResponse status = await channel.UnaryAsync(KeyValueMethods.Status, new(), limits).ConfigureAwait(false);
+        if (status.NodeId == 0)
+        {
+            return new();
+        }
+
+        GetMembersResponse members =
+            await channel.UnaryAsync(MembershipMethods.GetMembers, new(), limits).ConfigureAwait(false);
+        ILookup<int, Member> byId = members.Groups.SelectMany(group => group.Members).ToLookup(member => member.NodeId);
+        return new()
+        {
+            NodeId = status.NodeId,
+            Version = "0.1",
+            Protocol = 1,
+            UptimeMs = status.UptimeMs,
+            Fault = status.Fault,
+            Members =
+            {
+                status.Members.Select(hint => new MemberReport
+                {
+                    NodeId = hint.NodeId,
+                    Address = hint.Address,
+                    PeerAddress = byId[hint.NodeId].FirstOrDefault()?.Address ?? hint.Address,
+                    Region = byId[hint.NodeId].FirstOrDefault()?.Region ?? "",
+                }),
+            },
+            Groups =
+            {
+                status.Groups.Join(
+                    members.Groups, group => group.Group, group => group.Group,
+                    (group, membership) => new GroupReport { Status = group, Members = membership }),
+            },
+        };
+    }
+}

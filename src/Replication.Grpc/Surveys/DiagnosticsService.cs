@@ -1,0 +1,92 @@
+using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Replication.Access;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Security;
+using Replication.Grpc.Serving;
+using Replication.Hosting;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+
+namespace Replication.Grpc.Surveys;
+
+/// <summary>Serves <c>replication.v1.NodeDiagnostics</c>.</summary>
+internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors, bool needsOperator, TimeProvider time)
+    : NodeDiagnostics.NodeDiagnosticsBase
+{
+    private const int MaxChecks = 4;
+
+    private int _checks;
+
+    /// <summary>Gets the member that a certificate names; none if it names no current member.</summary>
+    public static NodeId MemberOf(NodeReporter reporter, X509Certificate2? certificate) =>
+        certificate is not null && NodeCertificateName.TryFind(certificate, out NodeCertificateName name)
+            && name.ClusterId == reporter.ClusterId && reporter.Members.Any(member => member.NodeId == name.NodeId)
+            ? name.NodeId
+            : NodeId.None;
+
+    public override async Task<NodeReport> GetReport(NodeReportRequest request, ServerCallContext context)
+    {
+        // Describing thousands of groups must not occupy a socket thread, which also receives heartbeats.
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        Caller? caller = Caller.Of(context);
+        NodeId member = caller is null ? NodeId.None : MemberOf(reporter, CertificateOf(context));
+        return reporter.Create(
+            group => caller?.Sees(group.Name) != false || group.Raft.Membership.Find(member) is not null)
+            ?? throw errors.Starting("", WriteOutcome.Unspecified);
+    }
+
+    public override async Task HashData(
+        IAsyncStreamReader<HashDataRequest> requestStream, IServerStreamWriter<HashDataResponse> responseStream,
+        ServerCallContext context)
+    {
+        X509Certificate2? certificate = CertificateOf(context);
+        if (needsOperator
+            && OperatorCertificate.Authorize(certificate, reporter.ClusterId) is not (null, { IsNone: true }))
+        {
+            throw new RpcException(new Status(
+                StatusCode.PermissionDenied,
+                "Hashing data requires a certificate that names an operator "
+                    + $"({OperatorCertificate.NameOf(reporter.ClusterId)})."));
+        }
+
+        try
+        {
+            if (Interlocked.Increment(ref _checks) > MaxChecks)
+            {
+                throw new RpcException(new Status(
+                    StatusCode.ResourceExhausted, $"This node already runs {MaxChecks} data checks. Retry later."));
+            }
+
+            using HashSession session = new(group => EngineOf(group, context), time);
+            await session.ServeAsync(requestStream, responseStream, context.WorkToken()).ConfigureAwait(false);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _checks);
+        }
+    }
+
+    private static X509Certificate2? CertificateOf(ServerCallContext context) =>
+        context.GetHttpContext().Connection.ClientCertificate;
+
+    // Runs for every request, so a change of the policy ends a check.
+    private IKeyValueEngine EngineOf(string group, ServerCallContext context)
+    {
+        if (Caller.Of(context) is { } caller)
+        {
+            RouteCall call = new(caller, CertificateOf(context), "NodeDiagnostics/HashData");
+            call.DemandVisible(group);
+            call.DemandPlacement(group, caller.Principal.Region);
+            call.Demand(AccessRights.Read | AccessRights.Admin, group);
+        }
+
+        ReplicaHost host = reporter.Host ?? throw errors.Starting(group, WriteOutcome.Unspecified);
+        return host.FindGroup(group) is { Engine: { } engine, Client.IsWitness: false }
+            ? engine
+            : throw new RpcException(new Status(
+                StatusCode.NotFound, $"Node {host.NodeId} holds no data of a store or log with that name."));
+    }
+}

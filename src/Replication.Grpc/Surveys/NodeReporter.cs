@@ -1,0 +1,159 @@
+using System.Reflection;
+using Replication.Geo;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Security;
+using Replication.Hosting;
+using Replication.Raft;
+using Replication.Storage.Engine;
+using Replication.Storage.Identity;
+using Replication.Transport;
+using GroupStatus = Replication.Groups.GroupStatus;
+
+namespace Replication.Grpc.Surveys;
+
+/// <summary>Builds a node's report from published state, without waiting for a group or the disk. Thread-safe.
+/// </summary>
+internal sealed class NodeReporter(Guid clusterId, NodeAddresses addresses, Func<TlsCredentials> credentials)
+{
+    private static readonly string Version = typeof(ReplicaHost).Assembly
+        .GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
+
+    /// <summary>Gets or sets the host; null while the node starts.</summary>
+    public ReplicaHost? Host { get; set; }
+
+    /// <summary>Gets or sets the members of all groups.</summary>
+    public IReadOnlyList<ClusterMember> Members { get; set; } = [];
+
+    public Guid ClusterId => clusterId;
+
+    /// <returns>Null while the node starts.</returns>
+    public NodeReport? Create(Func<GroupStatus, bool> isVisible)
+    {
+        if (Host is not { } host)
+        {
+            return null;
+        }
+
+        HostVitals vitals = host.Vitals;
+        NodeReport report = new()
+        {
+            NodeId = host.NodeId.Value,
+            ClusterId = clusterId.ToString(),
+            Version = Version,
+            Protocol = PeerMessageCodec.VersionMax,
+            UnixTimeMs = vitals.UtcNow.ToUnixTimeMilliseconds(),
+            UptimeMs = (long)host.Uptime.TotalMilliseconds,
+            Fault = host.Fault?.Message ?? "",
+            Members = { Members.OrderBy(member => member.NodeId).Select(Describe) },
+            Flushes = new()
+            {
+                Count = vitals.Flushes.Count,
+                TypicalUs = (long)vitals.Flushes.Typical.TotalMicroseconds,
+                MaxUs = (long)vitals.Flushes.Max.TotalMicroseconds,
+                StalledUs = (long)vitals.Flushes.Stalled.TotalMicroseconds,
+            },
+            IndexBytes = vitals.IndexBytes,
+            MaxIndexBytes = vitals.MaxIndexBytes,
+            DiskReserveBytes = vitals.DiskReserveBytes,
+        };
+        if (vitals.DiskAvailableBytes >= 0)
+        {
+            report.DiskAvailableBytes = vitals.DiskAvailableBytes;
+        }
+
+        report.Certificates.AddRange(credentials().Chain.Select(certificate => new CertificateReport
+        {
+            Subject = certificate.Subject,
+            NotBeforeUnixMs = new DateTimeOffset(certificate.NotBefore.ToUniversalTime()).ToUnixTimeMilliseconds(),
+            NotAfterUnixMs = new DateTimeOffset(certificate.NotAfter.ToUniversalTime()).ToUnixTimeMilliseconds(),
+        }));
+        report.Groups.AddRange(
+            from name in host.Groups
+            let hosted = host.FindGroup(name)
+            where hosted is not null
+            let status = hosted.Client.Status
+            where isVisible(status)
+            select Describe(hosted, status));
+        return report;
+    }
+
+    private static LinkRole RoleOf(GeoRole? role) => role switch
+    {
+        GeoRole.Primary => LinkRole.Primary,
+        GeoRole.Standby => LinkRole.Standby,
+        GeoRole.Draining => LinkRole.Draining,
+        GeoRole.Fenced => LinkRole.Fenced,
+        _ => LinkRole.Unspecified,
+    };
+
+    private static PeerReport Describe(PeerStatus peer) => new()
+    {
+        NodeId = peer.Peer.Value,
+        MatchIndex = peer.MatchIndex.Value,
+        IsActive = peer.IsActive,
+        NeedsSnapshot = peer.Mode == ProgressMode.Snapshot,
+    };
+
+    private static LinkReport Describe(LinkStatus link)
+    {
+        LinkReport report = new()
+        {
+            Name = link.Name,
+            PeerClusterId = link.Peer.ClusterId.ToString(),
+            PeerEndpoints = { link.Peer.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)) },
+            PeerRole = RoleOf(link.PeerRole),
+            IsPaused = link.IsPaused,
+            Error = link.Error ?? "",
+        };
+        if (link.Lag is { } lag)
+        {
+            report.Lag = lag;
+        }
+
+        if (link.Rpo is { } rpo)
+        {
+            report.RpoMs = (long)rpo.TotalMilliseconds;
+        }
+
+        if (link.SinceContact is { } silence)
+        {
+            report.SinceContactMs = (long)silence.TotalMilliseconds;
+        }
+
+        return report;
+    }
+
+    private MemberReport Describe(ClusterMember member) => new()
+    {
+        NodeId = member.NodeId.Value,
+        Address = addresses.Find(member.NodeId)?.Address ?? "",
+        PeerAddress = member.Address.OriginalString,
+        Region = member.Region,
+    };
+
+    private GroupReport Describe(HostedGroup group, GroupStatus status)
+    {
+        NodeHint? leader = addresses.Find(status.Raft.Leader);
+        GeoStatus? geo = group.Links?.Status;
+        (long indexBytes, long grownBytes) = (group.Engine as CopyOnWriteEngine)?.RecentSize ?? default;
+        return new()
+        {
+            Status = status.ToApi(leader),
+            Kind = group.Store is not null ? GroupReport.Types.Kind.Store
+                : group.Log is not null ? GroupReport.Types.Kind.Log
+                : GroupReport.Types.Kind.StateMachine,
+            Members = status.Raft.ToApi(status.Name, leader),
+            CommitRule = status.CommitRule.ToString(),
+            Revision = geo?.Revision ?? 0,
+            Peers = { status.Peers.Select(Describe) },
+            GeoRole = RoleOf(geo?.Role),
+            Epoch = geo?.Epoch ?? 0,
+            IsSeeding = geo?.IsSeeding ?? false,
+            IsActiveActive = geo?.ActiveActive is not null,
+            Links = { geo?.Links.Select(Describe) ?? [] },
+            IndexBytes = indexBytes,
+            GrownBytes = grownBytes,
+        };
+    }
+}
