@@ -9,9 +9,9 @@ namespace Replication.Faster.Records;
 /// A record log whose pages are FasterLog's: it buffers and writes, we frame, sync, scan and recycle.
 /// </summary>
 /// <remarks>
-/// One thread appends and flushes, so FasterLog's writes run on that thread as well. FasterLog is never truncated,
-/// committed or recovered by itself. After an error it is abandoned undisposed: its dispose may wait for ever for a
-/// device that failed.
+/// One thread appends and flushes, so FasterLog's writes run on that thread as well. FasterLog never truncates or
+/// recovers the log, and its commits store no metadata. After an error it is abandoned undisposed, because its dispose
+/// may wait forever for the failed device.
 /// </remarks>
 internal sealed class FasterRecordLog : RecordLog
 {
@@ -20,7 +20,6 @@ internal sealed class FasterRecordLog : RecordLog
 
     private readonly SegmentDevice _device;
     private readonly FasterLog _log;
-    private readonly PageFlush _flush;
     private readonly FrameEntry _entry = new();
 
     private FasterRecordLog(RecordLogOpening opening, RecordLogOptions options)
@@ -37,7 +36,6 @@ internal sealed class FasterRecordLog : RecordLog
             LogChecksum = LogChecksumType.None,
             TryRecoverLatest = false,
         });
-        _flush = new PageFlush(_log);
         if (opening.TailAddress > RecordGeometry.FirstAddress)
         {
             _log.Initialize(BeginAddress, opening.TailAddress);
@@ -83,7 +81,7 @@ internal sealed class FasterRecordLog : RecordLog
     {
         _device.FlushedAddress = FlushedAddress;
         long tail = TailAddress;
-        _flush.Run();
+        WritePages();
         SpinWait wait = default;
         long deadline = Environment.TickCount64 + (long)StallMax.TotalMilliseconds;
         while (_log.FlushedUntilAddress < tail)
@@ -101,7 +99,7 @@ internal sealed class FasterRecordLog : RecordLog
     protected override void Release()
     {
         if (_device.Fault is null && SpinWait.SpinUntil(
-            () => _log.FlushedUntilAddress >= TailAddress, TimeSpan.FromSeconds(1)))
+            () => _log.CommittedUntilAddress >= TailAddress, TimeSpan.FromSeconds(1)))
         {
             _log.Dispose();
         }
@@ -127,6 +125,19 @@ internal sealed class FasterRecordLog : RecordLog
             }
 
             return address;
+        }
+        catch (CommitFailureException) when (_device.Fault is not null)
+        {
+            throw _device.Fault;
+        }
+    }
+
+    // A commit is FasterLog's only public way to write a partly filled page. The device knows why a write failed.
+    private void WritePages()
+    {
+        try
+        {
+            _log.Commit(spinWait: false);
         }
         catch (CommitFailureException) when (_device.Fault is not null)
         {
