@@ -5,8 +5,8 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
-(($# > 0)) || set -- federation policy puts puts-thrifty flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
-    failover-leases failover-thrifty memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
+(($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
+    failover-leases memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
     puts-gets transactions-scans watchers read-levels overwrites geo
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
@@ -67,7 +67,6 @@ for name in "$@"; do
     case $name in
         puts) puts --clients 1x1,256,4x1x64 --warm-up 54 ;;
         puts-gets) gets --systems replication,etcd --clients 1,256,4x64 --warm-up 54 ;;
-        puts-thrifty) puts --clients 1x1,256,4x1x64 --warm-up 54 --thrifty-delay 4 ;;
         flush-1ms) puts --clients 1x1,256,4x1x64 --warm-up 54 --flush-time 1000 ;;
         flush-5ms) puts --clients 1x1,256,4x1x64 --warm-up 54 --flush-time 5000 ;;
         sizes) puts --systems replication,etcd,redis,bound --clients 256,4x64 --warm-up 16 --value-size 16,128,256,1024 ;;
@@ -85,7 +84,6 @@ for name in "$@"; do
         overwrites) store --systems replication --operations put --clients 4x1x64 --put-keys 100000 --passes 1 --warm-up 0 --soak 80 ;;
         failover) failover --systems replication,etcd ;;
         failover-leases) failover --systems replication --lease-duration 250 ;;
-        failover-thrifty) failover --systems replication --failover-clients 1 --thrifty-delay 4 ;;
         half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
         half-hour-large) busy 12 --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
         geo) printed Replication.Load geo ;;

@@ -42,8 +42,6 @@ internal sealed record LoadOptions
 
     public int LeaseMilliseconds { get; private init; }
 
-    public int ThriftyMilliseconds { get; private init; }
-
     public int FlushTimeMicroseconds { get; private init; }
 
     public int Connections { get; private init; }
@@ -82,8 +80,6 @@ internal sealed record LoadOptions
             + "groups. With 0, gets ask for the keys of puts, which may be absent.", 0, 1_000_000, 100_000),
         Symbols.Number("--groups", "Replication stores that share the clients, each with its leader.", 1, 1000, 1),
         Symbols.Number("--lease-duration", "Replication's leader lease in milliseconds; 0 for none.", 0, 1000, 0),
-        Symbols.Number("--thrifty-delay", "Milliseconds that Replication's leaders may hold entries back from a "
-            + "follower that commits do not need.", 0, 50, 0),
         Symbols.Number("--flush-time", "Minimum microseconds per flush. Needs Linux and a C compiler.", 0, 100_000, 0),
         Symbols.Number("--connections", "Connections shared by single calls. The bound has one per client.", 1, 64, 2),
         Symbols.Number("--failovers", "Kills of each system's leader after the passes.", 0, 100, 10),
@@ -107,7 +103,6 @@ internal sealed record LoadOptions
         StoredKeys = line.GetValue<int>("--stored-keys"),
         Groups = line.GetValue<int>("--groups"),
         LeaseMilliseconds = line.GetValue<int>("--lease-duration"),
-        ThriftyMilliseconds = line.GetValue<int>("--thrifty-delay"),
         FlushTimeMicroseconds = line.GetValue<int>("--flush-time"),
         Connections = line.GetValue<int>("--connections"),
         Failovers = line.GetValue<int>("--failovers"),

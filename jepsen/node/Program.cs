@@ -65,7 +65,6 @@ static async Task<ExitCode> RunAsync(NodeOptions options)
                 SnapshotBytesPerSecondMax = options.SnapshotBytesPerSecondMax,
                 DirectLogWrites = options.DirectLogWrites,
                 LogFlushesMax = 4,
-                LogBusyPolling = true,
             },
             Directory = directory,
             Records = new FasterRecordLogFactory(),

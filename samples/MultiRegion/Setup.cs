@@ -47,7 +47,6 @@ internal static class Setup
             ["LogLevel"] = "Error",
 
             // All nodes share one machine, which may be small.
-            ["LogBusyPolling"] = false,
             ["ConnectTimeout"] = "5s",
         };
         if (members.Length > 1)

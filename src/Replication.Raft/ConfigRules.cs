@@ -39,11 +39,6 @@ internal static class ConfigRules
             config.IdleHeartbeatInterval,
             "must be from zero to an hour");
         Demand(
-            config.ThriftyDelay >= TimeSpan.Zero && config.ThriftyDelay <= config.HeartbeatInterval,
-            nameof(RaftConfig.ThriftyDelay),
-            config.ThriftyDelay,
-            "must be from zero to the heartbeat interval");
-        Demand(
             config.LeaseDuration >= TimeSpan.Zero && config.LeaseDuration < config.ElectionTimeoutMin,
             nameof(RaftConfig.LeaseDuration),
             config.LeaseDuration,

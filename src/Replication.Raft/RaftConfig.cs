@@ -59,11 +59,7 @@ public sealed class RaftConfig
     /// read.</value>
     public CopyRule CommitRule { get; init; } = CopyRule.Majority;
 
-    /// <summary>Gets for how long a leader may hold entries back from the peers that its last commit did without, to
-    /// send them several at once.</summary>
-    /// <value>The default value is zero: each entry goes to all at once. Up to <see cref="HeartbeatInterval"/>.</value>
-    /// <remarks>A commit is later by up to as much if a peer that was needed turns slow. Moraru et al., SOSP 2013,
-    /// call sending to a quorum alone thrifty.</remarks>
+    /// <summary>Gets a value that has no effect: a leader always sends entries to all peers at once.</summary>
     public TimeSpan ThriftyDelay { get; init; }
 
     /// <summary>Gets the most entries in one AppendEntries.</summary>

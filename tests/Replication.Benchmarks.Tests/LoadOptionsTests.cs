@@ -23,7 +23,6 @@ public class LoadOptionsTests
     [InlineData("--flush-time", "-1")]
     [InlineData("--groups", "0")]
     [InlineData("--lease-duration", "1001")]
-    [InlineData("--thrifty-delay", "51")]
     public void A_bad_value_is_named(string option, string value)
     {
         FormatException error = Assert.Throws<FormatException>(() => LoadOptions.Parse([option, value]));

@@ -23,7 +23,6 @@ public sealed class DefaultMixTests
     {
         [nameof(ReplicaHostOptions.HeartbeatInterval)] = nameof(SimulationConfig.HeartbeatMilliseconds),
         [nameof(ReplicaHostOptions.IdleHeartbeatInterval)] = nameof(SimulationConfig.IdleHeartbeatMilliseconds),
-        [nameof(ReplicaHostOptions.ThriftyDelay)] = nameof(SimulationConfig.ThriftyMilliseconds),
         [nameof(ReplicaHostOptions.LeaseDuration)] = nameof(SimulationConfig.LeaseMilliseconds),
         [nameof(ReplicaHostOptions.ClockDriftMax)] = nameof(SimulationConfig.ClockDriftPartsPerMillion),
         [nameof(ReplicaHostOptions.CommitRule)] = nameof(SimulationConfig.DataCopiesMin),
@@ -49,8 +48,10 @@ public sealed class DefaultMixTests
         nameof(KeyValueStoreOptions.DefaultConsistency), nameof(KeyValueStoreOptions.MaxWatchers),
 
         // Threads and system calls, which the simulator replaces.
-        nameof(ReplicaHostOptions.DirectLogWrites), nameof(ReplicaHostOptions.LogBusyPolling),
-        nameof(ReplicaHostOptions.AllowSynchronousContinuations),
+        nameof(ReplicaHostOptions.DirectLogWrites), nameof(ReplicaHostOptions.AllowSynchronousContinuations),
+
+        // Accepted for compatibility, without effect.
+        nameof(ReplicaHostOptions.LogBusyPolling), nameof(ReplicaHostOptions.ThriftyDelay),
 
         // Argument checks, made before anything is proposed.
         nameof(KeyValueLimits.BatchBytesMax), nameof(KeyValueLimits.BatchOperationsMax),
@@ -165,7 +166,6 @@ public sealed class DefaultMixTests
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
         >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
         Probe.TwoNodeCluster => config.Nodes == 2,
-        Probe.EntriesHeldBack => config.ThriftyMilliseconds > 0,
         Probe.DeepAckChecked => config.IsDeep,
         _ => true,
     };

@@ -33,8 +33,6 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Regions { get; } = new("regions", SimulationProfiles.Regions);
 
-    public static Profile Thrifty { get; } = new("thrifty", SimulationProfiles.Thrifty);
-
     public static Profile Restless { get; } = new("restless", SimulationProfiles.Restless);
 
     public static Profile History { get; } = new("history", RevisionProfiles.History);
@@ -51,7 +49,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     public static IReadOnlyList<(Profile Profile, int Weight)> Mix { get; } =
     [
         (Swarm, 4), (Standard, 1), (Disks, 3), (Sparse, 3), (Members, 2), (Witnesses, 2), (Leases, 2), (Drift, 1),
-        (Regions, 2), (Thrifty, 1), (Restless, 2), (Mixed, 1),
+        (Regions, 3), (Restless, 2), (Mixed, 1),
         (new("sizes", FeatureProfiles.Sizes), 4),
         (new("logs", FeatureProfiles.Logs), 1),
         (new("machines", FeatureProfiles.Machines), 3),

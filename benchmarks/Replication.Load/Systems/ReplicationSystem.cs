@@ -21,8 +21,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
         $"{(build is null ? "this commit" : "another build")}, options as by default, single calls in unary gRPC over "
             + $"{options.Connections} connection(s), pipelined ones by ReplicationClient"
             + (options.Groups > 1 ? $", {options.Groups} groups" : "")
-            + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "")
-            + (options.ThriftyMilliseconds > 0 ? $", but a ThriftyDelay of {options.ThriftyMilliseconds} ms" : "");
+            + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "");
 
     public IReadOnlyList<StoreCall> Operations => Enum.GetValues<StoreCall>();
 
@@ -42,10 +41,6 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
             [
                 "--log-level", "Information", "--stores", string.Join(',', Stores),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms",
-
-                // Older builds don't know it.
-                .. options.ThriftyMilliseconds > 0
-                    ? (string[])["--thrifty-delay", $"{options.ThriftyMilliseconds}ms"] : [],
             ],
             Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
             Assembly = build is null ? KvNodeProgram.Assembly : Path.Combine(build, "KvNode.dll"),

@@ -109,9 +109,6 @@ internal sealed class ProcessDriver : IClusterDriver
         // Our power loss doesn't empty the disk's own cache, so a direct write may outlive it without a flush: every
         // other node goes through the page cache, where a missing flush shows.
         options.AddRange(Disks is not null && node % 2 == 1 ? ["--direct-log-writes", "false"] : []);
-
-        // Both kinds of leader in each run, and a delay within which the next write mostly comes.
-        options.AddRange(node % 2 == 0 ? ["--thrifty-delay", "20ms"] : []);
         foreach (int peer in Nodes.Where(peer => peer != node))
         {
             string address = Text(_placement.PeerAddressOf(node, peer));

@@ -27,7 +27,7 @@ internal sealed class Region : IAsyncDisposable
             Assembly = options.Program ?? NodeProgram.KeyValue.Assembly,
 
             // Several clusters share the machine.
-            Options = ["--log-busy-polling", "false", "--connect-timeout", "3s", "--stores", stores],
+            Options = ["--connect-timeout", "3s", "--stores", stores],
         };
         _placement = new LoopbackPlacement(options.Nodes);
         Driver = new ProcessDriver(

@@ -112,7 +112,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
         {
             Stores = shared.Stores,
             Logs = shared.Logs,
-            Host = { ClusterId = ClusterId, NodeId = self.NodeId, LogBusyPolling = false },
+            Host = { ClusterId = ClusterId, NodeId = self.NodeId },
             Network = { Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port) },
         };
         settings.Host.LeaseDuration = shared.Host.LeaseDuration;

@@ -30,11 +30,6 @@ internal static partial class RunCommand
         }
 
         BackgroundCollections.Start();
-        if (settings.HugePages)
-        {
-            HugePages.Start();
-        }
-
         using StopSignals signals = new();
         using ILoggerFactory loggers = CreateLoggers(settings.LogLevel);
         ReplicaHost host = await StartAsync(settings, loggers, reload, signals.Requested);

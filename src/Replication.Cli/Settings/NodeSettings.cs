@@ -38,9 +38,6 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets whether the log is written past the page cache; null for only with one store.</summary>
     public bool? DirectLogWrites { get; set; }
 
-    /// <summary>Gets or sets whether the managed heap is moved into huge pages, where the system has them.</summary>
-    public bool HugePages { get; set; } = true;
-
     /// <summary>Gets the certificate files; none is set for plain text.</summary>
     public CertificateFiles Certificates { get; } = new();
 
@@ -65,7 +62,6 @@ internal sealed class NodeSettings
     public ReplicaHostOptions Host { get; } = new()
     {
         AllowSynchronousContinuations = true, LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
-        LogBusyPolling = OperatingSystem.IsLinux() && Environment.ProcessorCount > 1,
     };
 
     /// <summary>Gets the settings of the network.</summary>

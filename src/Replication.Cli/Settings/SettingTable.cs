@@ -70,7 +70,7 @@ internal static class SettingTable
             Duration(t)),
         new("IdleHeartbeatInterval", "DURATION", "heartbeat interval of idle groups; 0 for the normal one (0ms)",
             (s, t) => s.Host.IdleHeartbeatInterval = Duration(t)),
-        new("ThriftyDelay", "DURATION", "maximum replication delay for members that a commit does not need (0ms)",
+        new("ThriftyDelay", "DURATION", "accepted for compatibility; has no effect",
             (s, t) => s.Host.ThriftyDelay = Duration(t)),
         new("ElectionTimeoutMin", "DURATION", "minimum election timeout (300ms)", (s, t) =>
             s.Host.ElectionTimeoutMin = Duration(t)),
@@ -98,10 +98,9 @@ internal static class SettingTable
             (s, t) => s.DirectLogWrites = Flag(t)),
         new("LogFlushesMax", "NUMBER", "maximum concurrent log flushes on a slow disk (4 on Linux, else 1)", (s, t) =>
             s.Host.LogFlushesMax = Count(t)),
-        new("LogBusyPolling", "BOOL", "the log writer busy-polls between small writes (true on Linux, from 2 cores)",
+        new("LogBusyPolling", "BOOL", "accepted for compatibility; has no effect",
             (s, t) => s.Host.LogBusyPolling = Flag(t)),
-        new("HugePages", "BOOL", "move the heap into huge pages, where supported (true)", (s, t) => s.HugePages =
-            Flag(t)),
+        new("HugePages", "BOOL", "accepted for compatibility; has no effect", (_, t) => Flag(t)),
         new("CheckpointLogBytes", "SIZE", "log bytes between checkpoints, shared by all groups (64MiB)", (s, t) =>
             s.Host.CheckpointLogBytes = Size(t)),
         new("LogBytesMax", "SIZE", "log size at which writes are rejected (8GiB)", (s, t) => s.Host.LogBytesMax =

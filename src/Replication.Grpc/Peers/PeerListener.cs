@@ -99,7 +99,6 @@ internal sealed class PeerListener(PeerListenerSettings settings)
             await SendAsync(connection, PeerProtocol.Write(settings.Judge.Hello, stream), cancellationToken)
                 .ConfigureAwait(false);
             settings.Logger.PeerStreamOpened(from.Value, stream);
-            DelayedAcks acks = new(socket);
             bool isOpen = true;
             while (isOpen)
             {
@@ -108,7 +107,6 @@ internal sealed class PeerListener(PeerListenerSettings settings)
                 ReadOnlySequence<byte> buffer = result.Buffer;
                 bool isAsked = HandOver(ref buffer, from);
                 input.AdvanceTo(buffer.Start, buffer.End);
-                acks.AfterRead();
 
                 // On a slow way the question stands behind all that was sent before it: what arrives is answered too.
                 if (isAsked || settings.Time.GetElapsedTime(signedAt) >= SignInterval)

@@ -37,8 +37,7 @@ public sealed class Propose : RaftInput
     /// <summary>Gets or sets the headers of the proposed entries, in order; their terms are ignored.</summary>
     public ReadOnlyMemory<EntryHeader> Entries { get; set; }
 
-    /// <summary>Gets or sets whether somebody waits for more copies of one of them than its commit needs: they go to
-    /// all peers at once, whatever <see cref="RaftConfig.ThriftyDelay"/> is.</summary>
+    /// <summary>Gets or sets a value that has no effect: a leader always sends entries to all peers at once.</summary>
     public bool WantsMoreCopies { get; set; }
 }
 

@@ -57,10 +57,6 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
     /// </summary>
     public bool IsEndUnknown { get; set; }
 
-    /// <summary>Gets whether a thrifty leader sends it each entry at once: mostly because it had the last one when that
-    /// was committed.</summary>
-    public bool IsNeeded { get; set; }
-
     /// <summary>Gets when the peer was last heard in this term.</summary>
     public Instant HeardAt { get; set; }
 
@@ -117,7 +113,6 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
         IsProbeUnanswered = false;
         IsProbeEmpty = false;
         IsEndUnknown = false;
-        IsNeeded = true;
         HeardAt = now;
         MovedAt = now;
         LacksSince = now;

@@ -25,8 +25,7 @@ internal sealed class LeaderRules(RaftState state)
     /// <summary>Gets when the leader has something to do by the clock.</summary>
     public Instant Deadline => Instant.Min(
         Instant.Min(Instant.Min(_heartbeatAt, _quorumCheck.Deadline), Instant.Min(_tellCommitAt, _resignAt)),
-        Instant.Min(Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline),
-            Instant.Min(state.Reads.Deadline, _replicator.Deadline)));
+        Instant.Min(Instant.Min(state.Transfer.Deadline, _diskTrial.Deadline), state.Reads.Deadline));
 
     /// <summary>Gets until when this leader may serve reads without asking; zero without a lease.</summary>
     public Instant LeaseUntil => _reads.LeaseUntil;
@@ -80,7 +79,7 @@ internal sealed class LeaderRules(RaftState state)
 
         state.Outbox.PersistEntries(first, state.Log.LastIndex);
         state.Outbox.Output.Proposal = ProposalResult.Accepted;
-        _replicator.SendProposed(first, proposal.WantsMoreCopies);
+        _replicator.SendToAll();
     }
 
     /// <summary>Changes who belongs to the group.</summary>
@@ -152,11 +151,6 @@ internal sealed class LeaderRules(RaftState state)
     public void OnReadRequested(long readId, NodeId from)
     {
         Wake();
-        if (_replicator.IsHolding && state.Peers.Find(from) is { } reader)
-        {
-            _replicator.SendAwaited(reader);
-        }
-
         _reads.Add(readId, from);
         ServeReads();
     }
@@ -169,7 +163,7 @@ internal sealed class LeaderRules(RaftState state)
         _handOver.Begin(target);
         if (state.Peers.Find(state.Transfer.Target) is { } peer)
         {
-            _replicator.SendAwaited(peer);
+            _replicator.Send(peer);
         }
     }
 
@@ -234,11 +228,6 @@ internal sealed class LeaderRules(RaftState state)
         }
 
         _reads.FailExpired();
-        if (_replicator.Deadline <= state.Now)
-        {
-            _replicator.SendToAll();
-        }
-
         if (_tellCommitAt <= state.Now)
         {
             _tellCommitAt = Instant.Never;
@@ -287,7 +276,6 @@ internal sealed class LeaderRules(RaftState state)
         state.Log.ForgetSizesTo(everywhere);
         if (rose)
         {
-            _replicator.NoteCommit();
             TellCommitSoon();
             ServeReads();
             FollowChange();

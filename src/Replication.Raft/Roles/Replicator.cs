@@ -8,44 +8,14 @@ namespace Replication.Raft.Roles;
 /// <summary>What a leader sends to each follower, and when it tries again (thesis §3.5, §10.2.2 pipelining).</summary>
 internal sealed class Replicator(RaftState state)
 {
-    private readonly Thrift _thrift = new(state);
-
-    /// <summary>Gets whether entries are held back from some followers.</summary>
-    public bool IsHolding => _thrift.IsHolding;
-
-    /// <summary>Gets when <see cref="SendToAll"/> is due for entries that are held back.</summary>
-    public Instant Deadline => _thrift.Deadline;
-
-    /// <summary>Sends what may go to all followers, and holds nothing back.</summary>
+    /// <summary>Sends to every follower what its window allows.</summary>
     public void SendToAll()
     {
-        _thrift.Release();
-        SendToEach();
-    }
-
-    /// <summary>Sends proposed entries, perhaps only to the followers that a commit needs.</summary>
-    /// <param name="first">The first of them.</param>
-    /// <param name="wantsMoreCopies">Whether somebody waits for more than the commit.</param>
-    public void SendProposed(LogIndex first, bool wantsMoreCopies)
-    {
-        if (wantsMoreCopies || !_thrift.TryHold(first))
+        foreach (PeerProgress peer in state.Peers.All)
         {
-            _thrift.Release();
+            Send(peer);
         }
-
-        SendToEach();
     }
-
-    /// <summary>Sends to a follower on which somebody waits, also what is held back.</summary>
-    /// <param name="peer">The follower.</param>
-    public void SendAwaited(PeerProgress peer)
-    {
-        peer.IsNeeded = true;
-        Send(peer);
-    }
-
-    /// <summary>Notes that the commit index has risen.</summary>
-    public void NoteCommit() => _thrift.NoteCommit();
 
     /// <summary>Sends to witnesses what others have by now.</summary>
     public void SendToWitnesses()
@@ -128,14 +98,6 @@ internal sealed class Replicator(RaftState state)
         }
     }
 
-    private void SendToEach()
-    {
-        foreach (PeerProgress peer in state.Peers.All)
-        {
-            Send(peer);
-        }
-    }
-
     // It lacks what is compacted here (thesis §5.1).
     private void BringToBase(PeerProgress peer)
     {
@@ -156,7 +118,7 @@ internal sealed class Replicator(RaftState state)
 
     private LogIndex EndFor(PeerProgress peer) => peer.IsWitness
         ? state.Peers.WitnessLimit(state.Ledger.DurableIndex, state.Log, state.CommitIndex, state.Now)
-        : _thrift.EndFor(peer);
+        : state.Log.LastIndex;
 
     private void SendProbe(PeerProgress peer, LogIndex end)
     {

@@ -101,9 +101,6 @@ internal sealed record SimulationConfig
     /// <summary>Gets the time between two heartbeats of an idle group; 0 as of others.</summary>
     public long IdleHeartbeatMilliseconds { get; init; }
 
-    /// <summary>Gets for how long leaders may hold entries back from who is not needed; 0 for not at all.</summary>
-    public long ThriftyMilliseconds { get; init; }
-
     public long ElectionTimeoutMinMilliseconds { get; init; } = 300;
 
     public long ElectionTimeoutMaxMilliseconds { get; init; } = 600;

@@ -312,19 +312,6 @@ internal static class SimulationProfiles
         _ => Sparse(seed),
     };
 
-    /// <summary>Draws settings as the mixed ones or, in a quarter of the runs, as for regions, with leaders that
-    /// hold entries back for long enough that the next write often comes meanwhile.</summary>
-    public static SimulationConfig Thrifty(ulong seed)
-    {
-        RandomStream random = new(seed, RandomPurpose.Groups, 9);
-        SimulationConfig others = random.Chance(0.25) ? Regions(seed) : Mixed(seed);
-        long delay = random.Between(others.HeartbeatMilliseconds / 4, others.HeartbeatMilliseconds);
-        return others with
-        {
-            ThriftyMilliseconds = delay, WriteTimeoutMilliseconds = others.WriteTimeoutMilliseconds + delay,
-        };
-    }
-
     // As by default. None of the seeds that are kept is among them.
     private static bool HasNoVersionWindow(ulong seed) => seed % 13 == 11;
 

@@ -140,13 +140,6 @@ internal sealed class GroupExecutor
     /// <summary>Gets how many flushes the log's writer has under way at most, on a slow disk.</summary>
     public int FlushesMax { get; init; } = 1;
 
-    /// <summary>Gets the log's writer; null where it has no thread of its own.</summary>
-    public IPollingWriter? Writer { get; init; }
-
-    /// <summary>Gets or sets whether callers whom the last turn answered have called again on its thread. A hint, for
-    /// speed alone.</summary>
-    public bool CallersAreBack { get; set; }
-
     /// <summary>Gets whether another batch of this executor would have to wait for a flush under way.</summary>
     public bool IsFlushing => _batchesUnderWay >= (FlushesOverlap ? FlushesMax : 1);
 
@@ -382,31 +375,15 @@ internal sealed class GroupExecutor
         }
     }
 
-    // The peers' disks work beside this node's and have the longer way, so they come first; unless this one's writer
-    // can begin while the messages are sent: it needs no waking, or no client needs a processor.
+    // Messages go first: the peers' flushes run in parallel with this node's, and start a network hop later.
     private void SendAndHandOver()
     {
-        bool isWriterFirst = Turn.Batch.Wal.PayloadBytes switch
-        {
-            <= GroupSettings.SmallBatchBytesMax => Writer is { IsPolling: true } && !Turn.Batch.Wal.IsEmpty,
-            >= GroupSettings.LargeBatchBytesMin => CallersAreBack,
-            _ => false,
-        };
-        if (isWriterFirst && _cleaner.IsIdle)
-        {
-            // A thrifty leader's commit waits for its first follower, with no second one to be quicker.
-            HandOverBatch(mayOffer: !_stepping.Exists(static group => group.IsThrifty));
-            Turn.Messages.Leave(Writer);
-        }
-        else
-        {
-            Turn.Messages.Leave();
-            _cleaner.Run();
-            HandOverBatch(mayOffer: true);
-        }
+        Turn.Messages.Leave();
+        _cleaner.Run();
+        HandOverBatch();
     }
 
-    private void HandOverBatch(bool mayOffer)
+    private void HandOverBatch()
     {
         if (Turn.Batch.Wal.IsEmpty)
         {
@@ -423,12 +400,6 @@ internal sealed class GroupExecutor
         Turn.Batch.HandedOverAt = Turn.Now;
         Turn.Disk.Flushes.Started(Turn.Now);
         Turn.Batch.MayOverlap = FlushesOverlap;
-
-        // Behind much that was sent, and with nothing left to do, this thread would only give way to others than the
-        // writer, and keep the peers' answers waiting for it.
-        Turn.Batch.GoesFirst = CallersAreBack
-            || (mayOffer && (Turn.Batch.Wal.PayloadBytes < GroupSettings.LargeBatchBytesMin
-                || _stepping.Exists(static group => group.HasMoreToApply)));
         _log.Post(Turn.Batch);
         Turn.Batch = _batches.Count > 0 ? _batches.Pop() : new PersistBatch(_durable);
     }

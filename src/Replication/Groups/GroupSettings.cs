@@ -22,14 +22,6 @@ internal sealed class GroupSettings
     /// these.</summary>
     public const int JoinMax = 150;
 
-    /// <summary>The log's writer polls only behind a batch of at most so many bytes of entries, and then gets only such
-    /// a one before the peers: more keeps the processors awake by itself, and needs them.</summary>
-    public const int SmallBatchBytesMax = 2 << 10;
-
-    /// <summary>From so many bytes of entries on, a batch <see cref="PersistBatch.GoesFirst"/> only if its turn has
-    /// entries to apply, or if <see cref="GroupExecutor.CallersAreBack"/>: then also before the peers.</summary>
-    public const int LargeBatchBytesMin = 32 << 10;
-
     /// <summary>A caller's entry of so many bytes is answered before the next is applied: its client can go on
     /// meanwhile. Such a proposal is also worth a step of its own, on its caller's thread.</summary>
     public const int AnswerFirstBytesMin = 8 << 10;

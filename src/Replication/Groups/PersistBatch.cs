@@ -28,9 +28,6 @@ internal sealed class PersistBatch : ExecutorItem
     /// <summary>Gets or sets whether the disk is so slow that its flush should not keep the next one waiting.</summary>
     public bool MayOverlap { get; set; }
 
-    /// <summary>Gets or sets whether the thread that hands it over offers its processor to the log's writer.</summary>
-    public bool GoesFirst { get; set; }
-
     /// <summary>Notes what a step wants persisted; its entries are the last operations of the batch.</summary>
     /// <param name="group">The group.</param>
     /// <param name="sequence">The step's persist sequence.</param>

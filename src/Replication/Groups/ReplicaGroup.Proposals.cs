@@ -262,7 +262,6 @@ internal sealed partial class ReplicaGroup
         }
 
         _propose.Entries = HeadersOfAdmitted();
-        _propose.WantsMoreCopies = IsThrifty && _admitted.Exists(static each => each.Acknowledgement is not null);
         Step(_propose);
         if (_proposalResult != ProposalResult.Accepted)
         {

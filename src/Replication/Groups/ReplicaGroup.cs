@@ -127,9 +127,6 @@ internal sealed partial class ReplicaGroup : IDisposable
     /// <summary>Gets the time between two heartbeats while the group is awake.</summary>
     public TimeSpan HeartbeatInterval => _core.Config.HeartbeatInterval;
 
-    /// <summary>Gets whether it may hold entries back from some members when it leads.</summary>
-    public bool IsThrifty => _core.Config.ThriftyDelay > TimeSpan.Zero;
-
     /// <summary>Gets what the leader knows of its peers, empty elsewhere; for the owner alone.</summary>
     public IReadOnlyList<PeerStatus> Peers => _core.Peers;
 

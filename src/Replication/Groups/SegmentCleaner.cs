@@ -30,9 +30,6 @@ internal sealed class SegmentCleaner(WriteAheadLog log, IReadOnlyList<ReplicaGro
     private int _group;
     private LogIndex _from;
 
-    /// <summary>Gets whether nothing is being cleaned, so that <see cref="Run"/> reads no disk.</summary>
-    public bool IsIdle => _below == 0;
-
     /// <summary>Tells the log what the groups need of it, and begins to clean if it has become too long.</summary>
     /// <param name="copyBytesMax">On a full disk, the space that copies may take; otherwise null.</param>
     public void Look(long? copyBytesMax)

@@ -30,20 +30,12 @@ internal sealed class TurnMessages(ITransport transport)
     }
 
     /// <summary>Hands everything to the transport.</summary>
-    /// <param name="waiting">Is offered the processor between the first receiver and the second; null for
-    /// nobody.</param>
-    public void Leave(IPollingWriter? waiting = null)
+    public void Leave()
     {
-        int receivers = 0;
         foreach (Bundle bundle in _bundles)
         {
             if (bundle.Messages.Count > 0)
             {
-                if (++receivers == 2)
-                {
-                    waiting?.OfferProcessor();
-                }
-
                 transport.Send(bundle.Receiver, CollectionsMarshal.AsSpan(bundle.Messages));
                 bundle.Messages.Clear();
             }

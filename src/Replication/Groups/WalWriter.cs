@@ -28,10 +28,8 @@ internal sealed class WalWriter(WriteAheadLog log, IInbox home, IReadOnlyList<II
 
     /// <summary>Appends the batches that were in the inbox, and completes the flushes that are over.</summary>
     /// <param name="items">Batches, in order, and syncs that have come back.</param>
-    /// <returns>The bytes of the batches' payloads.</returns>
-    public long Append(InboxItem? items)
+    public void Append(InboxItem? items)
     {
-        long bytes = 0;
         while (items is not null)
         {
             InboxItem? next = items.Next;
@@ -39,7 +37,6 @@ internal sealed class WalWriter(WriteAheadLog log, IInbox home, IReadOnlyList<II
             if (items is PersistBatch batch)
             {
                 _mayOverlap = batch.MayOverlap;
-                bytes += batch.Wal.PayloadBytes;
                 log.Append(batch.Wal);
             }
             else
@@ -49,8 +46,6 @@ internal sealed class WalWriter(WriteAheadLog log, IInbox home, IReadOnlyList<II
 
             items = next;
         }
-
-        return bytes;
     }
 
     /// <summary>Makes durable what was appended, or begins to; does nothing if nothing was, or if flushes under way

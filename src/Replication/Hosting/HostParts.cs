@@ -71,7 +71,6 @@ internal sealed class HostParts
         Seed = Mix(Mix(Mix(seed, (ulong)group.Id.Value), (ulong)NodeId.Value), (ulong)bootId),
         HeartbeatInterval = Options.HeartbeatInterval,
         IdleHeartbeatInterval = Options.IdleHeartbeatInterval,
-        ThriftyDelay = Options.ThriftyDelay,
         ElectionTimeoutMin = Options.ElectionTimeoutMin,
         ElectionTimeoutMax = Options.ElectionTimeoutMax,
         LeaseDuration = Options.LeaseDuration,

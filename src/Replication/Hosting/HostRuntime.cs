@@ -80,7 +80,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
             parts.RefuseUnknownGroups(_log.Recovered);
             parts.Directory.Begin(new Boot(_log.Report.BootCount, _bootId));
-            _logLoop = new WalLoop(_log, parts.LogOptions, _clock, parts.Options.LogBusyPolling, Failed);
+            _logLoop = new WalLoop(_log, parts.LogOptions, _clock, Failed);
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
@@ -395,8 +395,8 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
                 Metrics = _parts.Metrics,
                 Logger = _logger,
             };
-            GroupExecutor executor = new(turn, _logLoop.Batches, _log, _parts.Files, _parts.Options.DiskReserveBytes,
-                inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax, Writer = _logLoop };
+            GroupExecutor executor = new(turn, _logLoop.Inbox, _log, _parts.Files, _parts.Options.DiskReserveBytes,
+                inbox.Quiet) { FlushesMax = _parts.Options.LogFlushesMax };
             loops[i] = new ExecutorLoop(i, executor, inbox, _clock, _logLoop,
                 _parts.Options.AllowSynchronousContinuations, Failed) { CallersStep = true };
         }

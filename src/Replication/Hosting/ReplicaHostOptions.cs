@@ -50,13 +50,7 @@ public sealed class ReplicaHostOptions
     /// one is noticed by its idle groups when the transport notices it.</remarks>
     public TimeSpan IdleHeartbeatInterval { get; set; }
 
-    /// <summary>Gets or sets for how long a leader may hold entries back from the members that its last commit did
-    /// without: where writes follow each other closely, these get several in one message and flush them once.</summary>
-    /// <value>The default value is zero: each entry goes to all at once. Up to <see cref="HeartbeatInterval"/>; 4 ms
-    /// are sensible.</value>
-    /// <remarks>What is committed is on a majority as before. The other copies come later by up to this time, unless a
-    /// write asks for them; so does a commit for which a member that was needed turns slow. Moraru et al., SOSP 2013,
-    /// call sending to a quorum alone thrifty.</remarks>
+    /// <summary>Gets or sets a value that has no effect. It is accepted for compatibility with release 0.1.</summary>
     public TimeSpan ThriftyDelay { get; set; }
 
     /// <summary>Gets or sets the shortest time a follower waits for its leader before it stands for election.</summary>
@@ -153,12 +147,7 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 1. From 1 to 8.</value>
     public int LogFlushesMax { get; set; } = 1;
 
-    /// <summary>Gets or sets whether the write-ahead log's writer stays awake for up to 0.8 ms after a flush of at most
-    /// 2 KiB of new entries that came as soon after the one before: a few callers who write one after the other are
-    /// answered sooner.</summary>
-    /// <remarks>While such writes come it takes up to one processor, which it offers to other threads all the time,
-    /// and it pauses where they keep it for long. That time counts against a container's CPU limit.</remarks>
-    /// <value>The default value is false.</value>
+    /// <summary>Gets or sets a value that has no effect. It is accepted for compatibility with release 0.1.</summary>
     public bool LogBusyPolling { get; set; }
 
     /// <summary>Gets or sets after how many bytes of applied log a host's only group makes a checkpoint. Of several

@@ -81,7 +81,6 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
 
         Within(nameof(options.IdleHeartbeatInterval), options.IdleHeartbeatInterval, TimeSpan.Zero,
             TimeSpan.FromHours(1), failures);
-        Within(nameof(options.ThriftyDelay), options.ThriftyDelay, TimeSpan.Zero, options.HeartbeatInterval, failures);
         if (options.LeaseDuration < TimeSpan.Zero || options.LeaseDuration >= options.ElectionTimeoutMin)
         {
             failures.Add($"LeaseDuration is {options.LeaseDuration}; it must be from zero (no leases) to less than "

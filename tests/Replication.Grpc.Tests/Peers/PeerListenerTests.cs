@@ -113,48 +113,6 @@ public class PeerListenerTests
         Assert.Equal(7, Option(socket, SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount));
     }
 
-    [Fact]
-    public async Task Acknowledgements_are_delayed_again_and_again_and_a_closed_socket_is_no_failure()
-    {
-        using Socket socket = new(SocketType.Stream, ProtocolType.Tcp);
-
-        // A write ends when the listener has read it.
-        Pipe arriving = new(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
-        await using DefaultConnectionContext connection = new("1")
-        {
-            Transport = new Ends(arriving.Reader, PipeWriter.Create(Stream.Null)),
-        };
-        connection.Features.Set<IConnectionSocketFeature>(new Held(socket));
-        await using TestNode node = new(1, _members);
-        Task serving = ListenerOf(node).RunAsync(connection, _ => throw new InvalidOperationException(), default);
-        byte[] hello = PeerProtocol.Frame(PeerProtocol.Write(new MemoryJudge(2).Hello, PeerStream.Bulk));
-        await SendAsync([.. PeerProtocol.Preface, .. hello]);
-
-        for (int round = 0; round < 2 && OperatingSystem.IsLinux(); round++)
-        {
-            byte[] isQuick = BitConverter.GetBytes(1);
-            socket.SetRawSocketOption(6, 12, isQuick);
-            await SendManyAsync();
-            socket.GetRawSocketOption(6, 12, isQuick);
-            Assert.Equal(0, BitConverter.ToInt32(isQuick));
-        }
-
-        socket.Close();
-        await SendManyAsync();
-        await arriving.Writer.CompleteAsync();
-        await serving;
-
-        Task SendAsync(byte[] bytes) => arriving.Writer.WriteAsync(bytes).AsTask().WaitAsync(TimeSpan.FromSeconds(30));
-
-        async Task SendManyAsync()
-        {
-            for (int i = 0; i <= DelayedAcks.Reads; i++)
-            {
-                await SendAsync(PeerProtocol.Frame([]));
-            }
-        }
-    }
-
     [Theory]
     [InlineData(0)]
     [InlineData(14)]

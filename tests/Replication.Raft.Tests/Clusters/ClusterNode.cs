@@ -164,7 +164,6 @@ internal sealed class ClusterNode(RaftConfig config)
         ElectionTimeoutMin = config.ElectionTimeoutMin,
         ElectionTimeoutMax = config.ElectionTimeoutMax,
         IdleHeartbeatInterval = config.IdleHeartbeatInterval,
-        ThriftyDelay = config.ThriftyDelay,
         LeaseDuration = config.LeaseDuration,
         ClockDriftMax = config.ClockDriftMax,
         CommitRule = config.CommitRule,

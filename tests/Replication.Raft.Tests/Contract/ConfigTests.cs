@@ -18,8 +18,6 @@ public class ConfigTests
         { "ElectionTimeoutMin", Timing(50, 99, 600) },
         { "ElectionTimeoutMax", Timing(50, 300, 300) },
         { "ElectionTimeoutMax", Timing(50, 300, 90_000_000) },
-        { "ThriftyDelay", Timing(50, 300, 600, thrifty: -1) },
-        { "ThriftyDelay", Timing(50, 300, 600, thrifty: 51) },
         { "AppendEntriesMax", Limits(entries: 0) },
         { "AppendBytesMax", Limits(bytes: 0) },
         { "InflightEntriesMax", Limits(windowEntries: 0) },
@@ -101,7 +99,7 @@ public class ConfigTests
     private static RaftConfig Config(NodeId self, RaftMember[] voters) =>
         new() { NodeId = self, Founders = new Membership(voters), Seed = 1 };
 
-    private static RaftConfig Timing(int heartbeat, int min, int max, int thrifty = 0) => new()
+    private static RaftConfig Timing(int heartbeat, int min, int max) => new()
     {
         NodeId = One,
         Founders = new Membership([new(One)]),
@@ -109,7 +107,6 @@ public class ConfigTests
         HeartbeatInterval = TimeSpan.FromMilliseconds(heartbeat),
         ElectionTimeoutMin = TimeSpan.FromMilliseconds(min),
         ElectionTimeoutMax = TimeSpan.FromMilliseconds(max),
-        ThriftyDelay = TimeSpan.FromMilliseconds(thrifty),
     };
 
     private static RaftConfig Limits(

@@ -73,23 +73,6 @@ public sealed class AcknowledgementTests
             (nowhere.Result!.Value.Outcome, nowhere.Result!.Value.Reason));
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_thrifty_leader_holds_only_writes_without_a_rule_back(bool hasRule)
-    {
-        SteppedCluster cluster = new(thriftyMilliseconds: 50);
-        SteppedNode leader = cluster.ElectLeader();
-        cluster.RunFor(0.2);
-        cluster.Commit(leader, "to all");
-
-        Propose(leader, hasRule ? new CopyRule(dataCopiesMin: 3) : null);
-        cluster.RunFor(0.02);
-
-        LogId last = leader.Status.Raft.LastLogId;
-        Assert.Equal(hasRule ? 3 : 2, cluster.Nodes.Count(node => node.Status.Raft.LastLogId == last));
-    }
-
     private static TestProposal Propose(SteppedNode node, CopyRule? rule)
     {
         TestProposal proposal = new()

@@ -45,39 +45,9 @@ public sealed class ExecutorLoopTests
         Assert.Equal(3, _leader.Machine.Published.Count);
     }
 
-    [Theory]
-    [InlineData(2, true, true)]
-    [InlineData(2, false, false)]
-    [InlineData(1, true, false)]
-    [InlineData(0, true, false)]
-    public void Callers_are_back_only_if_several_were_told_in_the_last_turn_and_called_again(
-        int calls, bool callAgain, bool areBack)
-    {
-        _leader.Executor.CallersAreBack = !areBack;
-
-        Step(calls: calls, whenTold: callAgain ? inbox => CallHold.Start(inbox, StepBy.Owner) : null);
-
-        Assert.Equal(areBack, _leader.Executor.CallersAreBack);
-    }
-
-    [Theory]
-    [InlineData(2, true)]
-    [InlineData(2, false)]
-    [InlineData(1, true)]
-    public void Callers_who_were_back_are_not_after_a_turn_whose_callers_did_not_call_again(
-        int calls, bool allowsContinuations)
-    {
-        Step(calls: 2, whenTold: inbox => CallHold.Start(inbox, StepBy.Owner));
-
-        Step(allowsContinuations, callersStep: false, calls: calls);
-
-        Assert.False(_leader.Executor.CallersAreBack);
-    }
-
-    /// <summary>Runs a step of the leader in place, in whose first turn calls end.</summary>
+    /// <summary>Runs a step of the leader in place, in whose first turn a call ends.</summary>
     /// <returns>How many commands were applied when a caller was told; null if none was told yet.</returns>
-    private int? Step(bool allowsContinuations = true, bool callersStep = true, Action<LoopInbox>? inTurn = null,
-        int calls = 1, Action<LoopInbox>? whenTold = null)
+    private int? Step(bool allowsContinuations = true, bool callersStep = true, Action<LoopInbox>? inTurn = null)
     {
         TurnTime time = new();
         MonotonicClock clock = new(time);
@@ -86,21 +56,13 @@ public sealed class ExecutorLoopTests
         time.TurnBegins = () => inTurn?.Invoke(inbox);
         using WriteAheadLog log =
             WriteAheadLog.Open(new SegmentRecordLogFactory(), new InMemoryFileSystem(), _cluster.LogOptions);
-        WalLoop writer = new(log, _cluster.LogOptions, clock, polls: false, Fail);
+        WalLoop writer = new(log, _cluster.LogOptions, clock, Fail);
         ExecutorLoop loop = new(0, _leader.Executor, inbox, clock, writer, allowsContinuations, Fail)
         {
             CallersStep = callersStep,
         };
         int? applied = null;
-        for (int i = 0; i < calls; i++)
-        {
-            loop.Completions.Add(new EndedCall(() =>
-            {
-                applied = _leader.Machine.Published.Count;
-                whenTold?.Invoke(inbox);
-            }));
-        }
-
+        loop.Completions.Add(new EndedCall(() => applied = _leader.Machine.Published.Count));
         inbox.StepInPlace!();
         return applied;
     }

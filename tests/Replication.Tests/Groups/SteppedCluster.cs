@@ -22,10 +22,9 @@ internal sealed class SteppedCluster
     public SteppedCluster(
         ulong seed = 1, int nodes = 3, Func<int, GroupSettings>? settings = null, Func<NodeId, InMemoryFileSystem,
             IFileSystem>? disks = null, int joiners = 0, Func<int, RaftMember>? founders = null,
-        int thriftyMilliseconds = 0, int appendBytesMax = 64 * 1024)
+        int appendBytesMax = 64 * 1024)
     {
         AppendBytesMax = appendBytesMax;
-        ThriftyDelay = TimeSpan.FromMilliseconds(thriftyMilliseconds);
         Seed = seed;
         Settings = settings ?? (boot => new GroupSettings { BootId = boot });
         WrapDisk = disks ?? ((_, disk) => disk);
@@ -48,8 +47,6 @@ internal sealed class SteppedCluster
     public HashSet<int> Witnesses { get; } = [];
 
     public int AppendBytesMax { get; }
-
-    public TimeSpan ThriftyDelay { get; }
 
     public RecordLogOptions LogOptions { get; } = new()
     {

@@ -74,8 +74,6 @@ internal sealed class SteppedNode : ITransport
     /// <summary>Gets a batch that was handed to the log's writer, which has not looked yet.</summary>
     public PersistBatch? HandedOver => (PersistBatch?)_logInbox.First;
 
-    public SteppedWriter Writer { get; } = new();
-
     public long WrittenBytes => _log.RetainedBytes;
 
     /// <summary>Gets when something is to be done here; the past if at once.</summary>
@@ -164,10 +162,7 @@ internal sealed class SteppedNode : ITransport
             Metrics = _metrics,
             Logger = Logger,
         };
-        Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes)
-        {
-            Writer = Writer,
-        };
+        Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
         GroupOrigin origin = Origin();
         origin.FinishInstallation(_log);
         Group = new ReplicaGroup(origin, _cluster.Settings(_boots), turn, _log.Read);
@@ -221,7 +216,6 @@ internal sealed class SteppedNode : ITransport
             Founders = _cluster.Founders.IsVoter(Id) ? _cluster.Founders : Membership.None,
             Seed = _cluster.Seed + ((ulong)Id.Value * 1000) + (ulong)_boots,
             AppendBytesMax = _cluster.AppendBytesMax,
-            ThriftyDelay = _cluster.ThriftyDelay,
         },
     };
 }

@@ -20,7 +20,6 @@ public sealed class OptionsTests
             "00:00:00.0040000" },
         { options => options.ElectionTimeoutMin = TimeSpan.FromMilliseconds(99), "ElectionTimeoutMin",
             "00:00:00.0990000" },
-        { options => options.ThriftyDelay = TimeSpan.FromMilliseconds(51), "ThriftyDelay", "00:00:00.051" },
         { options => options.ElectionTimeoutMax = options.ElectionTimeoutMin, "ElectionTimeoutMax",
             "00:00:00.3000000" },
         { options => options.WriteTimeout = TimeSpan.FromMilliseconds(99), "WriteTimeout", "00:00:00.0990000" },

@@ -3,12 +3,11 @@ using Replication.Raft;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Nodes;
-using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Testing.Simulation.Invariants;
 
-/// <summary>Checks what each leader knows of its peers, that it gives a hand-over up in time, that it is silent no
-/// longer than it has said, and holds entries back no longer than it may.</summary>
+/// <summary>Checks what each leader knows of its peers, that it gives a hand-over up in time, and that it is silent no
+/// longer than it has said.</summary>
 internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluster)
 {
     private readonly LeaderView[] _nodes =
@@ -46,38 +45,6 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
         CheckTransfer(node, view, status.TransferTarget);
         CheckSilence(node, view, peers.Count);
         CheckSnapshots(node.Number, group, peers);
-        for (int i = 0; i < peers.Count; i++)
-        {
-            CheckHeldBack(node, view, group, peers[i]);
-        }
-    }
-
-    // A process may stand still: what counts is that it wants a turn in time, and holds nothing back beyond that turn.
-    private void CheckHeldBack(SimulatedNode node, LeaderView view, ReplicaGroup group, PeerStatus peer)
-    {
-        ref (LogIndex First, Instant Since) held = ref view.Held[peer.Peer.Value];
-        if (peer.Mode != ProgressMode.Replicate || peer.NextIndex != peer.MatchIndex.Next()
-            || peer.NextIndex > group.Raft.LastLogId.Index
-            || group.Raft.Membership.Find(peer.Peer) is not { HoldsData: true })
-        {
-            held = default;
-            return;
-        }
-
-        Instant now = node.Clock.Now(cluster.Now);
-        if (held.First != peer.NextIndex)
-        {
-            held = (peer.NextIndex, now);
-            cluster.Probes.Reached(Probe.EntriesHeldBack);
-        }
-
-        Instant due = held.Since + TimeSpan.FromMilliseconds(cluster.Config.ThriftyMilliseconds);
-        if (now >= due || group.Deadline > due)
-        {
-            oracle.Violate("entries-held-back", $"node {node.Number} leads term {view.Term} and has held entry "
-                + $"{held.First} back from node {peer.Peer} since {held.Since}; at {now} it wants a turn at "
-                + $"{group.Deadline}");
-        }
     }
 
     // The core sends nothing to a member that waits for a snapshot: if none is brought, it waits until the next term.
@@ -174,8 +141,6 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
 
         public long[] Matches { get; } = new long[nodes + 1];
 
-        public (LogIndex First, Instant Since)[] Held { get; } = new (LogIndex, Instant)[nodes + 1];
-
         public NodeId Target { get; set; }
 
         public Instant TargetSince { get; set; }
@@ -192,7 +157,6 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
         {
             Term = term;
             Array.Clear(Matches);
-            Array.Clear(Held);
             Target = NodeId.None;
             PriorityAllowedAt = default;
             RoundDueAt = Instant.Never;

@@ -103,7 +103,6 @@ internal sealed class GroupReplica
         Seed = config.Seed + ((ulong)node.Number * 1_000_003) + ((ulong)boots * 7_919) + ((ulong)group * 15_485_863),
         HeartbeatInterval = TimeSpan.FromMilliseconds(config.HeartbeatMilliseconds),
         IdleHeartbeatInterval = TimeSpan.FromMilliseconds(config.IdleHeartbeatMilliseconds),
-        ThriftyDelay = TimeSpan.FromMilliseconds(config.ThriftyMilliseconds),
         ElectionTimeoutMin = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),
         ElectionTimeoutMax = TimeSpan.FromMilliseconds(config.ElectionTimeoutMaxMilliseconds),
         LeaseDuration = TimeSpan.FromMilliseconds(config.LeaseMilliseconds),

@@ -153,9 +153,6 @@ internal enum Probe
     /// <summary>Members were refused of whose votes witnesses would have been a majority.</summary>
     WitnessMajorityRefused,
 
-    /// <summary>A leader held entries back from a member that had acknowledged all that it was sent.</summary>
-    EntriesHeldBack,
-
     /// <summary>A read returned a value of no bytes.</summary>
     EmptyValueRead,
 

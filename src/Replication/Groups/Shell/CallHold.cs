@@ -23,9 +23,6 @@ internal static class CallHold
     [ThreadStatic]
     private static List<(LoopInbox Inbox, StepBy By)>? _held;
 
-    /// <summary>Gets whether this thread holds anything.</summary>
-    public static bool HoldsAny => _held is { Count: > 0 };
-
     /// <summary>Holds what this thread adds until the matching <see cref="End"/>.</summary>
     public static void Begin() => _depth++;
 

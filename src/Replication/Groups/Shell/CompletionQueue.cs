@@ -63,14 +63,13 @@ internal sealed class CompletionQueue
     /// <param name="runsAtOnce">Whether callers have promised not to block: their continuations run within this call,
     /// those of many that take long or read on pool threads.</param>
     /// <param name="isAwaited">Whether this thread has something else to do: many continuations go to the pool.</param>
-    /// <returns>Whether several went on within this call, and any of them has called again.</returns>
-    public bool Send(bool runsAtOnce = false, bool isAwaited = false)
+    public void Send(bool runsAtOnce = false, bool isAwaited = false)
     {
         // A lone call saves the hop of the batch: its continuation runs here, or is queued to the pool from here.
         if (TakeLone() is { } lone)
         {
             lone.Publish(runsAtOnce);
-            return false;
+            return;
         }
 
         Batch batch = _batch;
@@ -78,7 +77,7 @@ internal sealed class CompletionQueue
         _reads = 0;
         if (batch.Calls.Count == 0)
         {
-            return false;
+            return;
         }
 
         batch.RunsAtOnce = runsAtOnce;
@@ -86,11 +85,12 @@ internal sealed class CompletionQueue
         _batch = Interlocked.Exchange(ref _spare, null) ?? new Batch(this);
         if (runsAtOnce && !isAwaited && !hasManyReads && !Volatile.Read(ref _takeLong))
         {
-            return batch.Begin();
+            batch.Begin();
         }
-
-        batch.Queue();
-        return false;
+        else
+        {
+            batch.Queue();
+        }
     }
 
     private sealed class Batch(CompletionQueue owner) : IThreadPoolWorkItem
@@ -121,8 +121,7 @@ internal sealed class CompletionQueue
         public bool RunsAtOnce { get; set; }
 
         /// <summary>Publishes on this thread; on pool threads what is too much for that.</summary>
-        /// <returns>Whether a caller has called again here.</returns>
-        public bool Begin()
+        public void Begin()
         {
             _threads = 1;
 
@@ -131,7 +130,6 @@ internal sealed class CompletionQueue
             try
             {
                 PublishWhileShort();
-                return CallHold.HoldsAny;
             }
             finally
             {

@@ -93,11 +93,10 @@ internal sealed class ExecutorLoop
         {
             _lone = call;
             Inbox.AfterStep = _publishLone;
-            _executor.CallersAreBack = false;
         }
         else
         {
-            _executor.CallersAreBack = Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
+            Completions.Send(_allowsContinuations, isAwaited: _log.IsAwaited);
         }
     }
 

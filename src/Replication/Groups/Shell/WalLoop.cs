@@ -7,7 +7,7 @@ namespace Replication.Groups.Shell;
 
 /// <summary>The write-ahead log's writer on a thread of its own, and the threads that wait for flushes that
 /// overlap: no others wait for the log's flushes.</summary>
-internal sealed class WalLoop : IPollingWriter
+internal sealed class WalLoop
 {
     private readonly WalWriter _writer;
     private readonly WriteAheadLog _log;
@@ -15,13 +15,10 @@ internal sealed class WalLoop : IPollingWriter
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
     private readonly StepLoop[] _syncers;
-    private readonly ProcessorOffer _offer;
-    private readonly BusyPoll? _poll;
     private Instant _hintAt = Instant.Never;
     private LoopInbox[] _executors = [];
 
-    public WalLoop(
-        WriteAheadLog log, RecordLogOptions options, MonotonicClock clock, bool polls, Action<Exception> failed)
+    public WalLoop(WriteAheadLog log, RecordLogOptions options, MonotonicClock clock, Action<Exception> failed)
     {
         _log = log;
         _hintInterval = options.HintInterval;
@@ -31,24 +28,12 @@ internal sealed class WalLoop : IPollingWriter
         _syncers = [.. syncers.Select(inbox => new StepLoop("replication log sync", inbox, Sync, failed))];
         _writer = new WalWriter(log, Inbox, syncers);
         _loop = new StepLoop("replication log writer", Inbox, Step, failed);
-        _offer = new ProcessorOffer(clock, static () => Thread.Yield());
-        Batches = new BatchInbox(_loop, Inbox, _offer);
-        _poll = polls ? new BusyPoll(clock, () => !Inbox.IsEmpty, static () => Thread.Yield()) : null;
     }
 
     public LoopInbox Inbox { get; }
 
-    /// <summary>Gets where executors hand over their batches.</summary>
-    public IInbox Batches { get; }
-
     /// <summary>Gets whether the calling thread has a batch to write: what can be done elsewhere should be.</summary>
     public bool IsAwaited => !Inbox.IsEmpty && _loop.IsOwnThread;
-
-    /// <inheritdoc/>
-    public bool IsPolling => _poll is { IsLooking: true };
-
-    /// <inheritdoc/>
-    public void OfferProcessor() => _offer.Make();
 
     /// <summary>Starts the thread.</summary>
     /// <param name="executors">The inboxes of the executors whose batches come here.</param>
@@ -78,9 +63,8 @@ internal sealed class WalLoop : IPollingWriter
     {
         if (items is not null)
         {
-            _poll?.Begin();
             int underWay = _writer.FlushesUnderWay;
-            long bytes = _writer.Append(items);
+            _writer.Append(items);
             if (underWay > 0 && _log.NeedsFlush)
             {
                 // What has just been completed doesn't wait for the disk again.
@@ -90,10 +74,6 @@ internal sealed class WalLoop : IPollingWriter
             _writer.Flush();
             _hintAt = _writer.FlushesUnderWay == 0 ? _clock.Now + _hintInterval : Instant.Never;
             RunExecutors(mayRun: true);
-            if (underWay == 0 && _writer.FlushesUnderWay == 0)
-            {
-                _poll?.End(bytes);
-            }
         }
         else if (_clock.Now >= _hintAt)
         {
@@ -123,22 +103,6 @@ internal sealed class WalLoop : IPollingWriter
             else
             {
                 executor.Notify();
-            }
-        }
-    }
-
-    // What an executor does after it has handed a batch over can wait; the disk, and the clients behind it, should not.
-    // The writer just woken may be waiting for the executor's processor, even while another one is idle.
-    private sealed class BatchInbox(StepLoop loop, LoopInbox inbox, ProcessorOffer offer) : IInbox
-    {
-        public void Post(InboxItem item)
-        {
-            // Asked before it is the writer's.
-            bool goesFirst = item is PersistBatch { GoesFirst: true };
-            inbox.Post(item);
-            if (goesFirst && !loop.IsOwnThread)
-            {
-                offer.Make();
             }
         }
     }

@@ -67,7 +67,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     /// <summary>Creates an engine in the state that was restored.</summary>
     public CopyOnWriteEngine(
         IFileSystem files, KeyValueEngineOptions options, RecordLogOptions logOptions, CheckpointFiles checkpoints,
-        Checkpoint checkpoint, IRecordLog log, ValueLogRestore restored, Action? yield)
+        Checkpoint checkpoint, IRecordLog log, ValueLogRestore restored)
     {
         _files = files;
         _options = options;
@@ -78,7 +78,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         _cacheShare = options.SharedCache?.Join();
         _readBack = new ReadBackValues(options.ValueCacheBytesMax, _cacheShare);
         _values = new ValueReader(log, logOptions.Directory, _readBack);
-        _writer = new ValueLogWriter(log, _values, yield);
+        _writer = new ValueLogWriter(log, _values);
         TakeUp(checkpoint, restored, space);
         _published = NewState();
     }

@@ -10,9 +10,8 @@ namespace Replication.Storage.Engine;
 /// and 64 MiB segments.</param>
 /// <param name="beside">Does an act on another thread and gives what waits for its end; null where there is
 /// none.</param>
-/// <param name="yield">Lets other threads run again and again during a checkpoint; null where there are none.</param>
 internal sealed class CopyOnWriteEngineFactory(
-    Func<string, RecordLogOptions>? sizes = null, Func<Action, Action>? beside = null, Action? yield = null)
+    Func<string, RecordLogOptions>? sizes = null, Func<Action, Action>? beside = null)
     : IKeyValueEngineFactory
 {
     private const int PagesInMemoryBits = 1;
@@ -35,7 +34,7 @@ internal sealed class CopyOnWriteEngineFactory(
         {
             restore.Finish(log.BeginAddress, log.TailAddress, report);
             checkpoint = checkpoint with { Voids = VoidsOf(checkpoint, log, restore.HasRecordsBeyond) };
-            return new CopyOnWriteEngine(files, options, logOptions, checkpoints, checkpoint, log, restore, yield);
+            return new CopyOnWriteEngine(files, options, logOptions, checkpoints, checkpoint, log, restore);
         }
         catch
         {

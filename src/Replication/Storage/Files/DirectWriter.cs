@@ -13,11 +13,10 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
     /// <summary>Where a write may begin and end: smaller parts would have the disk read before it writes.</summary>
     public const int PageBytes = 4096;
 
-    private const int HugePageBytes = 2 << 20;
+    private const int StagingBytes = 2 << 20;
 
     // The numbers of Linux on x64.
     private const int WriteOnlyDirect = 0x1 | 0x4000;
-    private const int AdviseHugePage = 14;
     private const int Statx = 332;
     private const int EmptyPath = 0x1000;
     private const uint DirectAlignments = 0x2000;
@@ -74,23 +73,19 @@ internal sealed partial class DirectWriter(SafeFileHandle handle) : IDisposable
         Sse.StoreFence();
     }
 
-    // In one huge page, if the system has one: the disk gets one piece of memory instead of one for every 4 KiB.
+    // Direct I/O needs page-aligned memory.
     private static Memory<byte> NewStaging()
     {
-        byte[] memory = GC.AllocateUninitializedArray<byte>(2 * HugePageBytes, pinned: true);
+        byte[] memory = GC.AllocateUninitializedArray<byte>(StagingBytes + PageBytes, pinned: true);
         nint address = Marshal.UnsafeAddrOfPinnedArrayElement(memory, 0);
-        int skipped = (int)(-address & (HugePageBytes - 1));
-        _ = AdviseMemory(address + skipped, HugePageBytes, AdviseHugePage);
-        return memory.AsMemory(skipped, HugePageBytes);
+        int skipped = (int)(-address & (PageBytes - 1));
+        return memory.AsMemory(skipped, StagingBytes);
     }
 
     // Older C libraries have no function for it.
     [LibraryImport("libc", EntryPoint = "syscall", StringMarshalling = StringMarshalling.Utf8)]
     private static partial nint Describe(
         nint number, SafeFileHandle file, string path, nint flags, nuint mask, out FileStatus status);
-
-    [LibraryImport("libc", EntryPoint = "madvise")]
-    private static partial int AdviseMemory(nint address, nint length, int advice);
 
     // struct statx
     [StructLayout(LayoutKind.Explicit, Size = 256)]

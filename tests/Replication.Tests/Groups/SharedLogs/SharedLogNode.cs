@@ -58,7 +58,7 @@ internal sealed class SharedLogNode
             Metrics = new ReplicationMetrics(),
             Logger = NullLogger.Instance,
         };
-        _executor = new GroupExecutor(turn, _logInbox, Log, files, ReserveBytes) { Writer = Writer };
+        _executor = new GroupExecutor(turn, _logInbox, Log, files, ReserveBytes);
         foreach ((string name, MachineDisk disk) in machines)
         {
             RecordingMachine machine = new(disk, files);
@@ -71,8 +71,6 @@ internal sealed class SharedLogNode
     }
 
     public WriteAheadLog Log { get; }
-
-    public SteppedWriter Writer { get; } = new();
 
     /// <summary>Gets how many bytes each flush added to the log.</summary>
     public List<long> Flushes { get; } = [];

@@ -164,23 +164,6 @@ public sealed class CopyOnWriteEngineTests
     }
 
     [Fact]
-    public void A_checkpoint_lets_others_run_more_often_than_it_flushes()
-    {
-        int yields = 0;
-        using IKeyValueEngine engine = new CopyOnWriteEngineFactory(yield: () => yields++).Open(
-            new InMemoryFileSystem(), new SegmentRecordLogFactory(), EngineRig.Directory, new KeyValueEngineOptions());
-        LogId id = new(new Term(1), new LogIndex(1));
-        engine.Apply(
-            new ApplyContext(id, new HybridTimestamp(1)),
-            [.. Enumerable.Range(0, 1024).Select(key => EngineRig.Put($"{key}", new string('x', 1000)))]);
-
-        engine.CaptureCheckpoint(id, default).Run();
-
-        // A mebibyte, in four pieces.
-        Assert.InRange(yields, 14, 20);
-    }
-
-    [Fact]
     public void Values_in_memory_keep_within_their_limit_with_what_waits_to_be_used_again()
     {
         KeyValueEngineOptions options = new() { ValueCacheBytesMax = 16 << 20 };

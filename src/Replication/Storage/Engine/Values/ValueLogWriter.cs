@@ -6,7 +6,7 @@ using Replication.Storage.Records;
 namespace Replication.Storage.Engine.Values;
 
 /// <summary>Writes the value log; for the background worker, which alone owns the log.</summary>
-internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action? yield)
+internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
 {
     // Flushed in pieces: a flush of the write-ahead log waits for the one that the disk is at. They are larger where
     // much waits, so that a slow disk keeps up.
@@ -14,15 +14,11 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
     private const long PieceBytesMin = 256 << 10;
     private const long PieceBytesMax = 2 << 20;
 
-    // About a tenth of a millisecond of work: so long a thread that clients wait for may have to wait for this one.
-    private const long YieldBytes = 64 << 10;
-
     private const int ValuesAhead = 4;
 
     private byte[] _head = [];
     private long _pieceBytes;
     private long _unflushedBytes;
-    private long _unyieldedBytes;
 
     /// <summary>Writes what was handed over, durably: copies first, then what was applied since they were
     /// selected.</summary>
@@ -160,18 +156,10 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader, Action?
     {
         long address = log.Append(head, body);
         _unflushedBytes += head.Length + body.Length;
-        _unyieldedBytes += head.Length + body.Length;
         if (_unflushedBytes >= _pieceBytes)
         {
             log.Flush();
             _unflushedBytes = 0;
-        }
-
-        // Also behind a flush: woken by the disk, this thread may have taken the processor from another.
-        if (_unyieldedBytes >= YieldBytes || _unflushedBytes == 0)
-        {
-            _unyieldedBytes = 0;
-            yield?.Invoke();
         }
 
         return address;
