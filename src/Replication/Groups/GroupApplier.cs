@@ -19,8 +19,6 @@ internal sealed class GroupApplier
     private const int DeferredCheckpointsMax = 4;
     private const int EntryOverheadBytes = 32;
 
-    // After so many others a payload or a proposal has come from the processor that made it.
-    private const int FetchDistance = 4;
     private readonly string _group;
     private readonly ICheckpointedStateMachine _machine;
     private readonly bool _isWitness;
@@ -124,7 +122,6 @@ internal sealed class GroupApplier
         while (AppliedId.Index < upTo && count < settings.ApplyEntriesMax && bytes < settings.ApplyBytesMax
             && !HasPaused && (count == 0 || !_machine.ShouldPublish))
         {
-            log.Fetch(AppliedId.Index.Next() + FetchDistance);
             ref readonly LogEntry entry = ref log.Get(AppliedId.Index.Next(), ref readBack);
             _isNextReadingDisk =
                 Worker.CanOffload && entry.Kind == EntryKind.Command && _machine.ReadsDisk(entry.Payload);
@@ -187,14 +184,8 @@ internal sealed class GroupApplier
     public void Publish(Instant now, ReplicationMetrics metrics, Acknowledgements acknowledgements)
     {
         bool isMeasured = metrics.IsCommitDurationEnabled;
-        for (int i = 0; i < _answers.Count; i++)
+        foreach (ref readonly Answer answer in CollectionsMarshal.AsSpan(_answers))
         {
-            if (i + FetchDistance < _answers.Count)
-            {
-                Prefetch.Object(_answers[i + FetchDistance].Proposal, Proposal.ObjectBytes);
-            }
-
-            ref readonly Answer answer = ref CollectionsMarshal.AsSpan(_answers)[i];
             if (isMeasured)
             {
                 answer.Proposal.MeasureCommit(now, metrics);

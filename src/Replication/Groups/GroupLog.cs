@@ -214,15 +214,6 @@ internal sealed class GroupLog
         return ref readBack;
     }
 
-    /// <summary>Has the processor fetch the payload of an entry, if that is in memory.</summary>
-    public void Fetch(LogIndex index)
-    {
-        if (_recent.Contains(index))
-        {
-            Prefetch.Holder(_recent[index].Payload);
-        }
-    }
-
     public int PayloadBytes(LogIndex index) => _places[index].PayloadBytes;
 
     /// <summary>Gets the address of an entry's record.</summary>

@@ -8,9 +8,6 @@ namespace Replication.Groups;
 /// <summary>Proposals that share an entry, and so their outcome.</summary>
 internal sealed class MergedProposal : Proposal
 {
-    // After so many others a proposal has come from the processor that had it.
-    private const int FetchDistance = 4;
-
     private readonly Proposal[] _parts;
     private readonly ICommandMerger _merger;
 
@@ -31,11 +28,6 @@ internal sealed class MergedProposal : Proposal
     {
         for (int i = 0; i < _parts.Length; i++)
         {
-            if (i + FetchDistance < _parts.Length)
-            {
-                Prefetch.Object(_parts[i + FetchDistance], ObjectBytes);
-            }
-
             _parts[i].Complete(completion with { Result = _merger.ResultOfEach(completion.Result, i) });
         }
     }

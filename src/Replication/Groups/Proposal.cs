@@ -8,9 +8,6 @@ namespace Replication.Groups;
 /// <summary>A payload that somebody wants in the log, and the way to tell how it ended.</summary>
 internal abstract class Proposal : ExecutorItem
 {
-    /// <summary>About the bytes that an object takes.</summary>
-    public const int ObjectBytes = 256;
-
     private ReadOnlyMemory<byte> _payload;
     private bool _isLent;
 

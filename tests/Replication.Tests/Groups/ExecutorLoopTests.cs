@@ -72,10 +72,6 @@ public sealed class ExecutorLoopTests
     private sealed class EndedCall(Action tell) : IEndedCall
     {
         public void Publish(bool runsAtOnce) => tell();
-
-        public void FetchCaller()
-        {
-        }
     }
 
     // A turn reads the wall clock when it has taken its items.

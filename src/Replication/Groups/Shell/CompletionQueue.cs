@@ -101,9 +101,6 @@ internal sealed class CompletionQueue
         // So many callers are told between two looks at the clock.
         private const int Look = 4;
 
-        // After so many others what was asked for has arrived.
-        private const int FetchDistance = 4;
-
         // So long the thread of a step may be kept from other steps: for each caller about what it would cost another
         // processor to take it over, within bounds.
         private const double CallerMicroseconds = 4;
@@ -206,22 +203,7 @@ internal sealed class CompletionQueue
         {
             for (int i = first; i < end; i++)
             {
-                Fetch(i);
                 Calls[i].Publish(runsAtOnce);
-            }
-        }
-
-        // Another processor had the calls last: each would be waited for, and then whoever awaits it.
-        private void Fetch(int at)
-        {
-            if (at + (2 * FetchDistance) < Calls.Count)
-            {
-                Prefetch.Object(Calls[at + (2 * FetchDistance)], Proposal.ObjectBytes);
-            }
-
-            if (at + FetchDistance < Calls.Count)
-            {
-                Calls[at + FetchDistance].FetchCaller();
             }
         }
 
@@ -236,13 +218,7 @@ internal sealed class CompletionQueue
 /// <summary>A call that has its result, and whose caller is to be told.</summary>
 internal interface IEndedCall
 {
-    /// <summary>About the bytes that a method takes which awaits a call.</summary>
-    const int CallerBytes = 256;
-
     /// <summary>Hands the result over.</summary>
     /// <param name="runsAtOnce">Whether the caller's continuation runs here; a work item of its own otherwise.</param>
     void Publish(bool runsAtOnce);
-
-    /// <summary>Has the processor fetch what goes on when the result is handed over.</summary>
-    void FetchCaller();
 }

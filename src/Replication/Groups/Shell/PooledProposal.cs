@@ -28,7 +28,6 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
     private CancellationTokenRegistration _cancellation;
     private ProposalCompletion _completion;
     private Exception? _error;
-    private object? _caller;
     private int _phase;
     private int _users;
     private byte[] _memory = [];
@@ -161,14 +160,8 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
     public ValueTaskSourceStatus GetStatus(short token) => _source.GetStatus(token);
 
     public void OnCompleted(Action<object?> continuation, object? state, short token,
-        ValueTaskSourceOnCompletedFlags flags)
-    {
-        _caller = state;
+        ValueTaskSourceOnCompletedFlags flags) =>
         _source.OnCompleted(continuation, state, token, flags);
-    }
-
-    /// <inheritdoc/>
-    public void FetchCaller() => Prefetch.Object(_caller, IEndedCall.CallerBytes);
 
     private void Cancel(CancellationToken token)
     {
@@ -208,7 +201,6 @@ internal sealed class PooledProposal<TResult> : Proposal, IValueTaskSource<TResu
         _cancellation = default;
         _completion = default;
         _error = null;
-        _caller = null;
         Payload = default;
         Acknowledgement = null;
         ObjectPool<PooledProposal<TResult>>.Return(this);

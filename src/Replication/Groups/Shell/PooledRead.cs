@@ -14,7 +14,6 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
     private CancellationTokenRegistration _cancellation;
     private ReadPosition _position;
     private Exception? _error;
-    private object? _caller;
     private int _isEnded;
     private int _users;
 
@@ -98,14 +97,8 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
     public ValueTaskSourceStatus GetStatus(short token) => _source.GetStatus(token);
 
     public void OnCompleted(Action<object?> continuation, object? state, short token,
-        ValueTaskSourceOnCompletedFlags flags)
-    {
-        _caller = state;
+        ValueTaskSourceOnCompletedFlags flags) =>
         _source.OnCompleted(continuation, state, token, flags);
-    }
-
-    /// <inheritdoc/>
-    public void FetchCaller() => Prefetch.Object(_caller, IEndedCall.CallerBytes);
 
     private bool TryEnd() => Interlocked.Exchange(ref _isEnded, 1) == 0;
 
@@ -132,7 +125,6 @@ internal sealed class PooledRead : ReadRequest, IValueTaskSource<ReadPosition>, 
         _source.Reset();
         _cancellation = default;
         _error = null;
-        _caller = null;
         ObjectPool<PooledRead>.Return(this);
     }
 }

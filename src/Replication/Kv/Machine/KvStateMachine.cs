@@ -259,9 +259,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             var reader = new StrictReader(command);
             reader.ReadByte();
             int count = reader.ReadArrayHeader();
-            for (int fetched = 0; position < count; position++)
+            for (; position < count; position++)
             {
-                Prefetch.Ahead(command, (int)reader.Consumed, ref fetched);
                 KeyValueOperation operation = KeyValueCommandCodec.ReadOperation(ref reader, out int valueBytesMax);
                 KeyValueStatus status = Execute(context, operation, valueBytesMax);
                 if (status != KeyValueStatus.Done)

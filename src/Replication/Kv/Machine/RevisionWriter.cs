@@ -82,7 +82,7 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
 
     private PendingChange ChangeAt(ReadOnlySpan<KeyValueMutation> mutations, int at)
     {
-        if (mutations.Length > 1 && at % Prefetch.TogetherMax == 0)
+        if (mutations.Length > 1 && at % KeyCache.FetchKeysMax == 0)
         {
             engine.Prefetch(mutations[at..]);
         }

@@ -49,12 +49,6 @@ internal sealed class BlockQueue<T>
         return true;
     }
 
-    /// <summary>Looks at the oldest items, behind <see cref="TryPeek"/>.</summary>
-    /// <param name="most">How many are wanted.</param>
-    /// <returns>Fewer where there are no more, or where the next lies in another block.</returns>
-    public ReadOnlySpan<T> Oldest(int most) =>
-        new(_first.Items, _firstIndex, (int)Math.Min(Math.Min(most, BlockLength - _firstIndex), Count));
-
     /// <summary>Takes the item that <see cref="TryPeek"/> showed.</summary>
     public void Dequeue()
     {

@@ -21,7 +21,7 @@ namespace Replication.Storage.Engine;
 internal sealed class MutationWriter(
     VersionTree tree, ValueLedger ledger, VersionWindow window, long liveKeys, long liveKeyBytes)
 {
-    private const int WaitingMax = Prefetch.TogetherMax;
+    private const int WaitingMax = KeyCache.FetchKeysMax;
 
     private readonly Waiting[] _waiting = new Waiting[WaitingMax];
     private int _count;

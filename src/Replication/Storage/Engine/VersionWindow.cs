@@ -92,42 +92,15 @@ internal sealed class VersionWindow
     /// <param name="steps">The most versions to look at.</param>
     public void Prune(int steps)
     {
-        while (steps > 0 && _successors.TryPeek(out KeyVersion oldest) && oldest.Timestamp <= PruneFloor)
+        for (; steps > 0 && _successors.TryPeek(out KeyVersion oldest) && oldest.Timestamp <= PruneFloor; steps--)
         {
-            ReadOnlySpan<KeyVersion> due = FetchDue(_successors.Oldest(steps));
-            steps -= due.Length;
-            foreach (KeyVersion version in due)
-            {
-                _successors.Dequeue();
-                DropBehind(version);
-            }
+            _successors.Dequeue();
+            DropBehind(oldest);
         }
     }
 
     private bool IsFloorDue(HybridTimestamp now) =>
         now.Value - _length - Floor.Value >= Math.Max(1, _length / FloorStepShare);
-
-    // Nothing of them is in the processor's caches any more, and each thing is known only by the one before: it waits
-    // for all of a kind at once.
-    private ReadOnlySpan<KeyVersion> FetchDue(ReadOnlySpan<KeyVersion> successors)
-    {
-        Prefetch.Objects(successors, KeyVersion.ObjectBytes);
-        int count = 0;
-        for (; count < successors.Length && successors[count].Timestamp <= PruneFloor; count++)
-        {
-            Prefetch.Object(successors[count].Older, KeyVersion.ObjectBytes);
-        }
-
-        foreach (KeyVersion version in successors[..count])
-        {
-            if (version.Older is { } older)
-            {
-                _ledger.Fetch(older);
-            }
-        }
-
-        return successors[..count];
-    }
 
     private void DropBehind(KeyVersion version)
     {

@@ -11,9 +11,6 @@ internal sealed class RestoredBatch
     private const int RecordsMax = 1 << 17;
     private const int KeyBytesMax = 1 << 22;
 
-    // After so many others what was asked for has arrived.
-    private const int FetchDistance = 4;
-
     private Record[] _records = [];
     private ulong[] _beginnings = [];
     private int[] _order = [];
@@ -57,19 +54,6 @@ internal sealed class RestoredBatch
     }
 
     public ReadOnlySpan<byte> KeyOf(int at) => _keys.AsSpan(_records[at].KeyAt, _records[at].Head.KeyBytes);
-
-    /// <summary>Has the processor fetch what soon follows a place in <see cref="InOrderOfKeys"/>.</summary>
-    public void FetchAhead(int rank)
-    {
-        if (rank + (2 * FetchDistance) < Count)
-        {
-            // A record may end in the line where the next one begins.
-            int at = _order[rank + (2 * FetchDistance)];
-            Prefetch.At(in _records[at]);
-            Prefetch.At(in _records[Math.Min(at + 1, Count - 1)]);
-            Prefetch.At(in _keys[_records[_order[rank + FetchDistance]].KeyAt]);
-        }
-    }
 
     public void Clear()
     {

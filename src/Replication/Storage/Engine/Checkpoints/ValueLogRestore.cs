@@ -154,7 +154,6 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
 
         for (int rank = 0; rank < batch.Count; rank++)
         {
-            batch.FetchAhead(rank);
             int at = batch.InOrderOfKeys[rank];
             LandedChunk chunk = chunks[at / LandedChunk.Places];
             if (batch[at].Head.IsTombstone)

@@ -12,6 +12,9 @@ namespace Replication.Storage.Engine.Tree;
 /// </remarks>
 internal sealed class KeyCache
 {
+    /// <summary>The most keys that one call of <see cref="Fetch"/> takes.</summary>
+    public const int FetchKeysMax = Prefetch.TogetherMax;
+
     private const int Ways = 4;
     private const int PlacesMax = 1 << 30;
     private const int ShrinkAbove = 4096;
@@ -36,7 +39,7 @@ internal sealed class KeyCache
 
     /// <summary>Has the processor fetch what writes of keys read: the places of their hashes, the keys there, and their
     /// newest versions.</summary>
-    /// <param name="hashes">At most <see cref="Prefetch.TogetherMax"/>.</param>
+    /// <param name="hashes">At most <see cref="FetchKeysMax"/>.</param>
     public void Fetch(ReadOnlySpan<uint> hashes)
     {
         foreach (uint hash in hashes)

@@ -65,16 +65,6 @@ internal sealed class LandedChunk(int length, long firstPlace)
         }
     }
 
-    /// <summary>Has the processor fetch the place of a version.</summary>
-    public void Fetch(KeyVersion version)
-    {
-        int at = (int)(version.Place % Places);
-        if (at < _versions.Length)
-        {
-            Prefetch.At(ref _versions[at]);
-        }
-    }
-
     /// <summary>Takes a version off the list that nobody needs any more.</summary>
     public void Unlist(KeyVersion version)
     {

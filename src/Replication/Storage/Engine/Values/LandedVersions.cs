@@ -54,16 +54,6 @@ internal sealed class LandedVersions
     /// <summary>Gets the bytes of the records from a listed version to the end of the log.</summary>
     public long BytesFrom(KeyVersion version) => Bytes - _chunks[ChunkOf(version.Place)].Start - version.BytesBefore;
 
-    /// <summary>Has the processor fetch the place of a version.</summary>
-    public void Fetch(KeyVersion version)
-    {
-        int chunk = ChunkOf(version.Place);
-        if (chunk >= 0 && chunk < _chunks.Count)
-        {
-            _chunks[chunk].Fetch(version);
-        }
-    }
-
     /// <summary>Takes a version off the list that nobody needs any more.</summary>
     public void Unlist(KeyVersion version)
     {

@@ -65,9 +65,6 @@ internal sealed class RecordBatch(int number)
         }
     }
 
-    /// <summary>Has the processor fetch the place of a version of this batch.</summary>
-    public void Fetch(KeyVersion version) => Prefetch.At(in Slot((int)version.Address));
-
     /// <summary>A version of this batch died before it was handed over.</summary>
     /// <remarks>Its value need not be written. A tombstone must be: an older value of the key may lie in the
     /// log.</remarks>

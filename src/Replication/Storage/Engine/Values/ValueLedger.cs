@@ -151,19 +151,6 @@ internal sealed class ValueLedger
         }
     }
 
-    /// <summary>Has the processor fetch what <see cref="Kill"/> will change.</summary>
-    public void Fetch(KeyVersion version)
-    {
-        if (version.Batch == _pending.Number)
-        {
-            _pending.Fetch(version);
-        }
-        else
-        {
-            _landed.Fetch(version);
-        }
-    }
-
     /// <summary>Lets go of the oldest written values while there are too many bytes of them in memory.</summary>
     /// <param name="steps">The most versions to look at.</param>
     public void Evict(int steps)
@@ -302,20 +289,10 @@ internal sealed class ValueLedger
 
     private void BuryDying(int steps)
     {
-        while (steps > 0 && _dying.TryPeek(out KeyVersion first) && !IsWithWorker(first))
+        for (; steps > 0 && _dying.TryPeek(out KeyVersion dead) && !IsWithWorker(dead); steps--)
         {
-            ReadOnlySpan<KeyVersion> next = _dying.Oldest(Math.Min(steps, Prefetch.TogetherMax));
-            Prefetch.Objects(next, KeyVersion.ObjectBytes);
-            foreach (KeyVersion version in next)
-            {
-                _landed.Fetch(version);
-            }
-
-            for (int i = 0; i < next.Length && next[i] is var dead && !IsWithWorker(dead); i++, steps--)
-            {
-                _dying.Dequeue();
-                Bury(dead);
-            }
+            _dying.Dequeue();
+            Bury(dead);
         }
     }
 

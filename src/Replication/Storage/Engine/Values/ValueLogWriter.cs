@@ -14,8 +14,6 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     private const long PieceBytesMin = 256 << 10;
     private const long PieceBytesMax = 2 << 20;
 
-    private const int ValuesAhead = 4;
-
     private byte[] _head = [];
     private long _pieceBytes;
     private long _unflushedBytes;
@@ -34,7 +32,6 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
         LandedChunkBuilder written = new(handOver.FirstPlace);
         for (int at = 0; at < batch.Count; at++)
         {
-            Fetch(batch.From(at), at);
             if (batch[at] is { } version)
             {
                 last = Append(version);
@@ -85,25 +82,6 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
         }
     }
 
-    // What is read soon: the versions lie all over the memory, and so do their keys and values.
-    private static void Fetch(ReadOnlySpan<KeyVersion?> next, int done)
-    {
-        if (done % Prefetch.TogetherMax == 0)
-        {
-            ReadOnlySpan<KeyVersion?> together = next[..Math.Min(next.Length, Prefetch.TogetherMax + ValuesAhead)];
-            Prefetch.Objects(together, KeyVersion.ObjectBytes);
-            foreach (KeyVersion? version in together)
-            {
-                Prefetch.Object(version?.Key);
-            }
-        }
-
-        if (next.Length > ValuesAhead)
-        {
-            next[ValuesAhead]?.FetchValue();
-        }
-    }
-
     private void MakeDurable()
     {
         log.Flush();
@@ -118,7 +96,6 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
         KeyVersion[] versions = handOver.Relocated;
         for (int at = 0; at < versions.Length; at++)
         {
-            Fetch(versions.AsSpan(at), at);
             handOver.RelocatedTo[at] = last = Append(versions[at]);
         }
 

@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.Intrinsics.X86;
 
-namespace Replication.Primitives;
+namespace Replication.Storage.Engine.Tree;
 
 /// <summary>Has the processor fetch memory that is needed a little later, without waiting for it.</summary>
 /// <remarks>
@@ -17,7 +17,6 @@ internal static class Prefetch
     private const int LineBytes = 64;
     private const int SmallBytes = 32;
     private const int ArrayHeadBytes = 16;
-    private const int AheadBytes = 1536;
 
     // The processor goes on by itself behind so many.
     private const int HolderBytesMax = 512;
@@ -41,27 +40,6 @@ internal static class Prefetch
     /// <summary>Fetches the beginning of an array, of which so many bytes are needed; nothing of it is read.</summary>
     public static void Bytes(byte[]? array, int count) =>
         Object(array, Math.Min(count + ArrayHeadBytes, HolderBytesMax));
-
-    /// <summary>Fetches the beginning of the object that holds some bytes; nothing of it is read.</summary>
-    /// <param name="memory">The bytes.</param>
-    /// <remarks>To ask for the array would read it, and so wait for it. The type of the framework names its object
-    /// first: if it did so no more, another address would be fetched, to no harm.</remarks>
-    public static void Holder(in ReadOnlyMemory<byte> memory) => Lines(
-        Unsafe.As<ReadOnlyMemory<byte>, nint>(ref Unsafe.AsRef(in memory)),
-        Math.Min(memory.Length + ArrayHeadBytes, HolderBytesMax));
-
-    /// <summary>Fetches what follows in bytes that are read in leaps, which the processor doesn't foresee.</summary>
-    /// <param name="bytes">The bytes.</param>
-    /// <param name="at">Where the reader is.</param>
-    /// <param name="fetched">How far they were fetched; moved on.</param>
-    public static void Ahead(ReadOnlyMemory<byte> bytes, int at, ref int fetched)
-    {
-        ReadOnlySpan<byte> soon = bytes.Span[..Math.Min(bytes.Length, at + AheadBytes)];
-        for (fetched = Math.Max(fetched, at); fetched < soon.Length; fetched += LineBytes)
-        {
-            At(in soon[fetched]);
-        }
-    }
 
     /// <summary>Fetches what a reference points to.</summary>
     /// <typeparam name="T">What it is.</typeparam>
