@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Geo.Shell;
-using Replication.Groups.Shell;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
@@ -28,7 +27,8 @@ public sealed class ReplicaHostDefinition
     /// log. A data directory keeps the kind that it began with.</summary>
     public IKeyValueEngineFactory Engines { get; init; } = DefaultEngines;
 
-    internal static IKeyValueEngineFactory DefaultEngines { get; } = new CopyOnWriteEngineFactory(beside: DiskWork.Begin);
+    internal static IKeyValueEngineFactory DefaultEngines { get; } =
+        new CopyOnWriteEngineFactory(beside: DiskWork.Begin);
 
     /// <summary>Gets the network; the host disposes it, also when the start fails.</summary>
     public required ITransport Transport { get; init; }

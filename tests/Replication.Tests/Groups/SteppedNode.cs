@@ -71,9 +71,6 @@ internal sealed class SteppedNode : ITransport
 
     public bool IsLeader => IsAlive && Fault is null && Status.Raft.Role == RaftRole.Leader;
 
-    /// <summary>Gets a batch that was handed to the log's writer, which has not looked yet.</summary>
-    public PersistBatch? HandedOver => (PersistBatch?)_logInbox.First;
-
     public long WrittenBytes => _log.RetainedBytes;
 
     /// <summary>Gets when something is to be done here; the past if at once.</summary>

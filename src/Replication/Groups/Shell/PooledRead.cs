@@ -1,5 +1,4 @@
 using System.Threading.Tasks.Sources;
-using Replication.Primitives;
 
 namespace Replication.Groups.Shell;
 

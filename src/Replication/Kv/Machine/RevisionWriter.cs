@@ -3,7 +3,6 @@ using System.Runtime.InteropServices;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Tree;

@@ -136,14 +136,13 @@ public sealed class SegmentCleanerTests
     }
 
     [Fact]
-    public void A_small_batch_for_a_polling_writer_in_every_turn_does_not_keep_the_log_from_being_cleaned()
+    public void A_small_batch_in_every_turn_does_not_keep_the_log_from_being_cleaned()
     {
         SharedLogNode node = LongLog(new SimulatedDisk(1));
         int before = node.Flushes.Count;
         Assert.True(node.RunUntil(() => CopiesSince(node, before) == 1, 3));
         long below = node.Log.CleanBelow;
         long first = node.Log.TailAddress - node.Log.RetainedBytes;
-        node.Writer.IsPolling = true;
 
         for (int turn = 0; turn < 20; turn++)
         {

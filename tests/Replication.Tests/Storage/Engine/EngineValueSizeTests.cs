@@ -8,7 +8,7 @@ namespace Replication.Tests.Storage.Engine;
 /// <summary>The model test with values of all sizes and a cache much smaller than the data.</summary>
 public sealed class EngineValueSizeTests
 {
-    // Pool classes, sector, largest pooled value, yield interval, write buffer, default and highest value limit.
+    // Pool classes, sector, largest pooled value, 64 KiB, write buffer, default and highest value limit.
     private static readonly int[] Thresholds = [0, 32, 64, 512, 4096, 64 << 10, 256 << 10, 1 << 20, 2 << 20];
 
     // A threshold applies to the value, to its record (header and key), or to the record with its frame.

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using Replication.Primitives;
 using Replication.Storage.Engine.Values;
 
 namespace Replication.Storage.Engine.Checkpoints;

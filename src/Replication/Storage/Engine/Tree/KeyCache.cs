@@ -1,6 +1,5 @@
 using System.IO.Hashing;
 using System.Numerics;
-using Replication.Primitives;
 
 namespace Replication.Storage.Engine.Tree;
 

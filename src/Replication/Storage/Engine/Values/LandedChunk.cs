@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Storage.Engine.Tree;
 
 namespace Replication.Storage.Engine.Values;

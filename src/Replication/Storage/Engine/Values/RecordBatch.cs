@@ -1,4 +1,3 @@
-using Replication.Primitives;
 using Replication.Storage.Engine.Tree;
 
 namespace Replication.Storage.Engine.Values;
@@ -40,9 +39,6 @@ internal sealed class RecordBatch(int number)
 
     /// <summary>Gets a version; null if it died before it was written.</summary>
     public KeyVersion? this[int at] => Slot(at);
-
-    /// <summary>Gets the versions from one on, as far as they lie in one block; null behind the last.</summary>
-    public ReadOnlySpan<KeyVersion?> From(int at) => _blocks[at / BlockLength].AsSpan(at % BlockLength);
 
     public void Add(KeyVersion version)
     {

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Replication.Primitives;
 using Replication.Storage.Engine.Tree;
 using Replication.Storage.Records;
 
