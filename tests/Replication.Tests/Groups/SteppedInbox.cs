@@ -10,8 +10,6 @@ internal sealed class SteppedInbox : IInbox
 
     public bool IsEmpty => _first is null;
 
-    public InboxItem? First => _first;
-
     public void Post(InboxItem item)
     {
         item.Next = null;
