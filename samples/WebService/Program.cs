@@ -26,6 +26,10 @@ app.MapGet("/events", ([FromKeyedServices("events")] IReplicatedLog log) =>
 app.MapHealthChecks("/health/live", new() { Predicate = check => check.Tags.Contains("live") });
 app.MapHealthChecks("/health/ready", new() { Predicate = check => check.Tags.Contains("ready") });
 // end
+
+// snippet: dashboard
+app.MapReplicationDashboard("/replication");
+// end
 app.Run();
 
 internal sealed record Order(string Item, int Quantity);

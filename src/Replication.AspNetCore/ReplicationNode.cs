@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Dashboard;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Primitives;
@@ -86,6 +87,13 @@ public sealed class ReplicationNode
     }
 
     internal Task<bool> IsReadyAsync() => _leadership.IsStopped ? Task.FromResult(false) : _transport!.IsReadyAsync();
+
+    /// <summary>Records events for the dashboard from the start of the node, not from the first visit.</summary>
+    internal void EnableDashboard() => _ = _host.Task.ContinueWith(
+        _ => OpenDashboard(), CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion,
+        TaskScheduler.Default);
+
+    internal DashboardFeed? OpenDashboard() => _transport?.OpenDashboard([]);
 
     internal void SetStarted(ReplicaHost host, GrpcTransport transport)
     {

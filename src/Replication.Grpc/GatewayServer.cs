@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Dashboard;
 using Replication.Grpc.Gateways;
 using Replication.Grpc.Health;
 using Replication.Grpc.Security;
@@ -22,6 +23,8 @@ public sealed class GatewayServer : IAsyncDisposable
     private readonly CertificateSource _certificates;
     private readonly AccessGate? _gate;
     private readonly HealthState _health = new() { IsServing = true };
+    private readonly DashboardSlot _dashboard = new();
+    private readonly RequestCounter _requests;
     private CertificateMonitor? _monitor;
     private GrpcListener? _listener;
     private bool _isDisposed;
@@ -45,6 +48,7 @@ public sealed class GatewayServer : IAsyncDisposable
         }
 
         (_options, _store, _time) = (options, store, time ?? TimeProvider.System);
+        _requests = RequestCounter.OfGateway(_time);
         _loggers = new QueuedLoggerFactory(loggers ?? NullLoggerFactory.Instance);
         _logger = _loggers.CreateLogger("Replication.Grpc");
         TlsCredentials configured = new(options.Certificate, options.IntermediateCertificates, options.Authorities);
@@ -111,12 +115,20 @@ public sealed class GatewayServer : IAsyncDisposable
         if (!Interlocked.Exchange(ref _isDisposed, true))
         {
             _health.IsServing = false;
+            await _dashboard.DisposeAsync().ConfigureAwait(false);
+            _requests.Dispose();
             await (_monitor?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
             await (_listener?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
             await (_gate?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
             _loggers.Dispose();
         }
     }
+
+    /// <summary>Starts recording events, if it has not. Call it after the start. Returns null after the stop.</summary>
+    internal DashboardFeed? OpenDashboard() => _dashboard.Open(() => new(
+        new GatewayDashboard(_store, Address!, _requests,
+            http => Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time)),
+        _time, _logger));
 
     private void ValidateCertificate(TlsCredentials credentials)
     {

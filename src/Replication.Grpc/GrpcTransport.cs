@@ -7,6 +7,7 @@ using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Dashboard;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Health;
 using Replication.Grpc.Linking;
@@ -49,6 +50,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     private readonly PeerLinks _links;
     private readonly LinkRoutes _linkRoutes;
     private readonly NodeReporter _reporter;
+    private readonly RequestCounter _requests;
+    private readonly DashboardSlot _dashboard = new();
     private readonly PeerChannels _peerChannels;
     private readonly AccessGate? _gate;
     private ITransportHandler? _handler;
@@ -105,7 +108,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
         };
         _links = new PeerLinks(CreateLink, _logger);
         _linkRoutes = new LinkRoutes(options, _tls, _time);
-        _reporter = new(identity.ClusterId, _addresses, () => _certificates.Current);
+        _requests = RequestCounter.OfNode(identity.ClusterId, identity.NodeId.Value, _time);
+        _reporter = new(identity.ClusterId, _addresses, () => _certificates.Current, _requests);
         _peerChannels = new(options, _tls, identity.ClusterId, _time);
         SetMembers(members);
         _gate = options.Access.HasPolicy ? CreateGate() : null;
@@ -113,6 +117,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
 
     /// <summary>Gets the current policy and the audit trail; null if the node has no policy.</summary>
     public AccessController? Access => _gate?.Access;
+
+    internal NodeReporter Reporter => _reporter;
 
     internal IEnumerable<string> Routes => _listener!.Routes;
 
@@ -177,8 +183,24 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     /// <summary>Collects the reports of all members with this node's credentials; no nodes while it starts. The result
     /// has all groups of this node, so filter it before showing it to a caller.</summary>
     internal Task<Survey> SurveyAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-        new ClusterSurvey([], _peerChannels.Find, _time) { Local = () => _reporter.Create(_ => true) }
-            .RunAsync(timeout, cancellationToken);
+        SurveyAsync(timeout, includeActivity: false, cancellationToken);
+
+    internal Task<Survey> SurveyAsync(TimeSpan timeout, bool includeActivity, CancellationToken cancellationToken) =>
+        new ClusterSurvey([], _peerChannels.Find, _time)
+        {
+            Local = () => _reporter.Create(_ => true, includeActivity),
+            Request = new() { IncludeActivity = includeActivity },
+        }.RunAsync(timeout, cancellationToken);
+
+    /// <summary>Starts recording events, if it has not. Returns null while the node starts or stops.</summary>
+    internal DashboardFeed? OpenDashboard(IEnumerable<GrpcTransport> neighbors)
+    {
+        DashboardFeed? feed = _dashboard.Open(() => new(new NodeDashboard(this, neighbors, AdmitAsync), _time, _logger));
+        return _reporter.Host is null ? null : feed;
+
+        ValueTask<Viewer> AdmitAsync(Microsoft.AspNetCore.Http.HttpContext http) =>
+            Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time);
+    }
 
     private async Task ListenAsync(ServiceTable services, ConnectionFilter peers, CancellationToken cancellationToken)
     {
@@ -290,6 +312,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     {
         _health.IsServing = false;
         await _faultWatch.DisposeAsync().ConfigureAwait(false);
+        await _dashboard.DisposeAsync().ConfigureAwait(false);
+        _requests.Dispose();
         _linkRoutes.Dispose();
         _peerChannels.Dispose();
         await _links.DisposeAsync().ConfigureAwait(false);

@@ -22,6 +22,16 @@ internal sealed class RequestCounter(Func<Instrument, bool> isCounted, TimeProvi
     private ITimer? _idle;
     private bool _isDisposed;
 
+    /// <summary>Counts the requests of one node. Its meter's tags tell it from others in the process.</summary>
+    public static RequestCounter OfNode(Guid cluster, int node, TimeProvider time) => new(
+        instrument => instrument is { Name: "replication.request.duration", Meter.Tags: { } tags }
+            && tags.Contains(new("replication.node.id", node))
+            && tags.Contains(new("replication.cluster.id", cluster.ToString())),
+        time);
+
+    public static RequestCounter OfGateway(TimeProvider time) =>
+        new(instrument => instrument.Name == "replication.federation.request.duration", time);
+
     /// <summary>Gets the latency at a position between 0 and <see cref="Buckets"/>.</summary>
     public static double SecondsAt(double bucket) => Math.Pow(2, bucket / BucketsPerDoubling) / 1e6;
 

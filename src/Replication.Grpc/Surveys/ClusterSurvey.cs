@@ -20,6 +20,8 @@ internal sealed class ClusterSurvey(
     /// <summary>Gets where the report of the node that runs the survey comes from.</summary>
     public Func<NodeReport?>? Local { get; init; }
 
+    public NodeReportRequest Request { get; init; } = new();
+
     private DateTimeOffset Now => _origin.Time + time.GetElapsedTime(_origin.Timestamp);
 
     /// <summary>Finds the channel to a node of a survey that started from a client's endpoints.</summary>
@@ -142,12 +144,12 @@ internal sealed class ClusterSurvey(
         }
     }
 
-    private static async Task<(NodeReport, NodeState)> ReadAsync(NodeChannel channel, CallLimits limits)
+    private async Task<(NodeReport, NodeState)> ReadAsync(NodeChannel channel, CallLimits limits)
     {
         try
         {
             NodeReport report = await channel.UnaryAsync<NodeReportRequest, NodeReport>(
-                static (node, request, options) => node.Diagnostics.GetReportAsync(request, options), new(), limits)
+                static (node, request, options) => node.Diagnostics.GetReportAsync(request, options), Request, limits)
                 .ConfigureAwait(false);
             return (report, NodeState.Reported);
         }

@@ -34,8 +34,8 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
         Caller? caller = Caller.Of(context);
         NodeId member = caller is null ? NodeId.None : MemberOf(reporter, CertificateOf(context));
         return reporter.Create(
-            group => caller?.Sees(group.Name) != false || group.Raft.Membership.Find(member) is not null)
-            ?? throw errors.Starting("", WriteOutcome.Unspecified);
+            group => caller?.Sees(group.Name) != false || group.Raft.Membership.Find(member) is not null,
+            request.IncludeActivity) ?? throw errors.Starting("", WriteOutcome.Unspecified);
     }
 
     public override async Task HashData(

@@ -2,6 +2,7 @@ using System.Reflection;
 using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Dashboard;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Raft;
@@ -14,7 +15,8 @@ namespace Replication.Grpc.Surveys;
 
 /// <summary>Builds a node's report from published state, without waiting for a group or the disk. Thread-safe.
 /// </summary>
-internal sealed class NodeReporter(Guid clusterId, NodeAddresses addresses, Func<TlsCredentials> credentials)
+internal sealed class NodeReporter(
+    Guid clusterId, NodeAddresses addresses, Func<TlsCredentials> credentials, RequestCounter requests)
 {
     private static readonly string Version = typeof(ReplicaHost).Assembly
         .GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion.Split('+')[0];
@@ -28,7 +30,7 @@ internal sealed class NodeReporter(Guid clusterId, NodeAddresses addresses, Func
     public Guid ClusterId => clusterId;
 
     /// <returns>Null while the node starts.</returns>
-    public NodeReport? Create(Func<GroupStatus, bool> isVisible)
+    public NodeReport? Create(Func<GroupStatus, bool> isVisible, bool includeActivity = false)
     {
         if (Host is not { } host)
         {
@@ -75,6 +77,12 @@ internal sealed class NodeReporter(Guid clusterId, NodeAddresses addresses, Func
             let status = hosted.Client.Status
             where isVisible(status)
             select Describe(hosted, status));
+        if (includeActivity)
+        {
+            HashSet<string> visible = [.. report.Groups.Select(group => group.Status.Group)];
+            report.Activity = requests.Read(visible.Contains);
+        }
+
         return report;
     }
 

@@ -111,13 +111,13 @@ function drawCharts() {
   drawChart(byId('throughput'), state.samples, served([
     { key: 'writes', label: 'Writes', style: 'writes', filled: true },
     { key: 'reads', label: 'Reads', style: 'reads', filled: true },
-    { key: 'failures', label: 'Failed', style: 'failed' },
+    { key: 'failures', label: 'Failed', style: 'failed', sparse: true },
   ]), count, pointers.throughput);
   drawChart(byId('latency'), state.samples, served([
     { key: 'writeP99', label: 'Write p99', style: 'writes' },
-    { key: 'writeP50', label: 'p50', style: 'writes median' },
+    { key: 'writeP50', label: 'Write p50', style: 'writes median' },
     { key: 'readP99', label: 'Read p99', style: 'reads' },
-    { key: 'readP50', label: 'p50', style: 'reads median' },
+    { key: 'readP50', label: 'Read p50', style: 'reads median' },
   ]), duration, pointers.latency);
 }
 

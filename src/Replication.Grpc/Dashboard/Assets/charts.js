@@ -29,13 +29,12 @@ export function drawChart(target, samples, series, format, pointerX) {
       ]),
       [[1, 'start'], [0.5, 'middle'], [0, 'end']].map(([part, anchor]) =>
         svg('text', { x: x(end - span * part), y: height - 4, 'text-anchor': anchor }, clock(end - span * part))),
-      series.toReversed().map(line => svg('g', { class: line.style }, runsOf(samples, line.key).map(run => {
+      series.toReversed().map(line => svg('g', { class: line.style }, runsOf(samples, line).map(run => {
         const points = run.map(s => `${x(s.time).toFixed(1)},${y(s[line.key]).toFixed(1)}`).join(' ');
         const base = `V${y(0)} H${x(run[0].time).toFixed(1)} Z`;
         return [
           line.filled && svg('path', { class: 'area', d: `M${points} ${base}` }),
-          (line.style !== 'failed' || run.some(s => s[line.key] > 0)) &&
-            svg('path', { class: 'line', d: `M${points} h0` }),
+          svg('path', { class: 'line', d: `M${points} h0` }),
         ];
       }))),
       peak === 0 && svg('text', { x: (left + width) / 2, y: y(max * 0.7), 'text-anchor': 'middle', class: 'empty' },
@@ -46,12 +45,13 @@ export function drawChart(target, samples, series, format, pointerX) {
       pointed && html('time', {}, clock(pointed.time))));
 }
 
-function runsOf(samples, key) {
+// A sparse line is drawn only where it leaves zero.
+function runsOf(samples, { key, sparse }) {
+  const isDrawn = i => samples[i]?.[key] != null && (!sparse || [i - 1, i, i + 1].some(j => samples[j]?.[key] > 0));
   const runs = [];
   samples.forEach((sample, i) => {
-    if (sample[key] == null) return;
-    const previous = samples[i - 1];
-    if (previous?.[key] == null || sample.time - previous.time > maxGap) runs.push([]);
+    if (!isDrawn(i)) return;
+    if (!isDrawn(i - 1) || sample.time - samples[i - 1].time > maxGap) runs.push([]);
     runs.at(-1).push(sample);
   });
   return runs;
@@ -60,5 +60,5 @@ function runsOf(samples, key) {
 function roundUp(value) {
   if (value <= 0) return 1;
   const power = 10 ** Math.floor(Math.log10(value));
-  return power * [1, 2, 3, 4, 6, 8, 10].find(step => step * power >= value * (1 - 1e-9));
+  return power * [1, 1.2, 1.6, 2, 3, 4, 6, 8, 10].find(step => step * power >= value * (1 - 1e-9));
 }

@@ -69,10 +69,10 @@ function placePeers(peers, { outline, bottom }, width) {
     });
   }
 
-  // Stacked, along a trunk at the left.
-  const trunk = outline.x + 16, x = trunk + 22;
+  // Stacked, each with its own wire at the left.
+  const step = Math.min(railGap, 36 / peers.length), x = outline.x + 26 + step * peers.length;
   return peers.map((peer, i) => {
-    const y = bottom + 40 + i * (boxHeight + 44), middle = y + boxHeight / 2;
+    const y = bottom + 40 + i * (boxHeight + 44), middle = y + boxHeight / 2, trunk = x - 22 - step * i;
     return { ...peer, x, y, w, route: [[trunk, bottom], [trunk, middle], [x, middle]], label: [x + w / 2, y - 16] };
   });
 }

@@ -12,11 +12,14 @@ const isBad = item => item.health === 'warning' || item.health === 'critical';
 /** Sums up the state in one word, with the reasons. */
 export function verdict(state) {
   const lost = state.groups.filter(group => group.health === 'critical');
+  const withStatus = status => state.groups.filter(group => group.status === status);
   const problems = [
     ...[...Map.groupBy(lost, group => group.status)].map(([status, groups]) =>
       `${status} in ${list(groups.map(group => group.name))}.`),
     ...state.nodes.filter(isBad).map(node => `Node ${node.id}: ${node.status.toLowerCase()}.`),
-    sentence(state.groups.filter(group => group.status === 'Lagging'), 'A replica lags in'),
+    !state.nodes.some(isBad) && sentence(withStatus('Degraded'), 'A replica does not respond to the leader of'),
+    sentence(withStatus('Lagging'), 'A replica lags in'),
+    sentence(withStatus('Joining'), 'This node waits to be added to'),
     sentence(state.links.filter(isBad), 'Check link'),
     sentence(state.sources.filter(isBad), 'Check source'),
   ].filter(Boolean);
@@ -33,7 +36,7 @@ export function summary(state, { health, status }) {
     html('div', { class: `card tile ${style}` }, html('span', {}, label), html('b', {}, value));
   return [
     tile('Status', status, `verdict ${health}`),
-    state.isGateway ? tile('Sources in order', ratio(state.sources, source => !isBad(source))) : [
+    state.isGateway ? tile('Sources up', ratio(state.sources, source => source.health !== 'critical')) : [
       tile('Nodes up', ratio(state.nodes, node => node.health === 'ok')),
       tile('Groups with a leader', ratio(state.groups, group => group.leader != null)),
     ],

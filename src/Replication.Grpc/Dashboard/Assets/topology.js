@@ -36,7 +36,6 @@ export function gatewayModel(state) {
 
 function regionsOf(boxes) {
   return [...Map.groupBy(boxes, box => box.region ?? '')]
-    .sort(([a], [b]) => a.localeCompare(b))
     .map(([name, members], _, all) => ({ name: name || (all.length > 1 ? 'No region' : 'Cluster'), boxes: members }));
 }
 

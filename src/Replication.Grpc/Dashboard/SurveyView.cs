@@ -1,0 +1,146 @@
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Surveys;
+using MemberRole = Replication.Grpc.Api.V1.Member.Types.Role;
+
+namespace Replication.Grpc.Dashboard;
+
+/// <summary>Rates the nodes, groups and links of a survey.</summary>
+internal static class SurveyView
+{
+    private const long LaggingEntries = 10_000;
+    private const long SilenceMs = 10_000;
+    private const long HighRpoMs = 30_000;
+
+    public static DashboardState Of(Survey survey, int self)
+    {
+        NodeView[] nodes = [.. survey.Nodes.Select(node => ViewOf(node, self))];
+        HashSet<int> up = [.. nodes.Where(node => node.Health == Condition.Ok).Select(node => node.Id)];
+        return new($"Node {self}")
+        {
+            ClusterId = IdOf(survey.Find(self)?.Report?.ClusterId),
+            Nodes = nodes,
+            Groups = [.. survey.Groups.Select(group => ViewOf(group, up))],
+            Links = [.. survey.Groups.SelectMany(group => group.Links, ViewOf)],
+        };
+    }
+
+    public static string NameOf(MemberRole role) => role switch
+    {
+        MemberRole.Learner => "learner",
+        MemberRole.Witness => "witness",
+        _ => "voter",
+    };
+
+    public static string? NameOf(LinkRole role) => role switch
+    {
+        LinkRole.Primary => "primary",
+        LinkRole.Standby => "standby",
+        LinkRole.Draining => "draining",
+        LinkRole.Fenced => "fenced",
+        _ => null,
+    };
+
+    private static Guid? IdOf(string? text) => Guid.TryParse(text, out Guid id) && id != Guid.Empty ? id : null;
+
+    // A node that refuses to report is running.
+    private static NodeView ViewOf(SurveyedNode node, int self)
+    {
+        (Condition health, string status, string? error) =
+            node.State == NodeState.Unreachable ? (Condition.Critical, "Unreachable", node.Error)
+            : node.Report is { Fault.Length: > 0 } ? (Condition.Critical, "Failed", node.Report.Fault)
+            : (Condition.Ok, "Up", node.Error);
+        return new(node.Id, health, status)
+        {
+            IsSelf = node.Id == self,
+            Address = node.Address,
+            Region = node.Region is "" ? null : node.Region,
+            Version = node.Report?.Version,
+            Uptime = node.Report?.UptimeMs / 1000,
+            Error = error,
+        };
+    }
+
+    private static GroupView ViewOf(GroupReport group, HashSet<int> up)
+    {
+        // The leader knows best who follows it. Without its report, a node counts if it responded to the survey.
+        bool IsActive(Member member) => PeerOf(group, member)?.IsActive ?? up.Contains(member.NodeId);
+        bool hasQuorum = HasMajority(group.Members.Members, IsActive) && HasMajority(group.Members.Outgoing, IsActive);
+        int? leader = hasQuorum && group.Status.Leader is { NodeId: > 0 } known ? known.NodeId : null;
+        ReplicaView[] replicas =
+            [.. Survey.MembersOf(group).Select(member => ViewOf(group, member, leader, IsActive(member)))];
+        (Condition health, string status) = replicas.Length == 0 ? (Condition.Warning, "Joining")
+            : !hasQuorum ? (Condition.Critical, "No quorum")
+            : leader is null ? (Condition.Critical, "No leader")
+            : replicas.Max(replica => replica.Health) switch
+            {
+                Condition.Critical => (Condition.Warning, "Degraded"),
+                Condition.Warning => (Condition.Warning, "Lagging"),
+                _ => (Condition.Ok, "Healthy"),
+            };
+        return new(group.Status.Group, health, status, replicas)
+        {
+            Kind = group.Kind switch
+            {
+                GroupReport.Types.Kind.Store => "store",
+                GroupReport.Types.Kind.Log => "log",
+                GroupReport.Types.Kind.StateMachine => "state machine",
+                _ => null,
+            },
+            GeoRole = group.IsActiveActive ? "active-active" : group.Links.Count > 0 ? NameOf(group.GeoRole) : null,
+            Leader = leader,
+            Term = group.Status.Term,
+            CommitIndex = group.Status.CommitIndex,
+        };
+    }
+
+    private static ReplicaView ViewOf(GroupReport group, Member member, int? leader, bool isActive)
+    {
+        // A new leader assumes that a peer has nothing until it hears from it.
+        PeerReport? peer = PeerOf(group, member);
+        long? lag = peer is { MatchIndex: > 0 } ? Math.Max(0, group.Status.CommitIndex - peer.MatchIndex) : null;
+        string role = member.NodeId == leader ? "leader"
+            : member.Role is MemberRole.Learner or MemberRole.Witness ? NameOf(member.Role)
+            : "follower";
+        Condition health = !isActive ? Condition.Critical
+            : peer?.NeedsSnapshot == true || lag >= LaggingEntries ? Condition.Warning
+            : Condition.Ok;
+        return new(member.NodeId, role, health, lag);
+    }
+
+    private static LinkView ViewOf(GroupReport group, LinkReport link)
+    {
+        (Condition health, string status) = group.GeoRole == LinkRole.Fenced ? (Condition.Critical, "Fenced")
+            : link.Error.Length > 0 ? (Condition.Critical, "Failing")
+            : link.IsPaused ? (Condition.Warning, "Paused")
+            : !link.HasSinceContactMs || link.SinceContactMs > SilenceMs ? (Condition.Warning, "No contact")
+            : link.PeerRole == LinkRole.Fenced ? (Condition.Warning, "Peer fenced")
+            : group.GeoRole == LinkRole.Draining ? (Condition.Warning, "Switching")
+            : group.IsSeeding ? (Condition.Warning, "Seeding")
+            : link.RpoMs > HighRpoMs ? (Condition.Warning, "Behind")
+            : (Condition.Ok, "Replicating");
+        string direction = group.IsActiveActive ? "both" : (group.GeoRole, link.PeerRole) switch
+        {
+            (LinkRole.Primary or LinkRole.Draining, LinkRole.Standby or LinkRole.Unspecified) => "out",
+            (LinkRole.Standby, LinkRole.Primary or LinkRole.Draining) => "in",
+            (LinkRole.Standby, LinkRole.Unspecified) when group.Links.Count == 1 => "in",
+            _ => "none",
+        };
+        return new(group.Status.Group, link.Name, health, status, direction, link.PeerEndpoints)
+        {
+            PeerId = IdOf(link.PeerClusterId),
+            Lag = link.HasLag ? link.Lag : null,
+            Rpo = link.HasRpoMs ? link.RpoMs / 1000.0 : null,
+            SinceContact = link.HasSinceContactMs ? link.SinceContactMs / 1000.0 : null,
+            Error = link.Error is "" ? null : link.Error,
+        };
+    }
+
+    private static PeerReport? PeerOf(GroupReport group, Member member) =>
+        group.Peers.FirstOrDefault(peer => peer.NodeId == member.NodeId);
+
+    private static bool HasMajority(IEnumerable<Member> members, Func<Member, bool> isActive)
+    {
+        Member[] voters = [.. members.Where(member => member.Role != MemberRole.Learner)];
+        return voters.Length == 0 || voters.Count(isActive) > voters.Length / 2;
+    }
+}
