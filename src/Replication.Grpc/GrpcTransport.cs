@@ -32,7 +32,7 @@ namespace Replication.Grpc;
 /// Clients are answered with status Unavailable until <see cref="Serve(ReplicaHost)"/> names the host. Callable from
 /// any thread.
 /// </remarks>
-public sealed class GrpcTransport : ITransport, ILinkTransport
+public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -299,6 +299,9 @@ public sealed class GrpcTransport : ITransport, ILinkTransport
     /// </summary>
     /// <returns>Completes when the port is free.</returns>
     public ValueTask DisposeAsync() => new(_closed.Value);
+
+    bool IPlacementPolicy.AllowsPlacement(string group, NodeId peer) =>
+        _gate is null || _membership.Placement.Allows(_gate.Access.Policy, group, peer);
 
     ValueTask<ReadOnlyMemory<byte>> ILinkTransport.CallAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>

@@ -82,6 +82,13 @@ internal static class SettingTable
             + "region=NAME, comma-separated", (s, t) => s.Host.CommitRule = Rule(t)),
         new("GroupCommitRules", "GROUP:RULE", "per-group commit rules, separated by semicolons",
             SetGroupCommitRules),
+        new("SelfHealing", "MODE", "replace dead voters with learners and move leaders: off, dry-run or on (off)",
+            (s, t) => s.Host.SelfHealing = Name<SelfHealingMode>(
+                t.Equals("dry-run", StringComparison.OrdinalIgnoreCase) ? nameof(SelfHealingMode.DryRun) : t)),
+        new("ReplaceVoterAfter", "DURATION", "silence after which self-healing replaces a voter (10min)", (s, t) =>
+            s.Host.ReplaceVoterAfter = Duration(t)),
+        new("MoveLeaderAfter", "DURATION", "how long a slow disk or an imbalance lasts before a leader moves (1min)",
+            (s, t) => s.Host.MoveLeaderAfter = Duration(t)),
         new("ClockDriftMax", "NUMBER", "maximum clock drift that leases tolerate, as a fraction (0.1)",
             (s, t) => s.Host.ClockDriftMax = Ratio(t)),
         new("AllowSynchronousContinuations", "BOOL", "respond on the thread that completes a call (true)", (s, t) =>

@@ -42,6 +42,13 @@ internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings 
         return null;
     }
 
+    /// <summary>Tells whether a connected peer could be added to a group. An unknown region meets no rule.</summary>
+    public bool Allows(AccessPolicy policy, string group, NodeId peer)
+    {
+        string? region = _regions.GetValueOrDefault(peer);
+        return policy.AllowsPlacement(group, KeyRange.All, region) && policy.AllowsEgress(group, KeyRange.All, region);
+    }
+
     public async Task DemandAsync(
         Caller caller, string group, Membership current, MembershipChange change, CancellationToken token)
     {

@@ -46,6 +46,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     private readonly HostLinks _links;
     private readonly DiskHealth _disk = new();
     private readonly NodeMemory _memory;
+    private readonly HostHealing? _healing;
 
     // Groups on several executors tell of their members.
     private readonly Lock _membersGate = new();
@@ -84,6 +85,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
+            _healing = parts.Options.SelfHealing == SelfHealingMode.Off ? null : new(parts, _places, _executors);
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.IndexBytes, parts.Memory.ValueCacheBytes);
             foreach (HostedGroup group in parts.Groups)
@@ -140,6 +142,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         HostGauges.Register(_parts.Metrics, _log, () => _places.Values.Select(place => place.Group));
         await _parts.Transport.StartAsync(this, cancellationToken).ConfigureAwait(false);
         _links.Start();
+        _healing?.Start(_clock, _logger, this);
     }
 
     /// <summary>Hands leadership over.</summary>
@@ -205,6 +208,12 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     /// <inheritdoc/>
     public void Received(NodeId from, PeerMessage message)
     {
+        _healing?.Received(from, message);
+        if (message is HealthReport)
+        {
+            return;
+        }
+
         if (_places.TryGetValue(message.Group, out GroupPlace? place))
         {
             place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message));
@@ -264,6 +273,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     /// <returns>Completes when all is closed.</returns>
     public async ValueTask DisposeAsync()
     {
+        await (_healing?.DisposeAsync() ?? default).ConfigureAwait(false);
         if (Fault is null)
         {
             await DrainAsync().ConfigureAwait(false);
@@ -495,5 +505,5 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         }
     }
 
-    private sealed record GroupPlace(ReplicaGroup Group, ExecutorLoop Loop, HostedGroup Hosted);
+    internal sealed record GroupPlace(ReplicaGroup Group, ExecutorLoop Loop, HostedGroup Hosted);
 }

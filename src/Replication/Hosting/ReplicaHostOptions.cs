@@ -107,6 +107,21 @@ public sealed class ReplicaHostOptions
         set => CopyRuleSection.ReadAll(value, GroupCommitRules);
     }
 
+    /// <summary>Gets or sets whether this node, in the groups that it leads, replaces dead voters with learners, leaves
+    /// a slow disk and balances leaders. Use the same mode on all nodes.</summary>
+    /// <value>The default value is <see cref="SelfHealingMode.Off"/>.</value>
+    public SelfHealingMode SelfHealing { get; set; }
+
+    /// <summary>Gets or sets how long a voter must be silent before self-healing replaces it. Choose more than a
+    /// restart or planned maintenance takes.</summary>
+    /// <value>The default value is 10 min. From five times <see cref="ElectionTimeoutMax"/> to 30 days.</value>
+    public TimeSpan ReplaceVoterAfter { get; set; } = TimeSpan.FromMinutes(10);
+
+    /// <summary>Gets or sets how long a slow disk or an imbalance must last before self-healing moves a leader.
+    /// </summary>
+    /// <value>The default value is 1 min. From five times <see cref="ElectionTimeoutMax"/> to 30 days.</value>
+    public TimeSpan MoveLeaderAfter { get; set; } = TimeSpan.FromMinutes(1);
+
     /// <summary>Gets or sets whether a write called on a follower is forwarded to the leader.</summary>
     /// <value>The default value is true. If false it is Rejected(NotLeader).</value>
     public bool ForwardWrites { get; set; } = true;

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using Replication.Healing;
 using Replication.Sessions;
 
 namespace Replication.Hosting;
@@ -44,6 +45,7 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         }
 
         CheckTimes(options, failures);
+        CheckHealing(options, failures);
         CheckSizes(options, failures);
         CheckEngine(options, failures);
         failures.AddRange(options.StoreDefaults.Problems(nameof(options.StoreDefaults)));
@@ -98,6 +100,22 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
             TimeSpan.FromMinutes(10), failures);
         Within(nameof(options.SessionTimeout), options.SessionTimeout, SessionLimits.TimeoutMin,
             SessionLimits.TimeoutMax, failures);
+    }
+
+    private static void CheckHealing(ReplicaHostOptions options, List<string> failures)
+    {
+        if (!Enum.IsDefined(options.SelfHealing))
+        {
+            failures.Add($"SelfHealing is {options.SelfHealing}; it must be Off, DryRun or On.");
+        }
+        else if (options.SelfHealing != SelfHealingMode.Off)
+        {
+            // An election timeout beyond its own bounds is reported elsewhere, and must not overflow here.
+            TimeSpan min = HealingSettings.DelayIntervalsMin
+                * new TimeSpan(Math.Clamp(options.ElectionTimeoutMax.Ticks, 0, TimeSpan.TicksPerHour));
+            Within(nameof(options.ReplaceVoterAfter), options.ReplaceVoterAfter, min, TimeSpan.FromDays(30), failures);
+            Within(nameof(options.MoveLeaderAfter), options.MoveLeaderAfter, min, TimeSpan.FromDays(30), failures);
+        }
     }
 
     private static void CheckSizes(ReplicaHostOptions options, List<string> failures)

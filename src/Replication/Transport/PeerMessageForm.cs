@@ -32,6 +32,9 @@ internal static partial class PeerMessageForm
                 writer.Write(proposal.Command.Span);
                 WriteRule(ref writer, proposal.Acknowledgement);
                 break;
+            case HealthReport health:
+                WriteHealthReport(ref writer, health);
+                break;
             case ForwardedProposalReply reply:
                 WriteProposalReply(ref writer, reply);
                 break;
@@ -68,6 +71,8 @@ internal static partial class PeerMessageForm
                 {
                     Acknowledgement = ReadRule(ref reader),
                 };
+            case PeerMessageKind.HealthReport:
+                return ReadHealthReport(ref reader, group);
             case PeerMessageKind.ForwardedProposalReply:
                 return ReadProposalReply(ref reader, group);
             case PeerMessageKind.FormatReport:
@@ -104,6 +109,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.TimeoutNow => RaftHeadFields,
             PeerMessageKind.ForwardedProposal => ProposalFields,
             PeerMessageKind.ForwardedProposalReply => ProposalReplyFields,
+            PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,
             PeerMessageKind.SnapshotRequest => SnapshotRequestFields,
             PeerMessageKind.SnapshotChunk => SnapshotChunkFields,

@@ -20,4 +20,5 @@ internal enum PeerMessageKind : byte
     SnapshotRefusal = 37,
     ResourceReport = 38,
     FormatReport = 39,
+    HealthReport = 44,
 }

@@ -29,6 +29,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Storage"] = [.. Leaves, "Replication.Sessions", "Replication.StateMachines"],
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
+        ["Replication.Healing"] = Groups,
         ["Replication.Backup"] = [.. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo"],
         ["Replication.Kv"] =
         [
@@ -48,7 +49,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Hosting"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
-            "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup",
+            "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup", "Replication.Healing",
         ],
 
         // The root namespace holds the entry points for applications, and may use every folder.

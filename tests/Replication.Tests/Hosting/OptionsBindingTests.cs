@@ -122,6 +122,7 @@ public sealed class OptionsBindingTests
     private static object Different(Type type, object? value) => value switch
     {
         TimingPreset => TimingPreset.Wan,
+        SelfHealingMode => SelfHealingMode.DryRun,
         bool flag => !flag,
         string => "prefix",
         TimeSpan time => time + TimeSpan.FromMilliseconds(7),

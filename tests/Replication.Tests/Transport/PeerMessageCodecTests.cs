@@ -32,7 +32,7 @@ public sealed class PeerMessageCodecTests
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
                 .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(17, sampled.Count);
+        Assert.Equal(18, sampled.Count);
     }
 
     [Fact]
@@ -173,7 +173,7 @@ public sealed class PeerMessageCodecTests
         {
             Assert.Equal((offer.File, offer.Term), (((SnapshotOffer)actual).File, ((SnapshotOffer)actual).Term));
         }
-        else if (expected is ResourceReport or FormatReport)
+        else if (expected is ResourceReport or FormatReport or HealthReport)
         {
             Assert.Equivalent(expected, actual);
         }

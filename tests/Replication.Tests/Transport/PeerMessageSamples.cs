@@ -110,6 +110,8 @@ internal static class PeerMessageSamples
         yield return ("snapshot-refusal", new SnapshotRefusal(Group, file));
         yield return ("resource-report", new ResourceReport(Group, 64 << 20, isDiskFull: true, wantsReply: false));
         yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
+        yield return ("health-report", new HealthReport(
+            leaders: 3, TimeSpan.FromMilliseconds(2), acceptsLeaders: true, HealingActivity.Waiting, heard: [2, 4]));
     }
 
     private static AppendEntries AppendOf(LogId previous, long last, LogEntry[] entries) => new()
