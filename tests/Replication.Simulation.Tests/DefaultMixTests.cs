@@ -165,6 +165,7 @@ public sealed class DefaultMixTests
         Probe.FollowerAtDiskFloor => config.HasResourceDrill,
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
         >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
+        >= Probe.VoterReplaced and <= Probe.HealingDryRun => config.SelfHealing != SelfHealingMode.Off,
         Probe.TwoNodeCluster => config.Nodes == 2,
         Probe.DeepAckChecked => config.IsDeep,
         _ => true,

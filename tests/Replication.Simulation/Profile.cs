@@ -1,5 +1,6 @@
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Revisions;
@@ -56,6 +57,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("limits", FeatureProfiles.Limits), 2),
         (new("elections", FeatureProfiles.Elections), 2),
         (History, 3), (Mesh, 1), (Geo, 1),
+        (new("healing", HealingProfile.Draw), 2),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

@@ -3,6 +3,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Nodes;
@@ -28,7 +29,8 @@ internal sealed class SimulatedCluster
     {
         SimulationConfig config = run.Config;
         Config = config;
-        ChangesMembers = run.Plan.Faults.Any(fault => FaultPlanner.ClassOf(fault.Kind) == FaultClasses.Members);
+        ChangesMembers = run.Plan.Faults.Any(fault => FaultPlanner.ClassOf(fault.Kind) == FaultClasses.Members)
+            || config.Spares > 0;
         _timeline = timeline ?? new Timeline(config.Nodes);
         _firstTimer = _timeline.ReserveTimers(config.Nodes);
         Subject = subject;
@@ -49,6 +51,7 @@ internal sealed class SimulatedCluster
         Workload = subject.CreateWorkload(this, run.Calls);
         Injector = new FaultInjector(this, run.Plan);
         Upgrade = new RollingUpgrade(this);
+        Healing = new HealingOracle(this, run.Plan);
     }
 
     /// <summary>Gets a node as it belongs to the groups.</summary>
@@ -76,6 +79,8 @@ internal sealed class SimulatedCluster
     public FaultInjector Injector { get; }
 
     public RollingUpgrade Upgrade { get; }
+
+    public HealingOracle Healing { get; }
 
     /// <summary>Gets the groups that all nodes host.</summary>
     public SimulatedGroup[] Groups { get; }

@@ -1,3 +1,4 @@
+using Replication.Hosting;
 using Replication.Raft.Quorums;
 using Replication.Testing.Simulation.Clocks;
 using Replication.Testing.Simulation.Events;
@@ -243,6 +244,18 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether members have the priorities of <see cref="PriorityOf"/>; otherwise all have 1.</summary>
     public bool HasPriorities { get; init; }
 
+    public SelfHealingMode SelfHealing { get; init; }
+
+    public long ReplaceVoterAfterMilliseconds { get; init; } = 600_000;
+
+    public long MoveLeaderAfterMilliseconds { get; init; } = 60_000;
+
+    /// <summary>Gets how many of the data nodes, the last ones, an operator turns into learners at the start.</summary>
+    public int Spares { get; init; }
+
+    /// <summary>Gets the node that a residency rule excludes; 0 for none.</summary>
+    public int ExcludedNode { get; init; }
+
     /// <summary>Gets by how much a node's monotonic clock runs fast or slow at most when the run begins.</summary>
     public int ClockDriftPartsPerMillion { get; init; } = 50;
 
@@ -272,6 +285,11 @@ internal sealed record SimulationConfig
 
     /// <summary>Gets whether a node is a witness.</summary>
     public bool IsWitness(int node) => node > DataNodes;
+
+    /// <summary>Gets whether a node is a spare. A shrunk run keeps enough voters for its witnesses and its rule.
+    /// </summary>
+    public bool IsSpare(int node) => node <= DataNodes
+        && node > Math.Max(DataNodes - Spares, Math.Max(DataCopiesMin, Nodes - DataNodes + 1));
 
     /// <summary>Gets the memory quota of a node. That of a witness is the smallest, and must not count.</summary>
     public long IndexBytesMaxOf(int node) =>

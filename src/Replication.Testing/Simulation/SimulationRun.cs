@@ -84,11 +84,13 @@ internal static class SimulationRun
         cluster.Workload.Begin();
         cluster.Injector.Begin();
         cluster.Upgrade.Begin();
+        cluster.Healing.Begin();
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);
         cluster.Write("heal");
         cluster.Recording?.Healed(cluster.Now);
         cluster.Injector.HealAll();
         cluster.Workload.Stop();
+        cluster.Healing.AwaitRest();
         if (!CatchUp(cluster))
         {
             cluster.Violate("catch-up", "replicas did not catch up while nobody wrote: " + Rows(cluster));
@@ -186,12 +188,14 @@ internal static class SimulationRun
     private static bool HandOverToPreferred(SimulatedCluster cluster)
     {
         SimulationConfig config = cluster.Config;
-        int highest = cluster.Nodes.Where(node => !node.IsLost && !config.IsWitness(node.Number))
-            .Max(node => config.PriorityOf(node.Number));
+        int[] highest = Array.ConvertAll(cluster.Groups, group => cluster.Nodes
+            .Where(node => !node.IsLost && !config.IsWitness(node.Number) && cluster.Healing.Votes(group, node))
+            .Max(node => config.PriorityOf(node.Number)));
         return cluster.RunUntil(
             cluster.Now + LivenessNanoseconds + (20 * config.ElectionTimeoutMaxMilliseconds * Millisecond),
             () => Array.TrueForAll(
-                cluster.Groups, group => group.Leader is { } leader && config.PriorityOf(leader.Number) == highest));
+                cluster.Groups,
+                group => group.Leader is { } leader && config.PriorityOf(leader.Number) == highest[group.Index]));
     }
 
     // However far behind a replica is, it must come nearer: a small window over a long way takes its time.
@@ -252,7 +256,7 @@ internal static class SimulationRun
 
         foreach (SimulatedNode node in cluster.Nodes)
         {
-            if (node.IsLost)
+            if (node.IsLost || cluster.Healing.WasReplaced(group, node))
             {
                 continue;
             }
@@ -272,7 +276,7 @@ internal static class SimulationRun
     {
         ulong? first = null;
         foreach (SimulatedNode node in cluster.Nodes.Where(node =>
-            node.IsAlive && !cluster.Config.IsWitness(node.Number)))
+            node.IsAlive && !cluster.Config.IsWitness(node.Number) && !cluster.Healing.WasReplaced(group, node)))
         {
             GroupReplica replica = node.Process!.Replicas[group.Index];
             ulong digest = replica.StateDigest();

@@ -1,3 +1,4 @@
+using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Randomness;
 
@@ -35,6 +36,7 @@ internal sealed class FaultPlanner
             planner.Draw();
         }
 
+        HealingProfile.AddFaults(config, planner._faults);
         return new FaultPlan([.. planner._faults.OrderBy(fault => fault.AtMilliseconds)]);
     }
 

@@ -69,7 +69,8 @@ internal sealed class SimulatedNetwork
         _cluster.Note(StateHash.Of(bytes.Span));
         if (_cluster.Trace is not null)
         {
-            _cluster.Write($"{from} -> {to} {Describe(message)}{_cluster.Suffix(_cluster.Group(message.Group))}");
+            string suffix = message is HealthReport ? string.Empty : _cluster.Suffix(_cluster.Group(message.Group));
+            _cluster.Write($"{from} -> {to} {Describe(message)}{suffix}");
         }
 
         PeerMessage read = PeerMessageCodec.Read(new ReadOnlySequence<byte>(bytes));
@@ -88,6 +89,13 @@ internal sealed class SimulatedNetwork
         }
 
         Delivered++;
+        receiver.Process!.Healer?.Received(link.From, message);
+        if (message is HealthReport)
+        {
+            _cluster.Recording?.Arrived(Now, message);
+            return true;
+        }
+
         SimulatedGroup group = _cluster.Group(message.Group);
         group.Scenarios.Arrived(receiver, message);
         group.Oracle.Witnesses.Arrived(receiver.Number, message);

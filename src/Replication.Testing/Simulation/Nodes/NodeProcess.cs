@@ -9,6 +9,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
+using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Transport;
 
@@ -62,6 +63,8 @@ internal sealed class NodeProcess : ITransport
             Replicas[i] = new GroupReplica(this, groups[i], files, records, boots);
             Executor.Add(Replicas[i].Group);
         }
+
+        Healer = SimulatedHealer.StartIfEnabled(this);
     }
 
     public SimulatedInbox Home { get; }
@@ -77,6 +80,8 @@ internal sealed class NodeProcess : ITransport
     public WalWriter Writer { get; }
 
     public GroupExecutor Executor { get; }
+
+    public SimulatedHealer? Healer { get; }
 
     /// <summary>Gets the replicas that the process hosts, of each group one.</summary>
     public GroupReplica[] Replicas { get; }

@@ -156,9 +156,13 @@ internal sealed partial class SimulatedNode : SimulationActor
 
     public void Send(NodeId receiver, PeerMessage message)
     {
-        SimulatedGroup group = Cluster.Group(message.Group);
-        group.Oracle.Sending(Number, message);
-        group.Scenarios.Sent(Number, message);
+        if (message is not HealthReport)
+        {
+            SimulatedGroup group = Cluster.Group(message.Group);
+            group.Oracle.Sending(Number, message);
+            group.Scenarios.Sent(Number, message);
+        }
+
         Cluster.Network.Send(new NodeId(Number), receiver, message);
     }
 

@@ -287,4 +287,22 @@ internal enum Probe
 
     /// <summary>An incomplete divergence report was read.</summary>
     DivergenceCompacted,
+
+    /// <summary>Self-healing completed the replacement of a voter.</summary>
+    VoterReplaced,
+
+    /// <summary>A replaced voter was running again at the end.</summary>
+    ReplacedVoterReturned,
+
+    /// <summary>Self-healing began to move a leader off a slow disk.</summary>
+    SlowLeaderMoved,
+
+    /// <summary>Self-healing began to move a leader for balance.</summary>
+    LeaderBalanced,
+
+    /// <summary>Self-healing logged why it cannot act.</summary>
+    HealingBlocked,
+
+    /// <summary>A dry run of self-healing logged a decision.</summary>
+    HealingDryRun,
 }

@@ -60,4 +60,7 @@ internal enum RandomPurpose
 
     /// <summary>The network, clients and operator of linked clusters.</summary>
     Sites = 19,
+
+    /// <summary>The settings and the long faults of runs with self-healing.</summary>
+    Healing = 30,
 }
