@@ -13,6 +13,15 @@ internal static class ReportLine
     public static void Ready(int node, Uri address) =>
         Write(new { @event = "ready", node, address = Plain(address), pid = Environment.ProcessId });
 
+    /// <summary>Reports where <c>--http</c> listens, if it does.</summary>
+    public static void Http(Uri? address)
+    {
+        if (address is not null)
+        {
+            Write(new { @event = "http", address = Plain(address) });
+        }
+    }
+
     public static void Stopping(int node, string signal) =>
         Write(new { @event = "stopping", node, signal });
 

@@ -18,6 +18,7 @@ public sealed class FederatedReader : IAsyncDisposable
     private readonly Dictionary<string, IsolatedSource> _sources;
     private readonly MountTable _mounts;
     private readonly Router _router;
+    private readonly FederationTelemetry _telemetry;
     private readonly AccessController? _access;
     private readonly string _store;
     private bool _isDisposed;
@@ -42,7 +43,10 @@ public sealed class FederatedReader : IAsyncDisposable
             throw new ArgumentException(conflict);
         }
 
-        _sources = options.Sources.ToDictionary(pair => pair.Key, pair => new IsolatedSource(pair.Value, options));
+        _telemetry = new(options.Store);
+        _sources = options.Sources.ToDictionary(
+            pair => pair.Key, pair => new IsolatedSource(pair.Value, options, _telemetry));
+        _telemetry.Observe([.. _sources.Values]);
         Mount[] mounts = [.. options.Mounts.Select(mount => new Mount(
             mount, Array.ConvertAll(mount.Sources, source => _sources[source.Name]), options.HedgeBudget))];
         _mounts = new(mounts);
@@ -57,7 +61,7 @@ public sealed class FederatedReader : IAsyncDisposable
     /// <summary>Reads a key. A key outside every mount is absent.</summary>
     public ValueTask<FederatedValue> GetAsync(
         StoreBytes key, FederatedReadOptions options = default, CancellationToken cancellationToken = default) =>
-        ReadAsync(key.Memory, options, Authorize(key, options, "get"), cancellationToken);
+        MeasureGetAsync(key.Memory, options, Authorize(key, options, "get"), cancellationToken);
 
     /// <summary>Reads keys, 32 at a time, and returns them in the same order. They do not share one state.</summary>
     public async ValueTask<IReadOnlyList<FederatedValue>> MultiGetAsync(
@@ -71,7 +75,7 @@ public sealed class FederatedReader : IAsyncDisposable
         ParallelOptions parallel =
             new() { MaxDegreeOfParallelism = MultiGetConcurrency, CancellationToken = cancellationToken };
         await Parallel.ForAsync(0, values.Length, parallel, async (i, token) =>
-                values[i] = await ReadAsync(keys[i].Memory, options, rights[i], token).ConfigureAwait(false))
+                values[i] = await MeasureGetAsync(keys[i].Memory, options, rights[i], token).ConfigureAwait(false))
             .ConfigureAwait(false);
         return values;
     }
@@ -91,8 +95,12 @@ public sealed class FederatedReader : IAsyncDisposable
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
         StoreRights? rights = _access?.DemandAny(
             options.Principal ?? Principal.Anonymous, AccessRights.Read, _store, query.Range, "scan");
-        return new PageScan(_router, query, options, rights)
-            .ReadAsync(_mounts, resumeToken is "" ? null : resumeToken, cancellationToken);
+        return _telemetry.Requests.Run(
+            "federated_scan", FederationTelemetry.LevelOf(options),
+            (scan: new PageScan(_router, query, options, rights), _mounts, resumeToken, token: cancellationToken),
+            static call => call.scan.ReadAsync(
+                call._mounts, call.resumeToken is "" ? null : call.resumeToken, call.token),
+            static page => FederationTelemetry.OutcomeOf(page.Coverage));
     }
 
     /// <summary>Streams the pages of a range. Each page is read on demand, under the policy of that moment.</summary>
@@ -135,6 +143,7 @@ public sealed class FederatedReader : IAsyncDisposable
     {
         if (!Interlocked.Exchange(ref _isDisposed, true))
         {
+            _telemetry.Dispose();
             await Task.WhenAll(_sources.Values.Select(source => source.DisposeAsync().AsTask())).ConfigureAwait(false);
         }
     }
@@ -160,6 +169,13 @@ public sealed class FederatedReader : IAsyncDisposable
         return key.Memory.IsEmpty ? throw new ArgumentException("The key is empty.", nameof(key)) : _access?.DemandKey(
             options.Principal ?? Principal.Anonymous, AccessRights.Read, _store, key.Memory.Span, operation);
     }
+
+    private ValueTask<FederatedValue> MeasureGetAsync(
+        ReadOnlyMemory<byte> key, FederatedReadOptions options, StoreRights? rights, CancellationToken token) =>
+        _telemetry.Requests.Run(
+            "federated_get", FederationTelemetry.LevelOf(options), (reader: this, key, options, rights, token),
+            static call => call.reader.ReadAsync(call.key, call.options, call.rights, call.token),
+            static value => FederationTelemetry.OutcomeOf(value.Coverage));
 
     private async ValueTask<FederatedValue> ReadAsync(
         ReadOnlyMemory<byte> key, FederatedReadOptions options, StoreRights? rights,

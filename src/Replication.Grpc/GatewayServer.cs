@@ -1,4 +1,5 @@
 using System.Net;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access;
@@ -66,7 +67,17 @@ public sealed class GatewayServer : IAsyncDisposable
     /// <summary>Gets the bound address; null before the start.</summary>
     public Uri? Address => _listener?.Address;
 
+    internal bool IsReady => _listener is not null && _health.IsServing;
+
     internal IEnumerable<string> Routes => _listener!.Routes;
+
+    /// <summary>Authenticates a request for metrics, and tells whether its caller may see every group.</summary>
+    internal async Task<bool> MayScrapeAsync(HttpContext http)
+    {
+        Viewer viewer = await Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time)
+            .ConfigureAwait(false);
+        return viewer.Sees(_store);
+    }
 
     /// <summary>Starts listening. Call it once. The reader is not disposed with the server.</summary>
     /// <exception cref="IOException">The endpoint is in use, or not one of this machine.</exception>

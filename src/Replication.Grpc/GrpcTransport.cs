@@ -1,8 +1,10 @@
 using System.Net;
 using Grpc.Core;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Access;
+using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
@@ -122,6 +124,14 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
 
     internal IEnumerable<string> Routes => _listener!.Routes;
 
+    /// <summary>Authenticates a request for metrics, and tells whether its caller may see every group.</summary>
+    internal async Task<bool> MayScrapeAsync(HttpContext http)
+    {
+        Viewer viewer = await Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time)
+            .ConfigureAwait(false);
+        return _host!.Groups.All(viewer.Sees);
+    }
+
     /// <summary>
     /// Gets the bound address; null before the start. Its port is the real one also where 0 was asked for.
     /// </summary>
@@ -227,7 +237,10 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             gate: _gate);
         _listener = listener;
         await listener.StartAsync(cancellationToken).ConfigureAwait(false);
-        _certificateMonitor = _options.UsesTls ? new CertificateMonitor(_certificates, _time, _logger) : null;
+        NodeIdentity self = _judge.Hello.Identity;
+        _certificateMonitor = _options.UsesTls
+            ? new CertificateMonitor(_certificates, _time, _logger, Instruments.OfNode(self.ClusterId, self.NodeId))
+            : null;
     }
 
     /// <summary>Reads <see cref="GrpcTransportOptions.CertificateFiles"/> now instead of within 10 s. New connections

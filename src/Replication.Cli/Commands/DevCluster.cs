@@ -26,6 +26,8 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
     private readonly List<ReplicaHost> _hosts = [];
     private readonly ClusterMember[] _members = [.. addresses.Select((a, i) => new ClusterMember(new(i + 1), a))];
 
+    public Action<ReplicaHost, GrpcTransport>? NodeStarted { get; init; }
+
     public bool IsTemporary { get; } = path.Length == 0;
 
     public string Root { get; } =
@@ -149,6 +151,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
         }
 
         transport.Serve(_hosts[^1]);
+        NodeStarted?.Invoke(_hosts[^1], transport);
     }
 
     private PhysicalFileSystem FilesOf(NodeId node) => new(Path.Combine(Root, $"node{node}"));

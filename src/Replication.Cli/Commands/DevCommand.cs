@@ -1,12 +1,13 @@
 using System.CommandLine;
 using Microsoft.Extensions.Logging;
+using Replication.Cli.Http;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 
 namespace Replication.Cli.Commands;
 
 /// <summary>Runs a local cluster until a signal or a fault stops it.</summary>
-/// <remarks>It ignores the environment and configuration files, which may describe a production node.</remarks>
+/// <remarks>It reads no settings from the environment or from files, which may describe a production node.</remarks>
 internal static class DevCommand
 {
     private static readonly Option<int?> Nodes = CommandLine.Number("--nodes", "number of nodes (3)", 7);
@@ -20,7 +21,7 @@ internal static class DevCommand
             "--data-directory", "PATH", "keep the data here (default: deleted on exit)", SettingText.Path);
         Command command = new("dev", "Run a local cluster until Ctrl+C.") { Nodes, Port, directory };
         command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
-        command.WithSettings([.. AccessSettings.Server.Select(s => s.Name)]);
+        command.WithSettings(["Http", .. AccessSettings.Server.Select(s => s.Name)]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
         return command.Runs(ExecuteAsync);
     }
@@ -40,11 +41,15 @@ internal static class DevCommand
         using StopSignals signals = new();
         using ILoggerFactory loggers =
             RunCommand.CreateLoggers(parsed.ValuesOf("--log-level").Any() ? settings.LogLevel : LogLevel.Error);
-        await using DevCluster cluster = new(settings.DataDirectory, addresses, settings, loggers);
+        await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
+        await using DevCluster cluster = new(settings.DataDirectory, addresses, settings, loggers)
+        {
+            NodeStarted = operations.Attach,
+        };
         try
         {
             await Terminal.WithProgressAsync("Starting nodes", Task.Run(() => cluster.StartAsync(signals.Requested)));
-            Announce(cluster, addresses, settings.Stores, parsed.GetValue(CommandLine.Json));
+            Announce(cluster, addresses, operations.Address, settings.Stores, parsed.GetValue(CommandLine.Json));
             await cluster.RunAsync(signals.Requested);
         }
         catch (OperationCanceledException) when (signals.Requested.IsCancellationRequested)
@@ -55,11 +60,13 @@ internal static class DevCommand
         return ExitCode.Stopped;
     }
 
-    private static void Announce(DevCluster cluster, Uri[] addresses, IReadOnlyList<string> stores, bool isJson)
+    private static void Announce(
+        DevCluster cluster, Uri[] addresses, Uri? http, IReadOnlyList<string> stores, bool isJson)
     {
         string[] endpoints = [.. addresses.Select(ReportLine.Plain)];
         if (isJson)
         {
+            ReportLine.Http(http);
             ReportLine.Write(new { @event = "ready", endpoints, path = cluster.Root, pid = Environment.ProcessId });
             return;
         }
@@ -68,6 +75,11 @@ internal static class DevCommand
             + (stores.Contains("kv") ? "" : $" --store {stores[0]}");
         Terminal.WriteTable(["Node", "Address"], endpoints.Select((address, i) => new[] { $"{i + 1}", address }));
         Console.WriteLine($"Data: {cluster.Root}{(cluster.IsTemporary ? " (deleted on exit)" : "")}");
+        if (http is not null)
+        {
+            Console.WriteLine($"Dashboard: {http}  Metrics: {http}metrics");
+        }
+
         Console.WriteLine($"Try: replication put greeting hello{options}");
         Console.WriteLine("The cluster is ready. Press Ctrl+C to stop it.");
     }

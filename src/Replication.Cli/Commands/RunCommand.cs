@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
+using Replication.Cli.Http;
 using Replication.Cli.Runtime;
 using Replication.Cli.Settings;
 using Replication.Faster;
@@ -32,7 +33,9 @@ internal static partial class RunCommand
         BackgroundCollections.Start();
         using StopSignals signals = new();
         using ILoggerFactory loggers = CreateLoggers(settings.LogLevel);
-        ReplicaHost host = await StartAsync(settings, loggers, reload, signals.Requested);
+        await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
+        ReportLine.Http(operations.Address);
+        ReplicaHost host = await StartAsync(settings, loggers, reload, operations, signals.Requested);
         EarlyCollections.Start();
         return await RunAsync(host, settings, signals, loggers.CreateLogger(Tool.IsKvNode ? "KvNode" : "Replication"));
     }
@@ -41,9 +44,11 @@ internal static partial class RunCommand
         LoggerFactory.Create(logging => logging
             .SetMinimumLevel(level)
 
-            // At Information the HTTP server logs a line for each call that the connection limit rejects.
-            .AddFilter("Microsoft.AspNetCore.Server.Kestrel",
-                level == LogLevel.Information ? LogLevel.Warning : level)
+            // At Information ASP.NET Core logs each probe, and each call that the connection limit rejects.
+            .AddFilter("Microsoft", level == LogLevel.Information ? LogLevel.Warning : level)
+
+            // The tool reports an address that is in use itself, in one line.
+            .AddFilter("Microsoft.Extensions.Hosting", LogLevel.None)
             .AddSimpleConsole(console => (console.SingleLine, console.UseUtcTimestamp, console.TimestampFormat) =
                 (true, true, "yyyy-MM-ddTHH:mm:ss.fffZ "))
             .AddConsole(console =>
@@ -55,7 +60,8 @@ internal static partial class RunCommand
             }));
 
     private static async Task<ReplicaHost> StartAsync(
-        NodeSettings settings, ILoggerFactory loggers, ReloadSignal reload, CancellationToken stop)
+        NodeSettings settings, ILoggerFactory loggers, ReloadSignal reload, OperationsServer operations,
+        CancellationToken stop)
     {
         string path = Path.GetFullPath(settings.DataDirectory);
         if (!Directory.Exists(path))
@@ -87,6 +93,7 @@ internal static partial class RunCommand
         }
 
         transport.Serve(host);
+        operations.Attach(host, transport);
         ReportLine.Ready(settings.Host.NodeId.Value, transport.Address!);
         return host;
     }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Commands;
+using Replication.Cli.Http;
 using Replication.Cli.Settings;
 using Replication.Federation;
 using Replication.Grpc;
@@ -33,6 +34,8 @@ internal static class GatewayCommand
         network.CertificateFiles = Tls.FilesOf(file.Settings);
         using StopSignals signals = new();
         using ILoggerFactory loggers = RunCommand.CreateLoggers(file.Settings.LogLevel);
+        await using OperationsServer operations = await OperationsServer.StartAsync(file.Settings, loggers);
+        ReportLine.Http(operations.Address);
         GatewayServer server = Tls.Create(() => new GatewayServer(network, file.Federation.Store, loggers));
         (file.Federation.Access, file.Federation.LoggerFactory) = (server.Access, loggers);
         file.Federation.RequiresAttestedRegion = server.Access is not null;
@@ -63,6 +66,7 @@ internal static class GatewayCommand
                 throw new NodeException(ExitCode.BadAddress, $"Cannot listen on {network.Listen}: {e.Message}", e);
             }
 
+            operations.Attach(server);
             ReportLine.Write(
                 new { @event = "ready", address = ReportLine.Plain(server.Address!), pid = Environment.ProcessId });
             await RunCommand.UntilAsync(signals.Requested);

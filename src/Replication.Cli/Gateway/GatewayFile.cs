@@ -15,7 +15,7 @@ internal sealed class GatewayFile : IDisposable
     [
         "Listen", "Certificate", "CertificateKey", "CertificatePasswordFile", "CertificatePassword", "Authority",
         "RequireClientCertificate", "AllowPlaintextBeyondLoopback", "MaxClientConnections", "Policy", "TokenIssuer",
-        "TokenAudience", "TokenKeys", "TokenAuthority", "LogLevel",
+        "TokenAudience", "TokenKeys", "TokenAuthority", "LogLevel", "Http",
     ];
 
     private readonly ConfigValues _values;

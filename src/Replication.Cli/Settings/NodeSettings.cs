@@ -1,4 +1,5 @@
 using System.Net;
+using Replication.Cli.Http;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Storage.Identity;
@@ -13,6 +14,9 @@ internal sealed class NodeSettings
 
     /// <summary>Gets or sets where the node listens; null takes the address of its own member entry.</summary>
     public IPEndPoint? Listen { get; set; }
+
+    /// <summary>Gets or sets where metrics, health checks and the dashboard are served; null for nowhere.</summary>
+    public HttpAddress? Http { get; set; }
 
     /// <summary>Gets the members for <c>init</c>, by node.</summary>
     public SortedDictionary<int, ClusterMember> Members { get; } = [];

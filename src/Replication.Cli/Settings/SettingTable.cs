@@ -1,3 +1,4 @@
+using Replication.Cli.Http;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -16,6 +17,8 @@ internal static class SettingTable
         new("DataDirectory", "PATH", "where the node keeps its files", (s, t) => s.DataDirectory = Path(t)),
         new("Listen", "IP:PORT", "where to listen; port 0 takes a free one (default: the member's address)", (s, t) =>
             s.Listen = EndPoint(t)),
+        new("Http", "ADDRESS", "serve metrics, health checks and the dashboard at IP:PORT or https://IP:PORT",
+            (s, t) => s.Http = HttpAddress.Parse(t)),
         new("Peer", "ID=ADDRESS", "where this node reaches a peer (default: the member's address); once per peer",
             SetPeer) { IsPerNode = true },
         new("Advertise", "ID=ADDRESS", "node address advertised to clients (default: the member's address); once "

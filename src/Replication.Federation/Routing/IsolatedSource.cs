@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Threading.RateLimiting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -12,9 +13,12 @@ internal sealed class IsolatedSource : IAsyncDisposable
     private readonly ConcurrencyLimiter _limiter;
     private readonly Circuit[] _circuits;
     private readonly TimeProvider _time;
+    private readonly FederationTelemetry _telemetry;
+    private volatile bool _hasFailed;
 
-    public IsolatedSource(SourceOptions options, FederationOptions federation)
+    public IsolatedSource(SourceOptions options, FederationOptions federation, FederationTelemetry telemetry)
     {
+        _telemetry = telemetry;
         (Name, Source, _time) = (options.Name, options.Source, federation.TimeProvider);
         Region = Source is WatchCache ? federation.Region : options.Region;
         IsLocal = Region is not null && Region.Equals(federation.Region, StringComparison.OrdinalIgnoreCase);
@@ -32,12 +36,16 @@ internal sealed class IsolatedSource : IAsyncDisposable
 
     public bool IsLocal { get; }
 
+    /// <summary>Gets whether the last request that reached the source succeeded, and no circuit is open.</summary>
+    public bool IsUp => !_hasFailed && !Array.Exists(_circuits, circuit => circuit.IsOpen);
+
     public Circuit CircuitAt(ReadLevel level) => _circuits[(int)level];
 
     /// <summary>Sends a request. Failure and cancellation are results, not exceptions.</summary>
     public async Task<Attempt> ReadAsync(
         SourceRequest request, ReadConsistency level, CancellationToken cancellationToken)
     {
+        using Activity? span = FederationTelemetry.StartSpan(Name, level.Level);
         Circuit circuit = CircuitAt(level.Level);
         long start = _time.GetTimestamp();
         circuit.Begin(start);
@@ -50,12 +58,20 @@ internal sealed class IsolatedSource : IAsyncDisposable
             context, (request, Source, level, cancellationToken)).ConfigureAwait(false);
         ResilienceContextPool.Shared.Return(context);
         circuit.End(outcome.Exception);
+        TimeSpan duration = _time.GetElapsedTime(start);
         if (outcome.Exception is null)
         {
-            circuit.LatencyOf(request).Add(_time.GetElapsedTime(start));
+            circuit.LatencyOf(request).Add(duration);
+            _hasFailed = false;
+        }
+        else if (Attempt.IsFault(outcome.Exception))
+        {
+            _hasFailed = true;
         }
 
-        return new(this, outcome.Result, outcome.Exception);
+        Attempt attempt = new(this, outcome.Result, outcome.Exception);
+        _telemetry.Ended(attempt, level.Level, duration, span);
+        return attempt;
     }
 
     public async ValueTask DisposeAsync()

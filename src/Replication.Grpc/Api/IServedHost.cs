@@ -3,6 +3,7 @@ using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -65,6 +66,9 @@ internal interface IServedStore
 
     /// <summary>Gets the store without access checks, for probes whose values do not reach the caller.</summary>
     IServedStore Unguarded => this;
+
+    /// <summary>Gets what measures the gets that share a read.</summary>
+    RequestMeter Requests => RequestMeter.None;
 
     ValueTask<KeyValueReadResult> GetAsync(ReadOnlyMemory<byte> key, ReadConsistency consistency,
         CancellationToken cancellationToken);

@@ -4,6 +4,7 @@ using Replication.Access;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
@@ -48,6 +49,11 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
             _ when checksTokens => ReadConsistency.Session(),
             _ => ConsistencyOf(store, first.Group, first.Level, first.Options, first.UseDefaultLevel),
         };
+
+        // Deferred gets were counted by their first read. After a null result each get is counted when it runs alone.
+        RequestMeter meter = confirmed is null ? store.Unguarded.Requests : RequestMeter.None;
+        long startedAt = meter.Timestamp();
+        string levelTag = RequestTags.Of(consistency.IsSpecified ? consistency.Level : store.DefaultConsistency.Level);
         IReadOnlyList<KeyValueReadResult> results;
         try
         {
@@ -63,9 +69,15 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
         {
             return null;
         }
-        catch (Exception e) when (errors.Explain(e, first.Group, WriteOutcome.Unspecified) is { } explained)
+        catch (Exception e)
         {
-            throw explained;
+            meter.Record(startedAt, "get", levelTag, RequestTags.Of(e), gets.Length);
+            if (errors.Explain(e, first.Group, WriteOutcome.Unspecified) is { } explained)
+            {
+                throw explained;
+            }
+
+            throw;
         }
 
         // A merged key must not make other callers' gets fall back.
@@ -75,6 +87,7 @@ internal sealed class KeyValueReads(GroupCalls calls, ApiErrors errors, ReadBudg
             return null;
         }
 
+        meter.Record(startedAt, "get", levelTag, RequestTags.Ok, gets.Length);
         ResponseHeader header =
             confirmed is { Level: ReadLevel.Snapshot } ? confirmed.Clone() : HeaderOf(first.Group, results[0]);
         if (confirmed is not null)

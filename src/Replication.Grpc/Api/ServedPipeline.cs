@@ -4,11 +4,14 @@ using System.Runtime.InteropServices;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Access;
+using Replication.Diagnostics;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Activity = System.Diagnostics.Activity;
 
 namespace Replication.Grpc.Api;
 
@@ -182,12 +185,14 @@ internal sealed class ServedPipeline
 
     private static bool AreAlikeGets(PipelinedCall one, PipelinedCall other) =>
         one.Get is { } first && other.Get is { } second
-        && KeyValueReads.CanShare(first, second) && one.TimeoutMs == other.TimeoutMs;
+        && KeyValueReads.CanShare(first, second) && one.TimeoutMs == other.TimeoutMs
+        && !CallTracing.IsSampled(one) && !CallTracing.IsSampled(other);
 
     private async Task AnswerAsync(PipelinedCall call, CancellationToken cancellationToken)
     {
         PipelinedAnswer answer;
         bool hasTurn = false;
+        Activity? span = CallTracing.StartServer(call);
         try
         {
             if (call.Range is not null)
@@ -204,8 +209,10 @@ internal sealed class ServedPipeline
         catch (Exception e)
         {
             answer = new PipelinedAnswer { Failure = FailureOf(e, cancellationToken) };
+            span?.Fail(((StatusCode)answer.Failure.Code).ToString());
         }
 
+        span?.Stop();
         answer.Id = call.Id;
         if (MustDefer([answer]))
         {

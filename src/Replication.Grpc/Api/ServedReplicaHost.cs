@@ -6,6 +6,7 @@ using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -83,6 +84,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
         public bool MergesKeys => store.MergesKeys;
 
         public IKeyValueStore Inner => store;
+
+        public RequestMeter Requests => store.Requests;
 
         public ValueTask<KeyValueReadResult> GetAsync(
             ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>

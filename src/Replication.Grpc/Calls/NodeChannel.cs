@@ -79,7 +79,7 @@ internal sealed class NodeChannel : IDisposable
         try
         {
             using AsyncUnaryCall<TResponse> call =
-                method(this, request, new CallOptions(null, DateTime.UtcNow + limits.Timeout, end.Token));
+                method(this, request, new(CallTracing.Headers(), DateTime.UtcNow + limits.Timeout, end.Token));
             return await call.ResponseAsync.ConfigureAwait(false);
         }
         catch (Exception e)

@@ -67,6 +67,7 @@ internal sealed class CallPipeline : IDisposable
             Due = _time.GetTimestamp() + (long)(timeout.TotalSeconds * _time.TimestampFrequency),
         };
         call.OmitSessionToken = true;
+        call.Trace = CallTracing.Context();
         call.TimeoutMs = (uint)Math.Clamp(Math.Ceiling(timeout.TotalMilliseconds), 1, uint.MaxValue);
         lock (_lock)
         {

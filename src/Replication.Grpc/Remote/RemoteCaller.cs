@@ -1,8 +1,10 @@
 using Grpc.Core;
+using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
+using Activity = System.Diagnostics.Activity;
 
 namespace Replication.Grpc.Remote;
 
@@ -32,10 +34,32 @@ internal sealed class RemoteCaller(
     /// <param name="request">The request; equal in all attempts.</param>
     /// <param name="kind">When it may be made again.</param>
     /// <param name="cancellationToken">Ends the call and its attempts.</param>
-    public async Task<RemoteResult<TResponse>> CallAsync<TRequest, TResponse>(
+    public Task<RemoteResult<TResponse>> CallAsync<TRequest, TResponse>(
         IRemoteMethod<TRequest, TResponse> method,
         TRequest request,
         CallKind kind,
+        CancellationToken cancellationToken)
+        where TResponse : class =>
+        Tracing.IsOn
+            ? TraceAsync(method, request, kind, cancellationToken)
+            : AttemptAsync(method, request, kind, span: null, cancellationToken);
+
+    private async Task<RemoteResult<TResponse>> TraceAsync<TRequest, TResponse>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, CancellationToken cancellationToken)
+        where TResponse : class
+    {
+        using Activity? span = CallTracing.StartClient<TRequest>();
+        var result = await AttemptAsync(method, request, kind, span, cancellationToken).ConfigureAwait(false);
+        if (result.Response is null)
+        {
+            span?.Fail((result.IsCancelled ? StatusCode.Cancelled : result.Failure!.StatusCode).ToString());
+        }
+
+        return result;
+    }
+
+    private async Task<RemoteResult<TResponse>> AttemptAsync<TRequest, TResponse>(
+        IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Activity? span,
         CancellationToken cancellationToken)
         where TResponse : class
     {
@@ -63,6 +87,7 @@ internal sealed class RemoteCaller(
             try
             {
                 endpoint.Used.Record();
+                span?.Attempted(attempt, endpoint.Address);
                 CallLimits options = new(limit, cancellationToken);
                 NodeConnection node = endpoint.NextConnection(isPipelined);
                 TResponse response = await method.CallAsync(node, request, isPipelined, options).ConfigureAwait(false);

@@ -1,9 +1,11 @@
+using System.Diagnostics.Metrics;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
+using Replication.Diagnostics;
 
 namespace Replication.Grpc.Security;
 
-/// <summary>Periodically reloads a node's certificate files, and warns before its chain expires.</summary>
+/// <summary>Periodically reloads a node's certificate files, and reports when its chain expires.</summary>
 internal sealed class CertificateMonitor : IAsyncDisposable
 {
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(10);
@@ -14,13 +16,19 @@ internal sealed class CertificateMonitor : IAsyncDisposable
     private readonly Dictionary<(string Thumbprint, bool IsExpired), DateTimeOffset> _nextWarnings = [];
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
+    private readonly Meter _meter;
     private readonly Task _running;
     private TlsCredentials? _watched;
 
     /// <summary>Starts monitoring.</summary>
-    public CertificateMonitor(CertificateSource source, TimeProvider time, ILogger logger)
+    public CertificateMonitor(CertificateSource source, TimeProvider time, ILogger logger, MeterOptions? meter = null)
     {
         (_time, _logger) = (time, logger);
+        _meter = new(meter ?? new(MetricNames.Meter));
+        Observe(MetricNames.CertificateRemaining, source, "Time until a certificate expires; negative afterwards.",
+            certificate => certificate.NotAfter.ToUniversalTime() - time.GetUtcNow().UtcDateTime);
+        Observe(MetricNames.CertificateLifetime, source, "The whole validity period of a certificate.",
+            certificate => certificate.NotAfter - certificate.NotBefore);
         _running = RunAsync(source, _stopping.Token);
     }
 
@@ -33,7 +41,16 @@ internal sealed class CertificateMonitor : IAsyncDisposable
         await _stopping.CancelAsync().ConfigureAwait(false);
         await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _stopping.Dispose();
+        _meter.Dispose();
     }
+
+    private void Observe(
+        string name, CertificateSource source, string description, Func<X509Certificate2, TimeSpan> read) =>
+        _meter.CreateObservableGauge(
+            name,
+            () => source.Current.Chain.Select((certificate, depth) => new Measurement<double>(
+                read(certificate).TotalSeconds, KeyValuePair.Create(MetricNames.CertificateDepth, (object?)depth))),
+            "s", description);
 
     private async Task RunAsync(CertificateSource source, CancellationToken stopping)
     {

@@ -2,10 +2,13 @@ using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using Replication.Access;
+using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Calls;
 using Replication.Grpc.Wire;
+using Activity = System.Diagnostics.Activity;
 
 namespace Replication.Grpc.Serving;
 
@@ -21,6 +24,7 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
         CallGuard? guard = null;
+        using Activity? span = CallTracing.StartServer(context);
         try
         {
             guard = gate is null ? null : await gate.AdmitAsync(context, request, false).ConfigureAwait(false);
@@ -34,9 +38,11 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
 
             return response;
         }
-        catch (Exception e) when (e is not RpcException || guard?.Denial is not null)
+        catch (Exception e) when (e is not RpcException || guard?.Denial is not null || span is not null)
         {
-            throw FailureOf(guard?.Denial ?? e, context);
+            RpcException failure = FailureOf(guard?.Denial ?? e, context);
+            span?.Fail(failure.StatusCode.ToString());
+            throw failure;
         }
     }
 

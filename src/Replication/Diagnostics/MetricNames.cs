@@ -1,10 +1,37 @@
 namespace Replication.Diagnostics;
 
-/// <summary>Names of the meter, its instruments and their tags.</summary>
+/// <summary>Names of the meter, the activity source, the instruments and their tags.</summary>
 public static class MetricNames
 {
     /// <summary>The meter.</summary>
     public const string Meter = "Replication";
+
+    /// <summary>The activity source of all packages.</summary>
+    public const string ActivitySource = "Replication";
+
+    /// <summary>Histogram, seconds: calls on a group of this node, embedded or remote.</summary>
+    public const string RequestDuration = "replication.request.duration";
+
+    /// <summary>Gauge: 1 if this node knows a leader of the group, else 0.</summary>
+    public const string HasLeader = "replication.raft.has_leader";
+
+    /// <summary>Gauge: 1 if this node leads the group, else 0.</summary>
+    public const string IsLeader = "replication.raft.is_leader";
+
+    /// <summary>Counter: times that this node learned of a leader, itself included.</summary>
+    public const string LeaderChanges = "replication.raft.leader_changes";
+
+    /// <summary>Gauge, on a leader: how many more voters can fail before the majority is lost.</summary>
+    public const string SpareVoters = "replication.raft.spare_voters";
+
+    /// <summary>Gauge, entries, on a leader: committed entries that a member lacks.</summary>
+    public const string FollowerLag = "replication.raft.follower.lag";
+
+    /// <summary>Gauge, on a leader: 1 if a member responded within the election timeout, else 0.</summary>
+    public const string FollowerActive = "replication.raft.follower.active";
+
+    /// <summary>Histogram, seconds: from when a batch of entries can be applied until readers see it.</summary>
+    public const string ApplyDuration = "replication.raft.apply.duration";
 
     /// <summary>Counter: elections that this node stood for.</summary>
     public const string Elections = "replication.raft.elections";
@@ -37,6 +64,72 @@ public static class MetricNames
 
     /// <summary>Gauge, seconds: the standby has every write acknowledged this long ago. Absent while unknown.</summary>
     public const string LinkRpo = "replication.link.rpo";
+
+    /// <summary>Gauge, on a leader: 0 if the link reports an error, else 1. Absent while paused.</summary>
+    public const string LinkUp = "replication.link.up";
+
+    /// <summary>Gauge, bytes: use of the quota that <see cref="QuotaName"/> names.</summary>
+    public const string QuotaUsage = "replication.quota.usage";
+
+    /// <summary>Gauge, bytes: the use at which writes are rejected.</summary>
+    public const string QuotaLimit = "replication.quota.limit";
+
+    /// <summary>Gauge, bytes: free disk space, less what the next checkpoints need.</summary>
+    public const string DiskAvailable = "replication.storage.disk.available";
+
+    /// <summary>Gauge, bytes: the available disk space below which writes are rejected.</summary>
+    public const string DiskReserve = "replication.storage.disk.reserve";
+
+    /// <summary>Gauge: open watches of a store on this node.</summary>
+    public const string Watchers = "replication.watch.active";
+
+    /// <summary>Gauge: the most watches that a store accepts on this node.</summary>
+    public const string WatcherLimit = "replication.watch.limit";
+
+    /// <summary>Gauge, seconds: time until a certificate expires; negative afterwards.</summary>
+    public const string CertificateRemaining = "replication.certificate.remaining";
+
+    /// <summary>Gauge, seconds: the whole validity period of a certificate.</summary>
+    public const string CertificateLifetime = "replication.certificate.lifetime";
+
+    /// <summary>Histogram, seconds: reads of a federation or gateway.</summary>
+    public const string FederationRequestDuration = "replication.federation.request.duration";
+
+    /// <summary>Histogram, seconds: requests to a source of a federation.</summary>
+    public const string SourceDuration = "replication.federation.source.duration";
+
+    /// <summary>Gauge: 0 if a source's last request failed or one of its circuits is open, else 1.</summary>
+    public const string SourceUp = "replication.federation.source.up";
+
+    /// <summary>Tag: the kind of call, such as <c>get</c> or <c>write</c>.</summary>
+    public const string Operation = "replication.operation";
+
+    /// <summary>Tag: the requested read level, or the durability of a write.</summary>
+    public const string Level = "replication.level";
+
+    /// <summary>Tag: how a call ended, such as <c>ok</c> or <c>rejected</c>.</summary>
+    public const string Outcome = "replication.outcome";
+
+    /// <summary>Tag: why a proposal was rejected.</summary>
+    public const string Reason = "replication.reason";
+
+    /// <summary>Tag: the id of another member.</summary>
+    public const string PeerId = "replication.peer.id";
+
+    /// <summary>Tag: <c>memory</c> for the keys of all groups, or <c>log</c> for the log of one.</summary>
+    public const string QuotaName = "replication.quota.name";
+
+    /// <summary>Tag: the position in the chain; 0 is the server's own certificate.</summary>
+    public const string CertificateDepth = "replication.certificate.depth";
+
+    /// <summary>Tag: the name of a source of a federation.</summary>
+    public const string SourceName = "replication.source.name";
+
+    /// <summary>Tag of a node's meters and spans: its id.</summary>
+    public const string NodeId = "replication.node.id";
+
+    /// <summary>Tag of a node's meters: the id of its cluster.</summary>
+    public const string ClusterId = "replication.cluster.id";
 
     /// <summary>Tag: the name of the link.</summary>
     public const string LinkName = "replication.link.name";

@@ -1,28 +1,47 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using System.Text.Json;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
 
 namespace Replication.Diagnostics;
 
 /// <summary>The measures of one host.</summary>
 internal sealed class ReplicationMetrics : IDisposable
 {
+    private static readonly Dictionary<RejectReason, string> Reasons = Enum.GetValues<RejectReason>()
+        .ToDictionary(reason => reason, reason => JsonNamingPolicy.SnakeCaseLower.ConvertName(reason.ToString()));
+
     private readonly Meter _meter;
     private readonly Counter<long> _elections;
+    private readonly Counter<long> _leaderChanges;
     private readonly Histogram<double> _commitDuration;
+    private readonly Histogram<double> _applyDuration;
     private readonly Histogram<double> _flushDuration;
     private readonly Counter<long> _dropped;
     private readonly Counter<long> _rejected;
 
     /// <summary>Creates the instruments.</summary>
     /// <param name="factory">Where meters come from; null makes one of its own.</param>
-    public ReplicationMetrics(IMeterFactory? factory = null)
+    /// <param name="cluster">The node's cluster.</param>
+    /// <param name="node">The node.</param>
+    public ReplicationMetrics(IMeterFactory? factory = null, Guid cluster = default, NodeId node = default)
     {
-        _meter = factory?.Create(MetricNames.Meter) ?? new Meter(MetricNames.Meter);
+        Node = node;
+        MeterOptions options = Instruments.OfNode(cluster, node);
+        _meter = factory?.Create(options) ?? new Meter(options);
         _elections = _meter.CreateCounter<long>(MetricNames.Elections, "{election}",
             "Elections that this node stood for.");
-        _commitDuration = _meter.CreateHistogram<double>(
-            MetricNames.CommitDuration, "s", "Leader: from the arrival of a proposal until it is applied.");
-        _flushDuration = _meter.CreateHistogram<double>(
-            MetricNames.FlushDuration, "s", "From handing a batch to the write-ahead log until it is durable.");
+        _leaderChanges = _meter.CreateCounter<long>(MetricNames.LeaderChanges, "{change}",
+            "Times that this node learned of a leader, itself included.");
+        RequestDuration = _meter.CreateDuration(
+            MetricNames.RequestDuration, "Calls on a group of this node, embedded or remote.");
+        _commitDuration = _meter.CreateDuration(
+            MetricNames.CommitDuration, "Leader: from the arrival of a proposal until it is applied.");
+        _applyDuration = _meter.CreateDuration(
+            MetricNames.ApplyDuration, "From when a batch of entries can be applied until readers see it.");
+        _flushDuration = _meter.CreateDuration(
+            MetricNames.FlushDuration, "From handing a batch to the write-ahead log until it is durable.");
         _dropped = _meter.CreateCounter<long>(
             MetricNames.DroppedMessages, "{message}", "Messages that found a full queue, no connection or no "
                 + "such group.");
@@ -30,28 +49,57 @@ internal sealed class ReplicationMetrics : IDisposable
             "Proposals that were rejected.");
     }
 
-    /// <summary>Gets whether anybody listens to commit durations.</summary>
-    public bool IsCommitDurationEnabled => _commitDuration.Enabled;
+    public NodeId Node { get; }
 
-    public void ElectionStarted(string group) =>
-        _elections.Add(1, new KeyValuePair<string, object?>(MetricNames.GroupName, group));
+    public Histogram<double> RequestDuration { get; }
 
-    public void Committed(TimeSpan duration, string group) =>
-        _commitDuration.Record(duration.TotalSeconds, new KeyValuePair<string, object?>(MetricNames.GroupName, group));
+    /// <summary>Gets whether anybody listens to commit durations or spans.</summary>
+    public bool IsCommitDurationEnabled => _commitDuration.Enabled || Tracing.Source.HasListeners();
+
+    public bool IsApplyDurationEnabled => _applyDuration.Enabled;
+
+    /// <summary>Reports the counters as zero. A rate misses the first event of a series that appears with it.</summary>
+    public void GroupStarted(string group)
+    {
+        _elections.Add(0, Instruments.Group(group));
+        _leaderChanges.Add(0, Instruments.Group(group));
+        _dropped.Add(0);
+    }
+
+    public void ElectionStarted(string group) => _elections.Add(1, Instruments.Group(group));
+
+    public void LeaderChanged(string group) => _leaderChanges.Add(1, Instruments.Group(group));
+
+    /// <summary>Records a commit, and adds its span to the proposer's trace if there is one.</summary>
+    public void Committed(TimeSpan duration, string group, LogId entry, string? traceParent)
+    {
+        _commitDuration.Record(duration.TotalSeconds, Instruments.Group(group));
+        if (traceParent is not null && Tracing.TryContinue(traceParent, null, out ActivityContext parent))
+        {
+            // The span is made after the fact, so that no proposal has an activity to end on each of its paths.
+            using Activity? span = Tracing.Source.StartActivity(
+                $"commit {group}", ActivityKind.Internal, parent, startTime: DateTimeOffset.UtcNow - duration);
+            span?.SetTag(MetricNames.GroupName, group).SetTag(MetricNames.NodeId, Node.Value)
+                .SetTag("replication.raft.term", entry.Term.Value).SetTag("replication.raft.index", entry.Index.Value);
+        }
+    }
+
+    public void Applied(TimeSpan duration, string group) =>
+        _applyDuration.Record(duration.TotalSeconds, Instruments.Group(group));
 
     public void Flushed(TimeSpan duration) => _flushDuration.Record(duration.TotalSeconds);
 
     public void Dropped() => _dropped.Add(1);
 
-    public void Rejected(string group, int count) =>
-        _rejected.Add(count, new KeyValuePair<string, object?>(MetricNames.GroupName, group));
+    public void Rejected(string group, int count, RejectReason reason) =>
+        _rejected.Add(count, Instruments.Group(group), new(MetricNames.Reason, Reasons[reason]));
 
     /// <summary>Shows a number that is read when somebody asks.</summary>
     /// <param name="name">The instrument.</param>
-    /// <param name="unit">Its unit.</param>
+    /// <param name="unit">Its unit; null for a flag.</param>
     /// <param name="description">What it is.</param>
     /// <param name="observe">Reads the number for each group.</param>
-    public void Observe<T>(string name, string unit, string description, Func<IEnumerable<Measurement<T>>> observe)
+    public void Observe<T>(string name, string? unit, string description, Func<IEnumerable<Measurement<T>>> observe)
         where T : struct =>
         _meter.CreateObservableGauge(name, observe, unit, description);
 

@@ -20,6 +20,7 @@ internal sealed class ForwardedIn : Proposal
         Group = group;
         Payload = message.Command;
         Acknowledgement = message.Acknowledgement;
+        TraceParent = message.TraceParent;
     }
 
     public NodeId From => _from;

@@ -188,7 +188,7 @@ internal sealed class GroupApplier
         {
             if (isMeasured)
             {
-                answer.Proposal.MeasureCommit(now, metrics);
+                answer.Proposal.MeasureCommit(now, answer.Id, metrics);
             }
 
             acknowledgements.Give(answer.Proposal, new ProposalCompletion

@@ -40,11 +40,11 @@ internal sealed class MergedProposal : Proposal
         }
     }
 
-    public override void MeasureCommit(Instant now, ReplicationMetrics metrics)
+    public override void MeasureCommit(Instant now, LogId entry, ReplicationMetrics metrics)
     {
         foreach (Proposal part in _parts)
         {
-            part.MeasureCommit(now, metrics);
+            part.MeasureCommit(now, entry, metrics);
         }
     }
 }

@@ -30,6 +30,9 @@ internal abstract class Proposal : ExecutorItem
     /// else.</summary>
     public CopyRule? Acknowledgement { get; set; }
 
+    /// <summary>Gets or sets the W3C <c>traceparent</c> of a sampled caller.</summary>
+    public string? TraceParent { get; set; }
+
     /// <summary>Gets when the executor received it.</summary>
     public Instant ArrivedAt { get; protected set; }
 
@@ -63,8 +66,8 @@ internal abstract class Proposal : ExecutorItem
     public abstract void Expire(LogId id);
 
     /// <summary>Records how long each caller has waited.</summary>
-    public virtual void MeasureCommit(Instant now, ReplicationMetrics metrics) =>
-        metrics.Committed(now - ArrivedAt, Group.Name);
+    public virtual void MeasureCommit(Instant now, LogId entry, ReplicationMetrics metrics) =>
+        metrics.Committed(now - ArrivedAt, Group.Name, entry, TraceParent);
 
     /// <summary>Sets a payload whose memory is used again once the proposal has ended.</summary>
     protected void Lend(ReadOnlyMemory<byte> payload) => (_payload, _isLent) = (payload, true);

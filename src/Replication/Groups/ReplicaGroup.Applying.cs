@@ -14,6 +14,7 @@ internal sealed partial class ReplicaGroup
     private Instant _reclaimAt;
     private Instant _handOverAt;
     private LogIndex _requestedCheckpoint;
+    private ApplyTimer _applyTimer;
 
     /// <summary>Gets whether entries wait that the budget of the turn did not allow to apply.</summary>
     public bool HasMoreToApply =>
@@ -41,8 +42,14 @@ internal sealed partial class ReplicaGroup
     /// <param name="isAlone">Whether no other group has this turn.</param>
     public void ApplyCommitted(bool isAlone)
     {
+        if (HasMoreToApply)
+        {
+            _applyTimer.Start(_turn.Metrics);
+        }
+
         if (!_applier.IsInstalling && _applier.Apply(_log, ApplyLimit, _pending, _settings, mayPause: isAlone))
         {
+            _applyTimer.Stop(_turn.Metrics, Name);
             _applier.Publish(_turn.Now, _turn.Metrics, _acknowledgements);
             Lease.Published(_applier.AppliedId.Index);
             if (_isShortOfRoom)
@@ -74,6 +81,7 @@ internal sealed partial class ReplicaGroup
         MoveSnapshots();
         if (HasMoreToApply)
         {
+            _applyTimer.Start(_turn.Metrics);
             _applier.StartBatch(_log, ApplicableIndex, _pending, _settings, this);
         }
 

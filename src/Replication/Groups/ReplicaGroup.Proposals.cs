@@ -364,8 +364,13 @@ internal sealed partial class ReplicaGroup
         }
 
         long requestId = _forwards.Add(proposal, _status.Leader);
-        _turn.Messages.Send(_status.Leader, new ForwardedProposal(Id, requestId, _status.CurrentTerm,
-            proposal.Payload) { Acknowledgement = proposal.Acknowledgement });
+        bool isTraced = proposal.TraceParent is not null
+            && _turn.Transport.ProtocolVersionOf(_status.Leader) >= ForwardedProposal.TracedVersion;
+        _turn.Messages.Send(_status.Leader, new ForwardedProposal(Id, requestId, _status.CurrentTerm, proposal.Payload)
+        {
+            Acknowledgement = proposal.Acknowledgement,
+            TraceParent = isTraced ? proposal.TraceParent : null,
+        });
     }
 
     private void ReceiveForwarded(NodeId from, ForwardedProposal message)
@@ -475,7 +480,7 @@ internal sealed partial class ReplicaGroup
 
     private void Reject(Proposal proposal, RejectReason reason)
     {
-        _turn.Metrics.Rejected(Name, proposal.Callers);
+        _turn.Metrics.Rejected(Name, proposal.Callers, reason);
         if (proposal.TryTake())
         {
             proposal.Complete(new ProposalCompletion

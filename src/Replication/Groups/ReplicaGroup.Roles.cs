@@ -58,6 +58,10 @@ internal sealed partial class ReplicaGroup
         if (before.Leader != _status.Leader || before.CurrentTerm != _status.CurrentTerm)
         {
             _forwards.LeaderIs(IsLeader || before.CurrentTerm != _status.CurrentTerm ? NodeId.None : _status.Leader);
+            if (!_status.Leader.IsNone)
+            {
+                _turn.Metrics.LeaderChanged(Name);
+            }
         }
 
         if (_status.Role == RaftRole.Candidate && before.Role != RaftRole.Candidate)

@@ -1,26 +1,94 @@
 using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Resources;
+using Replication.Raft;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
 using Replication.Storage.Wal;
 
 namespace Replication.Hosting;
 
-/// <summary>Registers the gauges of a host.</summary>
-internal static class HostGauges
+/// <summary>Registers the gauges of a host. They read published state, and never wait for an executor.</summary>
+internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<HostedGroup>> groups)
 {
-    public static void Register(ReplicationMetrics metrics, WriteAheadLog log, Func<IEnumerable<ReplicaGroup>> groups)
-    {
-        metrics.Observe(
-            MetricNames.LogSize, "By", "Payload bytes of the retained log.", () => Measure(status => status.LogBytes));
-        metrics.Observe<long>(
-            MetricNames.LogSpan, "By", "Disk that the write-ahead log of all groups takes.",
-            () => [new Measurement<long>(log.RetainedBytes)]);
-        metrics.Observe(
-            MetricNames.ApplyLag, "{entry}", "How far the applied entry is behind the commit index.",
-            () => Measure(status => status.Raft.CommitIndex - status.AppliedId.Index));
+    private static readonly KeyValuePair<string, object?> MemoryQuota = new(MetricNames.QuotaName, "memory");
+    private static readonly KeyValuePair<string, object?> LogQuota = new(MetricNames.QuotaName, "log");
 
-        IEnumerable<Measurement<long>> Measure(Func<GroupStatus, long> number) =>
-            groups().OrderBy(group => group.Name, StringComparer.Ordinal).Select(group => new Measurement<long>(
-                number(group.Status), new KeyValuePair<string, object?>(MetricNames.GroupName, group.Name)));
+    public void Register(ReplicaHostOptions options, WriteAheadLog log, NodeMemory memory, Func<long?> diskBytes)
+    {
+        RegisterConsensus();
+        PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
+        PerGroup(MetricNames.Watchers, "{watch}", "Open watches.", group => group.Store?.WatchCount);
+        PerGroup(MetricNames.WatcherLimit, "{watch}", "The most watches that a store accepts.",
+            group => group.Store?.Replica.Options.MaxWatchers);
+        PerNode(MetricNames.LogSpan, "Disk that the write-ahead log of all groups takes.", () => log.RetainedBytes);
+        PerNode(MetricNames.DiskAvailable, "Free disk space, less what the next checkpoints need.",
+            diskBytes);
+        PerNode(MetricNames.DiskReserve, "The available disk space below which writes are rejected.",
+            () => options.DiskReserveBytes);
+        PerQuota(MetricNames.QuotaUsage, "Use of a quota.", () => memory.IndexBytes, g => g.Client.Status.LogBytes);
+        PerQuota(MetricNames.QuotaLimit, "The use at which writes are rejected.",
+            () => memory.IndexBytesMax, _ => options.LogBytesMax);
     }
+
+    // During a change of members, both the old and the new voters need a majority.
+    private static long SpareVoters(GroupStatus status)
+    {
+        Membership members = status.Raft.Membership;
+        return members.Outgoing.Count > 0
+            ? Math.Min(SpareOf(members.Members), SpareOf(members.Outgoing))
+            : SpareOf(members.Members);
+
+        int SpareOf(IEnumerable<RaftMember> set)
+        {
+            NodeId[] voters = [.. set.Where(member => member.Votes).Select(member => member.Id)];
+            int active = voters.Count(
+                id => id == status.Raft.Leader || status.Peers.Any(peer => peer.Peer == id && peer.IsActive));
+            return active - ((voters.Length / 2) + 1);
+        }
+    }
+
+    private void RegisterConsensus()
+    {
+        // A node that was removed, or is not added yet, has no leader to miss.
+        PerStatus(MetricNames.HasLeader, null, "1 if this node knows a leader.",
+            status => status.Raft.Membership.Find(metrics.Node) is null ? null : status.Raft.Leader.IsNone ? 0 : 1);
+        PerStatus(MetricNames.IsLeader, null, "1 if this node leads.",
+            status => status.Raft.Role == RaftRole.Leader ? 1 : 0);
+        PerStatus(MetricNames.SpareVoters, "{node}", "Leader: how many more voters can fail.",
+            status => status.Raft.Role == RaftRole.Leader ? SpareVoters(status) : null);
+        PerStatus(MetricNames.ApplyLag, "{entry}", "How far the applied entry is behind the commit index.",
+            status => status.Raft.CommitIndex - status.AppliedId.Index);
+        PerPeer(MetricNames.FollowerLag, "{entry}", "Leader: committed entries that a member lacks.",
+            (status, peer) => Math.Max(0, status.Raft.CommitIndex.Value - peer.MatchIndex.Value));
+        PerPeer(MetricNames.FollowerActive, null, "Leader: 1 if a member responded within the election timeout.",
+            (_, peer) => peer.IsActive ? 1 : 0);
+    }
+
+    private void PerNode(string name, string description, Func<long?> bytes) =>
+        metrics.Observe<long>(name, "By", description, () => bytes() is >= 0 and long known ? [new(known)] : []);
+
+    private void PerQuota(string name, string description, Func<long> memory, Func<HostedGroup, long> log) =>
+        metrics.Observe(name, "By", description, () => groups()
+            .Select(group => new Measurement<long>(log(group), LogQuota, Instruments.Group(group.Name)))
+            .Prepend(new Measurement<long>(memory(), MemoryQuota)));
+
+    private void PerStatus(string name, string? unit, string description, Func<GroupStatus, long?> read) =>
+        PerGroup(name, unit, description, group => read(group.Client.Status));
+
+    private void PerGroup(string name, string? unit, string description, Func<HostedGroup, long?> read) =>
+        metrics.Observe(name, unit, description, () =>
+            from hosted in groups().OrderBy(each => each.Name, StringComparer.Ordinal)
+            let value = read(hosted)
+            where value is not null
+            select new Measurement<long>(value.Value, Instruments.Group(hosted.Name)));
+
+    private void PerPeer(string name, string? unit, string description, Func<GroupStatus, PeerStatus, long> read) =>
+        metrics.Observe(name, unit, description, () =>
+            from hosted in groups()
+            let status = hosted.Client.Status
+            from peer in status.Peers
+            select new Measurement<long>(
+                read(status, peer), Instruments.Group(hosted.Name), new(MetricNames.PeerId, peer.Peer.Value)));
 }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Raft.Primitives;
 
 namespace Replication.Hosting;
 
@@ -32,6 +33,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         parts.Metrics.Observe(
             MetricNames.LinkRpo, "s", "The standby has every write acknowledged this long ago.",
             () => Measure(link => link.Rpo?.TotalSeconds));
+        parts.Metrics.Observe(MetricNames.LinkUp, null, "Leader: 0 if the link reports an error.", MeasureHealth);
         foreach (HostedGroup group in groups())
         {
             group.Links?.Published();
@@ -45,6 +47,15 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         await Task.WhenAll(groups().Select(group => group.Links?.Running ?? Task.CompletedTask))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
+
+    // Only a leader runs a link, so only it knows of errors.
+    private IEnumerable<Measurement<long>> MeasureHealth() =>
+        from hosted in groups()
+        where hosted.Client.Status.Raft.Role == RaftRole.Leader
+        from link in (hosted.Links?.Status.Links ?? []).Where(link => !link.IsPaused).GroupBy(link => link.Name)
+        select new Measurement<long>(
+            link.All(peer => peer.Error is null) ? 1 : 0,
+            new(MetricNames.GroupName, hosted.Name), new(MetricNames.LinkName, link.Key));
 
     // An unknown value is left out, because any number could understate it. A link with two peers reports the worse.
     private IEnumerable<Measurement<T>> Measure<T>(Func<LinkStatus, T?> read)

@@ -139,7 +139,8 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             executor.Start();
         }
 
-        HostGauges.Register(_parts.Metrics, _log, () => _places.Values.Select(place => place.Group));
+        new HostGauges(_parts.Metrics, () => _places.Values.Select(place => place.Hosted))
+            .Register(_parts.Options, _log, _executors[0].Executor.Turn.Memory, () => _disk.AvailableBytes);
         await _parts.Transport.StartAsync(this, cancellationToken).ConfigureAwait(false);
         _links.Start();
         _healing?.Start(_clock, _logger, this);
@@ -453,7 +454,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         ReplicaGroup group = new(origin, settings, loop.Executor.Turn, _log.Read);
 
         HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, loop.CallersStep, Refusal);
-        hosted.Attach(client, _parts.Options, _links);
+        hosted.Attach(client, _parts.Options, _links, _parts.Metrics);
         return new GroupPlace(group, loop, hosted);
     }
 

@@ -1,8 +1,10 @@
+using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Duties;
+using Replication.Kv.Shell;
 using Replication.Log;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -52,6 +54,9 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets the client of the running group.</summary>
     public GroupClient Client => _client!;
 
+    /// <summary>Gets what measures the calls on the running group.</summary>
+    public RequestMeter Requests { get; private set; } = RequestMeter.None;
+
     /// <summary>Gets the store, if it is one and runs.</summary>
     public KeyValueStore? Store { get; private set; }
 
@@ -74,20 +79,29 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <param name="client">The group.</param>
     /// <param name="options">The host's settings.</param>
     /// <param name="links">Connects it to other clusters.</param>
-    public void Attach(GroupClient client, ReplicaHostOptions options, HostLinks links)
+    /// <param name="metrics">The host's instruments.</param>
+    public void Attach(GroupClient client, ReplicaHostOptions options, HostLinks links, ReplicationMetrics metrics)
     {
         _client = client;
+        Requests = new RequestMeter(metrics.RequestDuration, Name, metrics.Node);
+        metrics.GroupStarted(Name);
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }
                 ? new(new LinkedReplica(client, engine, new LogLinkData(Name), guard, links.NewEnvironment()),
                     links.Stopping)
                 : null;
-            Log = new ReplicatedLog(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links);
+            Log = new ReplicatedLog(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links)
+            {
+                Requests = Requests,
+            };
         }
         else if (Engine is not null)
         {
-            Store = new KeyValueStore(client, Engine, options.KeyValue, options.NodeId, options.SessionTimeout, Duties);
+            Store = new KeyValueStore(client, Engine, options.KeyValue, options.NodeId, options.SessionTimeout, Duties)
+            {
+                Requests = Requests,
+            };
             Links = Store.AttachLinks(links.NewEnvironment(), links.Stopping);
         }
     }

@@ -135,6 +135,9 @@ public sealed class ReplicaHost : IAsyncDisposable
         where TMachine : IStateMachine =>
         _groups.Find(group) is { Own: TMachine own } found
             ? new ReplicatedStateMachine<TMachine>(found.Client, own, _definition.Options.SessionTimeout)
+            {
+                Requests = found.Requests,
+            }
             : throw Missing(typeof(TMachine).Name, group);
 
     /// <summary>Lists the groups: those that the host was defined with, and those that were created while it
@@ -330,7 +333,8 @@ public sealed class ReplicaHost : IAsyncDisposable
                 Catalog = catalog,
                 TimeProvider = definition.TimeProvider,
                 LoggerFactory = definition.LoggerFactory,
-                Metrics = new ReplicationMetrics(definition.MeterFactory),
+                Metrics = new ReplicationMetrics(
+                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId),
             });
         }
         catch

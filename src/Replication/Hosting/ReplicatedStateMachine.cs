@@ -1,5 +1,6 @@
 using Replication.Groups.Shell;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -40,6 +41,9 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <summary>Gets the machine, for members that do not use its state.</summary>
     internal TMachine Machine => _machine;
 
+    /// <summary>Gets what measures and traces the calls.</summary>
+    internal RequestMeter Requests { get; init; } = RequestMeter.None;
+
     /// <summary>Gets this machine with another moment at which its writes are acknowledged: when the entry is, besides
     /// on a majority, wherever a rule asks for.</summary>
     /// <param name="rule">The rule. If the members of the group can't fulfil it, a write is
@@ -66,7 +70,10 @@ public sealed class ReplicatedStateMachine<TMachine>
     {
         CheckCommand(command);
         byte[] payload = GroupSessions.EnvelopeOf(request).ToPayload(command.Span);
-        return _group.ProposeAsync(payload, _acknowledgement, ResultOf, cancellationToken);
+        return Requests.Run(
+            "propose", RequestTags.Of(_acknowledgement), (_group, payload, _acknowledgement, token: cancellationToken),
+            static call => call._group.ProposeAsync(call.payload, call._acknowledgement, ResultOf, call.token),
+            static result => RequestTags.Of(result.Outcome));
     }
 
     /// <summary>Looks at the machine between two commands.</summary>
@@ -77,21 +84,11 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <param name="cancellationToken">Stops the wait, nothing else.</param>
     /// <returns>What the query returned.</returns>
     /// <exception cref="Errors.QuorumUnavailableException">The level can't be met now. Safe to retry.</exception>
-    public async ValueTask<TResult> QueryAsync<TResult>(
+    public ValueTask<TResult> QueryAsync<TResult>(
         Func<TMachine, TResult> query, ReadConsistency consistency = default,
-            CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(query);
-        cancellationToken.ThrowIfCancellationRequested();
-        _group.ThrowIfUnreadable();
-        if (consistency.NeedsQuorumOutsideStore())
-        {
-            await _group.ReadIndexAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
-                .ConfigureAwait(false);
-        }
-
-        return await _group.QueryAsync(() => query(_machine), cancellationToken).ConfigureAwait(false);
-    }
+            CancellationToken cancellationToken = default) => Requests.Run(
+            "query", RequestTags.Of(consistency.Level), (machine: this, query, consistency, cancellationToken),
+            static call => call.machine.RunQueryAsync(call.query, call.consistency, call.cancellationToken));
 
     /// <summary>Opens a client session, with whose request ids a command can be retried and is executed once (thesis
     /// §6.3).</summary>
@@ -123,6 +120,21 @@ public sealed class ReplicatedStateMachine<TMachine>
             throw new ArgumentException(
                 $"The command has {command.Length} bytes; CommandBytesMax is {CommandBytesMax}.", nameof(command));
         }
+    }
+
+    private async ValueTask<TResult> RunQueryAsync<TResult>(
+        Func<TMachine, TResult> query, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        cancellationToken.ThrowIfCancellationRequested();
+        _group.ThrowIfUnreadable();
+        if (consistency.NeedsQuorumOutsideStore())
+        {
+            await _group.ReadIndexAsync(consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        return await _group.QueryAsync(() => query(_machine), cancellationToken).ConfigureAwait(false);
     }
 
     private static StateMachineResult ResultOf(in ProposalCompletion completion)

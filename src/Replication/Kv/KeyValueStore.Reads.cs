@@ -21,25 +21,9 @@ public sealed partial class KeyValueStore
         KeyValueChecks.CheckKey(key, _limits, position: -1);
         cancellationToken.ThrowIfCancellationRequested();
         consistency = _barrier.Resolve(consistency);
-        if (consistency.Fallback is not null && MergesKeys)
-        {
-            return GetOrFallBackAsync(key, consistency, cancellationToken);
-        }
-
-        if (_barrier.TryGrant(consistency) is { } grant)
-        {
-            return new ValueTask<KeyValueReadResult>(Get(key, grant));
-        }
-
-        if (BeginLeaseRead(consistency) is { } lease && Get(key, lease) is var result
-            && _group.EndLeaseRead(lease.Applied.Term))
-        {
-            return new ValueTask<KeyValueReadResult>(result);
-        }
-
-        return consistency is { Level: <= ReadLevel.LeaseLinearizable, Fallback: null }
-            ? GetLinearizableAsync(key, consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
-            : GetWhenGrantedAsync(key, consistency, cancellationToken);
+        return !Requests.IsEnabled ? GetResolvedAsync(key, consistency, cancellationToken) : Requests.Run(
+            "get", RequestTags.Of(consistency.Level), (store: this, key, consistency, cancellationToken),
+            static call => call.store.GetResolvedAsync(call.key, call.consistency, call.cancellationToken));
     }
 
     /// <summary>Reads several keys, all from one state, for the wait of one read.</summary>
@@ -55,10 +39,13 @@ public sealed partial class KeyValueStore
         IReadOnlyList<ReadOnlyMemory<byte>> keys,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        MultiGetPageAsync(keys, long.MaxValue, consistency, cancellationToken);
+        Requests.Run(
+            "multi_get", LevelTagOf(consistency), (store: this, keys, consistency, cancellationToken),
+            static call =>
+                call.store.MultiGetPageAsync(call.keys, long.MaxValue, call.consistency, call.cancellationToken));
 
     /// <summary>As <see cref="MultiGetAsync"/>, but stops after the key with which the values reach
-    /// <paramref name="maxBytes"/>.</summary>
+    /// <paramref name="maxBytes"/>. The caller measures it.</summary>
     internal async ValueTask<IReadOnlyList<KeyValueReadResult>> MultiGetPageAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> keys,
         long maxBytes,
@@ -122,8 +109,39 @@ public sealed partial class KeyValueStore
     {
         ArgumentNullException.ThrowIfNull(query);
         query.Validate();
-        return ReadAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
+        return ReadScanAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
     }
+
+    private ValueTask<KeyValueReadResult> GetResolvedAsync(
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        if (consistency.Fallback is not null && MergesKeys)
+        {
+            return GetOrFallBackAsync(key, consistency, cancellationToken);
+        }
+
+        if (_barrier.TryGrant(consistency) is { } grant)
+        {
+            return new ValueTask<KeyValueReadResult>(Get(key, grant));
+        }
+
+        if (BeginLeaseRead(consistency) is { } lease && Get(key, lease) is var result
+            && _group.EndLeaseRead(lease.Applied.Term))
+        {
+            return new ValueTask<KeyValueReadResult>(result);
+        }
+
+        return consistency is { Level: <= ReadLevel.LeaseLinearizable, Fallback: null }
+            ? GetLinearizableAsync(key, consistency.Level == ReadLevel.LeaseLinearizable, cancellationToken)
+            : GetWhenGrantedAsync(key, consistency, cancellationToken);
+    }
+
+    private string LevelTagOf(ReadConsistency consistency) => RequestTags.Of(_barrier.Resolve(consistency).Level);
+
+    private ValueTask<T> ReadScanAsync<T>(
+        Func<StoreView, T> read, ReadConsistency consistency, CancellationToken cancellationToken) => Requests.Run(
+            "scan", LevelTagOf(consistency), (store: this, read, consistency, cancellationToken),
+            static call => call.store.ReadAsync(call.read, call.consistency, call.cancellationToken));
 
     private async ValueTask<T> ScanAsync<T>(
         KeyRange range, int limit, Func<StoreView, RangeQuery, T> read, ReadConsistency consistency,
@@ -131,7 +149,7 @@ public sealed partial class KeyValueStore
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
         RangeQuery query = new(range) { Limit = limit };
-        return await ReadAsync(view => read(view, query), consistency, cancellationToken).ConfigureAwait(false);
+        return await ReadScanAsync(view => read(view, query), consistency, cancellationToken).ConfigureAwait(false);
     }
 
     private async ValueTask<T> ReadAsync<T>(

@@ -5,6 +5,7 @@ using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Kv.Transactions;
+using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Snapshots;
 
@@ -24,10 +25,21 @@ public sealed partial class KeyValueStore
     /// <inheritdoc/>
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
-        CancellationToken cancellationToken = default) =>
-        TransactionCodec.ToCommand(transaction, _limits) is var command && options.Durability.Link is null
-            ? _writer.CommitAsync(command, WithOwnRule(options), cancellationToken)
-            : new GeoAckedWriter(_replica, _writer).CommitAsync(command, transaction, options, cancellationToken);
+        CancellationToken cancellationToken = default)
+    {
+        StoreCommand command = TransactionCodec.ToCommand(transaction, _limits);
+        options = WithOwnRule(options);
+        return Requests.Run(
+            "txn", RequestTags.Of(options.Durability),
+            (_replica, _writer, command, transaction, options, token: cancellationToken),
+            static call => call.options.Durability.Link is null
+                ? call._writer.CommitAsync(call.command, call.options, call.token)
+                : new GeoAckedWriter(call._replica, call._writer)
+                    .CommitAsync(call.command, call.transaction, call.options, call.token),
+            static result => result is { Outcome: WriteOutcome.Committed, Succeeded: false }
+                ? RequestTags.ConditionFailed
+                : RequestTags.Of(result.Outcome));
+    }
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> CommitBatchAsync(
@@ -47,15 +59,23 @@ public sealed partial class KeyValueStore
         byte[] plain = KeyValueCommandCodec.ToPayload(
             CommandEnvelope.ForCommand(default), batch.AsSpan(), _limits.ValueBytesMax, new ExactBufferWriter());
         StoreCommand command = new(StoreCommandKind.Batch, plain.AsMemory(CommandEnvelope.Plain.Length));
-        return options.Durability.Link is null
-            ? _writer.CommitBatchAsync(command, WithOwnRule(options), cancellationToken)
-            : new GeoAckedWriter(_replica, _writer).CommitAsync(command, batch, options, cancellationToken);
+        options = WithOwnRule(options);
+        return Requests.Run(
+            "write", RequestTags.Of(options.Durability),
+            (_replica, _writer, command, batch, options, token: cancellationToken),
+            static call => call.options.Durability.Link is null
+                ? call._writer.CommitBatchAsync(call.command, call.options, call.token)
+                : new GeoAckedWriter(call._replica, call._writer)
+                    .CommitAsync(call.command, call.batch, call.options, call.token),
+            static result => RequestTags.Of(result.Outcome));
     }
 
     /// <inheritdoc/>
     public ValueTask<TentativeWrite> WriteTentativeAsync(
         KeyValueTransaction transaction, CancellationToken cancellationToken = default) =>
-        _writer.WriteTentativeAsync(TransactionCodec.ToCommand(transaction, _limits), cancellationToken);
+        Requests.Run(
+            "txn", "tentative", (_writer, command: TransactionCodec.ToCommand(transaction, _limits), cancellationToken),
+            static call => call._writer.WriteTentativeAsync(call.command, call.cancellationToken));
 
     /// <inheritdoc/>
     public async ValueTask<TentativeOutcome> GetOutcomeAsync(
@@ -71,7 +91,7 @@ public sealed partial class KeyValueStore
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(revision);
         var command = StoreCommand.Of(StoreCommandKind.Compact, revision);
-        await _writer.ExecuteAsync(command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
+        await ExecuteAsync("compact", command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -139,8 +159,14 @@ public sealed partial class KeyValueStore
         new(id, TimeSpan.FromMilliseconds(ttl), TimeSpan.FromMilliseconds(ttl));
 
     private ValueTask<long> LeaseAsync(StoreCommandKind kind, long argument, CancellationToken cancellationToken) =>
-        _writer.ExecuteAsync(StoreCommand.Of(kind, argument), "the lease", cancellationToken);
+        ExecuteAsync("lease", StoreCommand.Of(kind, argument), "the lease", cancellationToken);
 
-    private CommitOptions WithOwnRule(CommitOptions options) =>
-        options with { Durability = new WriteDurability(options.Durability.Rule ?? _acknowledgement) };
+    private ValueTask<long> ExecuteAsync(
+        string operation, StoreCommand command, string subject, CancellationToken cancellationToken) => Requests.Run(
+            operation, RequestTags.Quorum, (_writer, command, subject, cancellationToken),
+            static call => call._writer.ExecuteAsync(call.command, call.subject, call.cancellationToken));
+
+    private CommitOptions WithOwnRule(CommitOptions options) => options.Durability.Link is not null
+        ? options
+        : options with { Durability = new WriteDurability(options.Durability.Rule ?? _acknowledgement) };
 }

@@ -66,6 +66,12 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <summary>Gets the name of the group.</summary>
     public string Name => _group.Name;
 
+    /// <summary>Gets what measures and traces the calls.</summary>
+    internal RequestMeter Requests { get; init; } = RequestMeter.None;
+
+    /// <summary>Gets the number of open watches.</summary>
+    internal int WatchCount => _watches.Count;
+
     /// <summary>Gets the limits against which arguments are validated.</summary>
     internal KeyValueLimits Limits => _limits;
 
@@ -217,13 +223,23 @@ public sealed partial class KeyValueStore : IKeyValueStore
         {
             byte[] payload = KeyValueCommandCodec.ToPayload(
                 envelope, operations, _limits.ValueBytesMax, new ExactBufferWriter());
-            return _group.ProposeAsync(payload, _acknowledgement, _resultOf, cancellationToken);
+            return ProposeAsync(payload, cancellationToken);
         }
 
         ArrayBufferWriter<byte> small = _buffer ??= new ArrayBufferWriter<byte>(GroupClient.SmallPayloadBytesMax);
         small.ResetWrittenCount();
         KeyValueCommandCodec.WritePayload(envelope, operations, _limits.ValueBytesMax, small);
-        return _group.ProposeSmallAsync(
-            small.WrittenSpan, _acknowledgement, _resultOf, cancellationToken);
+        return Requests.IsEnabled
+            ? ProposeAsync(small.WrittenMemory, cancellationToken)
+            : _group.ProposeSmallAsync(small.WrittenSpan, _acknowledgement, _resultOf, cancellationToken);
     }
+
+    // A small payload is copied before this returns, so it may lie in the thread's buffer.
+    private ValueTask<KeyValueWriteResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken token) =>
+        Requests.Run(
+            "write", RequestTags.Of(_acknowledgement), (_group, payload, _acknowledgement, _resultOf, token),
+            static call => call.payload.Length <= GroupClient.SmallPayloadBytesMax
+                ? call._group.ProposeSmallAsync(call.payload.Span, call._acknowledgement, call._resultOf, call.token)
+                : call._group.ProposeAsync(call.payload, call._acknowledgement, call._resultOf, call.token),
+            static result => RequestTags.Of(result.Outcome));
 }

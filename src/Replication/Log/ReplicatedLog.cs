@@ -5,6 +5,7 @@ using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Kv;
+using Replication.Kv.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Log.Shell;
@@ -60,6 +61,9 @@ public sealed class ReplicatedLog : IReplicatedLog
 
     internal LogReadBarrier Barrier { get; }
 
+    /// <summary>Gets what measures and traces the calls.</summary>
+    internal RequestMeter Requests { get; init; } = RequestMeter.None;
+
     /// <summary>Gets this log with another moment at which its writes are acknowledged: when the entry is, besides on a
     /// majority, wherever a rule asks for.</summary>
     /// <param name="rule">The rule. If the members of the group can't fulfil it, a write is
@@ -98,7 +102,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload =
             LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
-        return WriteAsync(payload, cancellationToken);
+        return WriteAsync("append", payload, cancellationToken);
     }
 
     /// <summary>Reads records in order without gaps, up to the end of the log as it is when the read begins.</summary>
@@ -141,7 +145,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload = LogCommandCodec.TrimPayload(envelope, before, _buffer ??= new ExactBufferWriter());
-        return WriteAsync(payload, cancellationToken);
+        return WriteAsync("trim", payload, cancellationToken);
     }
 
     /// <summary>Opens a client session, with whose request ids an append can be retried and is executed once (thesis
@@ -180,7 +184,12 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     /// <summary>Gets the position after the last record, once this node meets a consistency level.</summary>
-    internal async ValueTask<long> GetEndAsync(
+    internal ValueTask<long> GetEndAsync(
+        ReadConsistency consistency, bool needsData, CancellationToken cancellationToken) => Requests.Run(
+            "read", RequestTags.Of(consistency.Level), (log: this, consistency, needsData, cancellationToken),
+            static call => call.log.FindEndAsync(call.consistency, call.needsData, call.cancellationToken));
+
+    private async ValueTask<long> FindEndAsync(
         ReadConsistency consistency, bool needsData, CancellationToken cancellationToken)
     {
         await Barrier.MeetAsync(consistency, cancellationToken).ConfigureAwait(false);
@@ -202,7 +211,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         while (true)
         {
             Task published = _published.Next();
-            long end = await GetEndAsync(ReadConsistency.ConsistentPrefix, needsData: false, cancellationToken)
+            long end = await FindEndAsync(ReadConsistency.ConsistentPrefix, needsData: false, cancellationToken)
                 .ConfigureAwait(false);
             if (position < end || wait.IsCancellationRequested)
             {
@@ -286,7 +295,13 @@ public sealed class ReplicatedLog : IReplicatedLog
         }
     }
 
-    private ValueTask<LogAppendResult> WriteAsync(byte[] payload, CancellationToken cancellationToken) =>
+    private ValueTask<LogAppendResult> WriteAsync(string operation, byte[] payload, CancellationToken token) =>
+        Requests.Run(
+            operation, RequestTags.Of(_durability), (log: this, payload, token),
+            static call => call.log.ProposeAsync(call.payload, call.token),
+            static result => RequestTags.Of(result.Outcome));
+
+    private ValueTask<LogAppendResult> ProposeAsync(byte[] payload, CancellationToken cancellationToken) =>
         _durability.Link is { } link
             ? WriteGeoAckedAsync(payload, link, cancellationToken)
             : _group.ProposeAsync(payload, _durability.Rule, _resultOf, cancellationToken);

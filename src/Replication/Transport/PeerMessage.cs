@@ -70,6 +70,12 @@ public sealed class RaftPeerMessage : PeerMessage
 /// <summary>A proposal made at a follower, on its way to the leader.</summary>
 public sealed class ForwardedProposal : PeerMessage
 {
+    /// <summary>The first protocol version in which a proposal may have a <see cref="TraceParent"/>.</summary>
+    internal const int TracedVersion = 5;
+
+    /// <summary>Gets the W3C <c>traceparent</c> of a sampled caller.</summary>
+    internal string? TraceParent { get; init; }
+
     /// <summary>Gets where the entry must be before the answer goes out, besides on a majority; null for nowhere
     /// else.</summary>
     public CopyRule? Acknowledgement { get; init; }
@@ -104,7 +110,7 @@ public sealed class ForwardedProposal : PeerMessage
     public override bool IsBulk => true;
 
     /// <inheritdoc/>
-    public override int SizeBytes => Command.Length + 32;
+    public override int SizeBytes => Command.Length + 32 + (TraceParent?.Length ?? 0);
 }
 
 /// <summary>The answer to a forwarded proposal.</summary>

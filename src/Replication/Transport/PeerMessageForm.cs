@@ -26,11 +26,7 @@ internal static partial class PeerMessageForm
                 WriteRaft(ref writer, raft);
                 break;
             case ForwardedProposal proposal:
-                WriteHead(ref writer, PeerMessageKind.ForwardedProposal, proposal.Group, ProposalFields);
-                writer.Write(proposal.RequestId);
-                writer.Write(proposal.Term.Value);
-                writer.Write(proposal.Command.Span);
-                WriteRule(ref writer, proposal.Acknowledgement);
+                WriteProposal(ref writer, proposal);
                 break;
             case HealthReport health:
                 WriteHealthReport(ref writer, health);
@@ -64,12 +60,13 @@ internal static partial class PeerMessageForm
         var group = new GroupId(reader.ReadInt64());
         switch (kind)
         {
-            case PeerMessageKind.ForwardedProposal:
+            case PeerMessageKind.ForwardedProposal or PeerMessageKind.TracedProposal:
                 long requestId = reader.ReadInt64();
                 Term term = ReadTerm(ref reader);
                 return new ForwardedProposal(group, requestId, term, reader.ReadBytesArray())
                 {
                     Acknowledgement = ReadRule(ref reader),
+                    TraceParent = kind == PeerMessageKind.TracedProposal ? reader.ReadString() : null,
                 };
             case PeerMessageKind.HealthReport:
                 return ReadHealthReport(ref reader, group);
@@ -108,6 +105,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.ReadIndexReply => ReadIndexReplyFields,
             PeerMessageKind.TimeoutNow => RaftHeadFields,
             PeerMessageKind.ForwardedProposal => ProposalFields,
+            PeerMessageKind.TracedProposal => ProposalFields + 1,
             PeerMessageKind.ForwardedProposalReply => ProposalReplyFields,
             PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,
@@ -122,6 +120,22 @@ internal static partial class PeerMessageForm
         if (fields != expected)
         {
             throw new MalformedMessageException($"A {kind} message has {expected} fields, this one has {fields}.");
+        }
+    }
+
+    private static void WriteProposal(ref MessagePackWriter writer, ForwardedProposal proposal)
+    {
+        (PeerMessageKind kind, int fields) = proposal.TraceParent is null
+            ? (PeerMessageKind.ForwardedProposal, ProposalFields)
+            : (PeerMessageKind.TracedProposal, ProposalFields + 1);
+        WriteHead(ref writer, kind, proposal.Group, fields);
+        writer.Write(proposal.RequestId);
+        writer.Write(proposal.Term.Value);
+        writer.Write(proposal.Command.Span);
+        WriteRule(ref writer, proposal.Acknowledgement);
+        if (proposal.TraceParent is { } parent)
+        {
+            writer.WriteText(parent);
         }
     }
 

@@ -21,4 +21,5 @@ internal enum PeerMessageKind : byte
     ResourceReport = 38,
     FormatReport = 39,
     HealthReport = 44,
+    TracedProposal = 48,
 }

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Diagnostics;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
@@ -134,6 +135,7 @@ internal sealed class HostedGroupClient : GroupClient
 
         proposal.Group = _group;
         proposal.Acknowledgement = acknowledgement;
+        proposal.TraceParent = Tracing.ProposerId;
         bool isLarge = proposal.LentPayload.Length >= GroupSettings.AnswerFirstBytesMin;
         ValueTask<TResult> task = proposal.Begin(_completions, reader, cancellationToken);
         Post(proposal, isLarge);

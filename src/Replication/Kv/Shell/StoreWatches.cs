@@ -20,6 +20,8 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
 
     public IdleWatchers Idle { get; } = new(replica, feed);
 
+    public int Count => Volatile.Read(ref _count);
+
     public async IAsyncEnumerable<ChangeBatch> WatchAsync(
         ChangeQuery query, [EnumeratorCancellation] CancellationToken cancellationToken)
     {

@@ -1,0 +1,281 @@
+# promtool test rules alerts.test.yml
+# Each rule must fire for the instance named "bad", and stay silent for the healthy ones beside it.
+rule_files: [alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    input_series:
+      - {series: 'up{job="replication", instance="bad"}', values: 0x20}
+      - {series: 'up{job="replication", instance="good"}', values: 1x20}
+      - {series: 'up{job="other", instance="other"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: ReplicationNodeDown, eval_time: 15s}
+      - alertname: ReplicationNodeDown
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, job: replication}
+            exp_annotations:
+              summary: bad cannot be scraped.
+              runbook_url: docs/troubleshooting.md#a-node-stops-or-does-not-start
+
+  - interval: 15s
+    input_series:
+      - {series: 'replication_raft_has_leader{instance="bad", replication_group_name="kv"}', values: 0x20}
+      - {series: 'replication_raft_has_leader{instance="good", replication_group_name="kv"}', values: 1 0 1x18}
+    alert_rule_test:
+      - {alertname: ReplicationNoLeader, eval_time: 15s}
+      - alertname: ReplicationNoLeader
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: bad knows no leader of kv.
+              runbook_url: docs/troubleshooting.md#a-group-has-no-leader
+
+  - interval: 15s
+    input_series:
+      - {series: 'replication_raft_spare_voters{instance="bad", replication_group_name="kv"}', values: 0x20}
+      - {series: 'replication_raft_follower_active{instance="bad", replication_group_name="kv", replication_peer_id="2"}', values: 0x20}
+      - {series: 'replication_raft_spare_voters{instance="five-voters", replication_group_name="kv"}', values: 1x20}
+      - {series: 'replication_raft_follower_active{instance="five-voters", replication_group_name="kv", replication_peer_id="2"}', values: 0x20}
+      - {series: 'replication_raft_spare_voters{instance="single-node", replication_group_name="kv"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: ReplicationNoSpareVoter, eval_time: 15s}
+      - alertname: ReplicationNoSpareVoter
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: kv loses its majority if another voter fails.
+              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_raft_follower_active{instance="bad", replication_group_name="kv", replication_peer_id="2"}', values: 0x20}
+      - {series: 'replication_raft_follower_active{instance="restarted", replication_group_name="kv", replication_peer_id="2"}', values: 1 0 0 1x17}
+    alert_rule_test:
+      - {alertname: ReplicationMemberUnresponsive, eval_time: 15s}
+      - alertname: ReplicationMemberUnresponsive
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv, replication_peer_id: 2}
+            exp_annotations:
+              summary: Node 2 does not respond to the leader of kv.
+              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_raft_follower_lag{instance="bad", replication_group_name="kv", replication_peer_id="2"}', values: 5000x20}
+      - {series: 'replication_raft_follower_active{instance="bad", replication_group_name="kv", replication_peer_id="2"}', values: 1x20}
+      - {series: 'replication_raft_follower_lag{instance="good", replication_group_name="kv", replication_peer_id="2"}', values: 20x20}
+      - {series: 'replication_raft_follower_active{instance="good", replication_group_name="kv", replication_peer_id="2"}', values: 1x20}
+      - {series: 'replication_raft_follower_lag{instance="down", replication_group_name="kv", replication_peer_id="2"}', values: 5000x20}
+      - {series: 'replication_raft_follower_active{instance="down", replication_group_name="kv", replication_peer_id="2"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: ReplicationFollowerLagging, eval_time: 15s}
+      - alertname: ReplicationFollowerLagging
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv, replication_peer_id: 2}
+            exp_annotations:
+              summary: Node 2 lags behind the leader of kv.
+              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_raft_apply_lag{instance="bad", replication_group_name="kv"}', values: 5000x20}
+      - {series: 'replication_raft_apply_lag{instance="good", replication_group_name="kv"}', values: 3x20}
+    alert_rule_test:
+      - {alertname: ReplicationApplyLagging, eval_time: 15s}
+      - alertname: ReplicationApplyLagging
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: bad applies the entries of kv too slowly.
+              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_raft_leader_changes_total{instance="bad", replication_group_name="kv"}', values: 1+1x20}
+      - {series: 'replication_raft_leader_changes_total{instance="rolling-restart", replication_group_name="kv"}', values: 1 1 2 2 3 3 4x14}
+    alert_rule_test:
+      - {alertname: ReplicationFrequentLeaderChanges, eval_time: 15s}
+      - alertname: ReplicationFrequentLeaderChanges
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: bad saw more than 5 leader changes of kv in 10 minutes.
+              runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+
+  - interval: 15s
+    input_series:
+      - {series: 'replication_request_duration_seconds_count{instance="bad", replication_group_name="kv", replication_outcome="ok"}', values: 0+90x20}
+      - {series: 'replication_request_duration_seconds_count{instance="bad", replication_group_name="kv", replication_outcome="unavailable"}', values: 0+10x20}
+      - {series: 'replication_request_duration_seconds_count{instance="good", replication_group_name="kv", replication_outcome="condition_failed"}', values: 0+50x20}
+      - {series: 'replication_request_duration_seconds_count{instance="good", replication_group_name="kv", replication_outcome="refused"}', values: 0+50x20}
+      - {series: 'replication_request_duration_seconds_count{instance="good", replication_group_name="kv", replication_outcome="rejected"}', values: 0+1x20}
+    alert_rule_test:
+      - {alertname: ReplicationRequestsFailing, eval_time: 15s}
+      - alertname: ReplicationRequestsFailing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: More than 5% of the requests to kv fail on bad.
+              runbook_url: docs/troubleshooting.md#requests-fail
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_raft_commit_duration_seconds_bucket{instance="bad", replication_group_name="kv", le="0.5"}', values: 0+90x20}
+      - {series: 'replication_raft_commit_duration_seconds_bucket{instance="bad", replication_group_name="kv", le="1"}', values: 0+100x20}
+      - {series: 'replication_raft_commit_duration_seconds_bucket{instance="bad", replication_group_name="kv", le="+Inf"}', values: 0+100x20}
+      - {series: 'replication_raft_commit_duration_seconds_bucket{instance="good", replication_group_name="kv", le="0.5"}', values: 0+100x20}
+      - {series: 'replication_raft_commit_duration_seconds_bucket{instance="good", replication_group_name="kv", le="1"}', values: 0+100x20}
+      - {series: 'replication_raft_commit_duration_seconds_bucket{instance="good", replication_group_name="kv", le="+Inf"}', values: 0+100x20}
+    alert_rule_test:
+      - {alertname: ReplicationSlowCommits, eval_time: 15s}
+      - alertname: ReplicationSlowCommits
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: The p99 commit latency of kv exceeds 500 ms on bad.
+              runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_storage_flush_duration_seconds_bucket{instance="bad", le="0.1"}', values: 0+90x20}
+      - {series: 'replication_storage_flush_duration_seconds_bucket{instance="bad", le="0.25"}', values: 0+100x20}
+      - {series: 'replication_storage_flush_duration_seconds_bucket{instance="bad", le="+Inf"}', values: 0+100x20}
+      - {series: 'replication_storage_flush_duration_seconds_bucket{instance="good", le="0.1"}', values: 0+100x20}
+      - {series: 'replication_storage_flush_duration_seconds_bucket{instance="good", le="0.25"}', values: 0+100x20}
+      - {series: 'replication_storage_flush_duration_seconds_bucket{instance="good", le="+Inf"}', values: 0+100x20}
+    alert_rule_test:
+      - {alertname: ReplicationSlowDisk, eval_time: 15s}
+      - alertname: ReplicationSlowDisk
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The p99 flush latency exceeds 100 ms on bad.
+              runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_quota_usage_bytes{instance="bad", replication_quota_name="memory"}', values: 90x20}
+      - {series: 'replication_quota_limit_bytes{instance="bad", replication_quota_name="memory"}', values: 100x20}
+      - {series: 'replication_quota_usage_bytes{instance="good", replication_quota_name="memory"}', values: 80x20}
+      - {series: 'replication_quota_limit_bytes{instance="good", replication_quota_name="memory"}', values: 100x20}
+    alert_rule_test:
+      - {alertname: ReplicationQuotaNearlyFull, eval_time: 15s}
+      - alertname: ReplicationQuotaNearlyFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_quota_name: memory}
+            exp_annotations:
+              summary: bad uses more than 85% of its memory quota.
+              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_storage_disk_available_bytes{instance="bad"}', values: 300x20}
+      - {series: 'replication_storage_disk_reserve_bytes{instance="bad"}', values: 100x20}
+      - {series: 'replication_storage_disk_available_bytes{instance="filling"}', values: 10000-100x20}
+      - {series: 'replication_storage_disk_reserve_bytes{instance="filling"}', values: 100x20}
+      - {series: 'replication_storage_disk_available_bytes{instance="good"}', values: 10000-1x20}
+      - {series: 'replication_storage_disk_reserve_bytes{instance="good"}', values: 100x20}
+    alert_rule_test:
+      - {alertname: ReplicationDiskNearlyFull, eval_time: 15s}
+      - alertname: ReplicationDiskNearlyFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The disk of bad is near its reserve, or will reach it within 4 hours.
+              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+          - exp_labels: {severity: warning, instance: filling}
+            exp_annotations:
+              summary: The disk of filling is near its reserve, or will reach it within 4 hours.
+              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_watch_active{instance="bad", replication_group_name="kv"}', values: 90x20}
+      - {series: 'replication_watch_limit{instance="bad", replication_group_name="kv"}', values: 100x20}
+      - {series: 'replication_watch_active{instance="good", replication_group_name="kv"}', values: 10x20}
+      - {series: 'replication_watch_limit{instance="good", replication_group_name="kv"}', values: 100x20}
+    alert_rule_test:
+      - {alertname: ReplicationWatchersNearLimit, eval_time: 15s}
+      - alertname: ReplicationWatchersNearLimit
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: bad serves more than 85% of the watches that kv accepts.
+              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+
+  - interval: 15s
+    input_series:
+      - {series: 'replication_link_up{instance="bad", replication_group_name="kv", replication_link_name="dr"}', values: 0x20}
+      - {series: 'replication_link_up{instance="good", replication_group_name="kv", replication_link_name="dr"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: ReplicationLinkDown, eval_time: 15s}
+      - alertname: ReplicationLinkDown
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv, replication_link_name: dr}
+            exp_annotations:
+              summary: Link dr of kv reports an error.
+              runbook_url: docs/troubleshooting.md#a-link-is-down-or-lags
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_link_rpo_seconds{instance="bad", replication_group_name="kv", replication_link_name="dr"}', values: 90x20}
+      - {series: 'replication_raft_is_leader{instance="bad", replication_group_name="kv"}', values: 1x20}
+      - {series: 'replication_link_rpo_seconds{instance="follower", replication_group_name="kv", replication_link_name="dr"}', values: 90x20}
+      - {series: 'replication_raft_is_leader{instance="follower", replication_group_name="kv"}', values: 0x20}
+      - {series: 'replication_link_rpo_seconds{instance="good", replication_group_name="kv", replication_link_name="dr"}', values: 1x20}
+      - {series: 'replication_raft_is_leader{instance="good", replication_group_name="kv"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: ReplicationLinkRpoHigh, eval_time: 15s}
+      - alertname: ReplicationLinkRpoHigh
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, replication_group_name: kv, replication_link_name: dr}
+            exp_annotations:
+              summary: A failover of kv over link dr could lose more than a minute of writes.
+              runbook_url: docs/troubleshooting.md#a-link-is-down-or-lags
+
+  - interval: 15s
+    input_series:
+      - {series: 'replication_federation_source_up{instance="bad", replication_source_name="legacy"}', values: 0x20}
+      - {series: 'replication_federation_source_up{instance="good", replication_source_name="legacy"}', values: 1 0 1x18}
+    alert_rule_test:
+      - {alertname: ReplicationSourceDown, eval_time: 15s}
+      - alertname: ReplicationSourceDown
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_source_name: legacy}
+            exp_annotations:
+              summary: Source legacy fails on bad.
+              runbook_url: docs/troubleshooting.md#a-federation-source-fails
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_certificate_remaining_seconds{instance="bad"}', values: 864000x20}
+      - {series: 'replication_certificate_lifetime_seconds{instance="bad"}', values: 31536000x20}
+      - {series: 'replication_certificate_remaining_seconds{instance="good"}', values: 3456000x20}
+      - {series: 'replication_certificate_lifetime_seconds{instance="good"}', values: 31536000x20}
+      - {series: 'replication_certificate_remaining_seconds{instance="renewed-daily"}', values: 43200x20}
+      - {series: 'replication_certificate_lifetime_seconds{instance="renewed-daily"}', values: 86400x20}
+    alert_rule_test:
+      - {alertname: ReplicationCertificateExpiring, eval_time: 15s}
+      - alertname: ReplicationCertificateExpiring
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: A certificate of bad expires soon or has expired.
+              runbook_url: docs/troubleshooting.md#a-certificate-expires
