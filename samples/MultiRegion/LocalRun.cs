@@ -6,7 +6,7 @@ namespace MultiRegion;
 /// <summary>Does what compose.yaml does, with local processes and a temporary directory.</summary>
 internal static class LocalRun
 {
-    public static async Task<int> RunAsync(CancellationToken token)
+    public static async Task<int> RunAsync(bool keepRunning, CancellationToken token)
     {
         int port = FindFreePorts();
         Topology topology = new(Directory.CreateTempSubdirectory("multiregion-").FullName, port, InContainers: false);
@@ -22,12 +22,24 @@ internal static class LocalRun
                 ReplicationTool.Start("run", "--config", topology.Settings(node), "--exit-with-input", "true")));
             foreach ((Node node, Process process) in Node.All.Zip(nodes))
             {
-                // A node prints its first line once it listens.
-                _ = await process.StandardOutput.ReadLineAsync(token)
-                    ?? throw new IOException($"Node {node.Name} did not start. Its error is above.");
+                string line;
+                do
+                {
+                    line = await process.StandardOutput.ReadLineAsync(token)
+                        ?? throw new IOException($"Node {node.Name} did not start. Its error is above.");
+                }
+                while (!line.Contains("\"ready\"", StringComparison.Ordinal));
+                Console.WriteLine($"  Dashboard of {node.Name,-16}{topology.Dashboard(node)}");
             }
 
-            return await Scenario.RunAsync(topology, token);
+            int exitCode = await Scenario.RunAsync(topology, token);
+            if (keepRunning)
+            {
+                Console.WriteLine("The nodes and their dashboards keep running. Press Ctrl+C to stop them.");
+                await Task.Delay(Timeout.Infinite, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            return exitCode;
         }
         finally
         {

@@ -12,8 +12,8 @@ try
 {
     switch (args)
     {
-        case []:
-            return await LocalRun.RunAsync(stop.Token);
+        case [] or ["--keep"]:
+            return await LocalRun.RunAsync(keepRunning: args.Length > 0, stop.Token);
         case ["scenario"] when Directory.Exists(compose.Root):
             return await Scenario.RunAsync(compose, stop.Token);
         case ["setup"] when Directory.Exists(compose.Root):
@@ -31,8 +31,8 @@ try
         case ["health", string name] when Array.Find(Node.All, n => n.Name == name) is { } node:
             return await IsHealthyAsync(node) ? 0 : 1;
         default:
-            Console.Error.WriteLine("Run without arguments to use local processes. In the containers of compose.yaml: "
-                + "scenario, setup, wan, cut east|west|north, heal, health NODE.");
+            Console.Error.WriteLine("Run without arguments, or with --keep, to use local processes. In the containers "
+                + "of compose.yaml: scenario, setup, wan, cut east|west|north, heal, health NODE.");
             return 2;
     }
 }

@@ -39,6 +39,7 @@ internal static class Setup
             ["ClusterId"] = File.ReadAllText(Copy("cluster-id")).Trim(),
             ["DataDirectory"] = Path.Combine(home, "data"),
             ["Listen"] = $"{topology.ListenAddress}:{topology.Address(node).Port}",
+            ["Http"] = $"{topology.ListenAddress}:{topology.Dashboard(node).Port}",
             ["Endpoints"] = topology.Address(node).OriginalString, // For client commands that are given this file.
             ["Authority"] = Copy("ca.pem"),
             ["Certificate"] = Copy($"node{node.Id}.pem"),

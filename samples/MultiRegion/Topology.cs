@@ -4,12 +4,13 @@ using Replication.Grpc;
 namespace MultiRegion;
 
 /// <summary>Addresses and directories: all that differs between containers and local processes.</summary>
-/// <param name="BasePort">The WAN's control port. One port for each pair of a region and a node follows it.</param>
+/// <param name="BasePort">The WAN's control port. One port for each pair of a region and a node follows it, and then
+/// one for each node's dashboard.</param>
 internal sealed record Topology(string Root, int BasePort, bool InContainers)
 {
     public static readonly string[] Regions = ["east", "west", "north"];
 
-    public static int PortCount => 1 + (Regions.Length * Node.All.Length);
+    public static int PortCount => 1 + ((Regions.Length + 1) * Node.All.Length);
 
     public IPAddress ListenAddress => InContainers ? IPAddress.Any : IPAddress.Loopback;
 
@@ -22,6 +23,9 @@ internal sealed record Topology(string Root, int BasePort, bool InContainers)
     public string Certificates(string cluster) => Path.Combine(Root, "certs", cluster);
 
     public Uri Address(Node node) => Route(node.Region, node);
+
+    public Uri Dashboard(Node node) =>
+        new($"http://{Host(node.Name)}:{BasePort + PortCount - Node.All.Length + Array.IndexOf(Node.All, node)}");
 
     /// <summary>Returns where a caller in a region reaches a node: directly, or through the WAN.</summary>
     public Uri Route(string from, Node to)

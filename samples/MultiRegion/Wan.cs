@@ -28,6 +28,13 @@ internal sealed class Wan(Topology topology)
                    Listen(topology.Route(region, node).Port), s => ForwardAsync(s, region, node, token), token),
         ];
         listeners.Add(AcceptAsync(Listen(topology.BasePort), s => ServeControlAsync(s, token), token));
+        if (topology.InContainers)
+        {
+            // The regions' networks are internal, so a browser reaches the nodes through this container.
+            listeners.AddRange(Node.All.Select(topology.Dashboard).Select(dashboard =>
+                AcceptAsync(Listen(dashboard.Port), s => RelayAsync(s, dashboard, token), token)));
+        }
+
         return Task.WhenAll(listeners);
     }
 
@@ -39,6 +46,14 @@ internal sealed class Wan(Topology topology)
         byte[] message = [region];
         await client.GetStream().WriteAsync(message, token);
         await client.GetStream().ReadExactlyAsync(message, token);
+    }
+
+    private static async Task RelayAsync(Stream browser, Uri dashboard, CancellationToken token)
+    {
+        using TcpClient target = new() { NoDelay = true };
+        await target.ConnectAsync(dashboard.Host, dashboard.Port, token);
+        NetworkStream node = target.GetStream();
+        await Task.WhenAny(browser.CopyToAsync(node, token), node.CopyToAsync(browser, token));
     }
 
     private async Task ServeControlAsync(Stream caller, CancellationToken token)

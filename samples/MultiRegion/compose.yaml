@@ -27,7 +27,9 @@ services:
       dockerfile: samples/MultiRegion/Dockerfile
       args: [SDK_IMAGE, BASE_IMAGE]
     command: [sh, -c, "dotnet MultiRegion.dll setup && exec dotnet MultiRegion.dll wan"]
-    networks: [east, west, north]
+    networks: [east, west, north, browser]
+    # It also relays the nodes' dashboards, in the order of the services below.
+    ports: ["127.0.0.1:${DASHBOARD_PORTS-7016-7020}:7016-7020"]
     volumes:
       - certs:/state/certs
       - stretched-east:/state/stretched-east
@@ -88,6 +90,7 @@ networks:
   east: { internal: true }
   west: { internal: true }
   north: { internal: true }
+  browser:
 
 volumes:
   certs:

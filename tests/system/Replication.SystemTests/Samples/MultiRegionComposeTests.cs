@@ -42,6 +42,7 @@ public sealed partial class MultiRegionComposeTests(ITestOutputHelper output)
 
     private Task<ToolResult> ComposeAsync(params string[] arguments) => Tool.RunAsync("env",
         [
+            "DASHBOARD_PORTS=",
             "BASE_IMAGE=replication-jepsen-base",
             $"BASE_IMAGE_DOTNET_ROOT={Path.GetFullPath("../../..", RuntimeEnvironment.GetRuntimeDirectory())}",
             $"CONFIGURATION={new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name}",

@@ -1,0 +1,239 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.Globalization;
+using System.Text.RegularExpressions;
+using KvProcesses.Processes;
+using Microsoft.Playwright;
+using Replication.Errors;
+using Replication.Grpc;
+using static Microsoft.Playwright.Assertions;
+
+namespace Replication.SystemTests.Dashboard;
+
+/// <summary>Watches processes of the tool in Chromium. With <c>SCREENSHOTS=FOLDER</c>, it saves what it sees.</summary>
+public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixture<Browser>, IAsyncLifetime
+{
+    private const string Markup = "<img/src=x/onerror=alert(1)><b>";
+
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+
+    private readonly TemporaryDirectory _directory = new("replication-dashboard");
+    private readonly IReadOnlyList<int> _ports = FreePorts.Take(6);
+    private readonly ConcurrentQueue<string> _problems = new();
+    private readonly ConcurrentQueue<Process> _processes = new();
+    private IPage? _page;
+
+    private IPage Page => _page!;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
+    {
+        await (_page?.CloseAsync() ?? Task.CompletedTask);
+        foreach (Process process in _processes)
+        {
+            process.Kill();
+            await process.WaitForExitAsync();
+            process.Dispose();
+        }
+
+        _directory.Dispose();
+    }
+
+    [Fact]
+    public async Task It_follows_the_loss_of_the_leader_of_the_quorum_and_of_its_own_node()
+    {
+        Process[] nodes = await StartRegionsAsync();
+        await OpenAsync(1);
+        await Expect(Page.Locator(".verdict b")).ToHaveTextAsync("Healthy");
+        await Expect(Page.Locator(".region")).ToHaveTextAsync(["east", "west", "north"]);
+        await Expect(Page.Locator("#groups .name")).ToHaveTextAsync([Markup, "kv"]);
+
+        // Watch from a node that will survive, and select one store.
+        ILocator leaderCell = Page.Locator("tr:has([data-group=kv]) td:nth-child(3)");
+        int leader = int.Parse((await leaderCell.InnerTextAsync())["Node ".Length..], CultureInfo.InvariantCulture);
+        (int own, int other) = ((leader % 3) + 1, ((leader + 1) % 3) + 1);
+        await OpenAsync(own);
+        await Page.Locator("#groups [data-group=kv]").ClickAsync();
+        await Expect(Page.Locator($".node.leader[data-node='{leader}']")).ToBeVisibleAsync();
+        using ReplicationClient client = Connect(leader);
+        await UntilAsync(Page.Locator("#throughput .legend .writes b"), NotZero(),
+            () => client.KeyValueStore("kv").PutStringAsync("a", "1"));
+        await LookAsync("healthy");
+
+        nodes[leader - 1].Kill();
+        await Expect(Page.Locator($".node[data-node='{leader}'] .badge")).ToHaveTextAsync("Unreachable");
+        await Expect(Page.Locator($".node.leader:not([data-node='{leader}'])")).ToBeVisibleAsync();
+        await Expect(Page.Locator(".verdict b")).ToHaveTextAsync("Degraded");
+        await Expect(Page.Locator("#events")).ToContainTextAsync($"Lost the connection to node {leader}");
+        await LookAsync("degraded");
+
+        nodes[other - 1].Kill();
+        await Expect(Page.Locator("#banner")).ToContainTextAsync($"No quorum in {Markup}, kv.");
+        await Expect(Page.Locator(".node.leader")).ToHaveCountAsync(0);
+        await Expect(Page.Locator("#connection")).ToHaveTextAsync("Live");
+        await Page.Locator("#groups .name").First.ClickAsync();
+        await Expect(Page.Locator("#focus bdi")).ToHaveTextAsync(Markup);
+        await Expect(Page.Locator("#events")).ToContainTextAsync(Markup);
+        await Expect(Page.Locator("main img, #banner img, bdi *")).ToHaveCountAsync(0);
+        await LookAsync("no-quorum");
+
+        nodes[own - 1].Kill();
+        await Expect(Page.Locator("#banner")).ToContainTextAsync($"Lost contact with node {own}");
+        await Expect(Page.Locator("main.stale")).ToBeVisibleAsync();
+        await LookAsync("disconnected");
+        Assert.Empty(_problems);
+    }
+
+    [Fact]
+    public async Task A_viewer_signs_in_with_a_token_and_pages_through_the_stores_that_it_may_see()
+    {
+        string[] visible = [.. Enumerable.Range(0, 14).Select(i => $"store-{i:00}")];
+        Write("policy.yaml",
+            $$"""{version: 1, rules: [{principals: ["*"], stores: [{{string.Join(", ", visible)}}], allow: [read]}]}""");
+        await RunAsync("certs --nodes 1");
+        string token = (await RunAsync("token ann")).Trim();
+        await ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data --http {Http(1)} "
+            + $"--stores {string.Join(',', visible)},payroll --policy policy.yaml --token-keys certs/token.pem "
+            + "--token-issuer dev --token-audience replication");
+        await OpenAsync(1);
+
+        await SignInAsync(token[..^8] + "AAAAAAAA");
+        await Expect(Page.Locator("#sign-in-error")).ToContainTextAsync("not signed by a trusted key");
+        await LookAsync("sign-in");
+        await SignInAsync(token);
+        await Expect(Page.Locator("#identity")).ToContainTextAsync("subject:ann");
+        await Page.ReloadAsync();
+        await Page.GetByText("Show more (2)").ClickAsync();
+        await Expect(Page.Locator("#groups .name")).ToHaveTextAsync(visible);
+        Assert.DoesNotContain("payroll", await Page.ContentAsync(), StringComparison.Ordinal);
+        await Page.Locator("#filter").FillAsync("-13");
+        await Expect(Page.Locator("#groups .name")).ToHaveTextAsync("store-13");
+
+        await Page.Locator("#sign-out").ClickAsync();
+        await Expect(Page.Locator("#sign-in")).ToBeVisibleAsync();
+        Assert.DoesNotContain("store-", await Page.ContentAsync(), StringComparison.Ordinal);
+        Assert.Empty(_problems);
+    }
+
+    [Fact]
+    public async Task A_gateway_shows_a_source_failing()
+    {
+        Write("gateway.yaml", $$"""
+            sources: {eu: {type: cluster, endpoints: ["{{Address(1)}}"], timeout: 2s} }
+            mounts: [{prefix: "a", sources: [eu]}]
+            """);
+        Process[] servers = await Task.WhenAll(
+            ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data"),
+            ServeAsync($"gateway --config gateway.yaml --listen {Address(2)} --http {Http(2)}"));
+        await OpenAsync(2);
+        using ReplicationClient client = Connect(2);
+        ILocator status = Page.Locator("#sources .pill");
+
+        await UntilAsync(status, new("Healthy"), () => client.KeyValueStore("kv").GetStringAsync("a1"));
+        await Expect(Page.Locator("#throughput .legend .reads b")).ToHaveTextAsync(new Regex(@"\d"));
+        servers[0].Kill();
+        await UntilAsync(status, new("Failing"), () => client.KeyValueStore("kv").GetStringAsync("a1"));
+        await Expect(Page.Locator("#events")).ToContainTextAsync("Source eu is failing");
+        await LookAsync("gateway");
+        Assert.Empty(_problems);
+    }
+
+    [GeneratedRegex("[1-9]")]
+    private static partial Regex NotZero();
+
+    private static async Task UntilAsync(ILocator element, Regex text, Func<Task> request)
+    {
+        using CancellationTokenSource limit = new(Patience);
+        while (await element.InnerTextAsync() is var shown && !text.IsMatch(shown))
+        {
+            Assert.False(limit.IsCancellationRequested, $"The page shows '{shown}', not '{text}'.");
+            Assert.True(await Record.ExceptionAsync(request) is null or ReplicationException);
+            await Task.Delay(50);
+        }
+    }
+
+    private string Address(int node) => $"127.0.0.1:{_ports[node - 1]}";
+
+    private string Http(int node) => $"127.0.0.1:{_ports[node + 2]}";
+
+    private void Write(string name, string text) => File.WriteAllText(Path.Combine(_directory.Path, name), text);
+
+    private ReplicationClient Connect(int node) =>
+        new(new() { Endpoints = { new($"http://{Address(node)}") }, CallTimeout = TimeSpan.FromSeconds(3) });
+
+    private async Task OpenAsync(int node)
+    {
+        await (_page?.CloseAsync() ?? Task.CompletedTask);
+        _page = await browser.OpenAsync($"http://{Http(node)}", _problems);
+    }
+
+    private async Task SignInAsync(string token)
+    {
+        await Page.GetByLabel("Token").FillAsync(token);
+        await Page.GetByRole(AriaRole.Button, new() { Name = "Sign in" }).ClickAsync();
+    }
+
+    /// <summary>Checks that the page fits a phone and a desktop.</summary>
+    private async Task LookAsync(string name)
+    {
+        foreach ((int width, ColorScheme colors) in new[] { (390, ColorScheme.Dark), (1280, ColorScheme.Light) })
+        {
+            await Page.SetViewportSizeAsync(width, 800);
+            Assert.Equal(width, await Page.EvaluateAsync<int>("document.documentElement.scrollWidth"));
+            if (Environment.GetEnvironmentVariable("SCREENSHOTS") is { Length: > 0 } folder)
+            {
+                await Page.EmulateMediaAsync(new() { ColorScheme = colors });
+                await Page.ScreenshotAsync(new() { Path = Path.Combine(folder, $"{name}-{width}.png"), FullPage = true });
+            }
+        }
+    }
+
+    private Task<Process[]> StartRegionsAsync()
+    {
+        Guid cluster = Guid.NewGuid();
+        string members = $"1={Address(1)},region=east,2={Address(2)},region=west,3={Address(3)},region=north";
+        return Task.WhenAll(Enumerable.Range(1, 3).Select(async node =>
+        {
+            string identity = $"--node-id {node} --cluster-id {cluster} --data-directory node{node}";
+            await RunAsync($"init {identity} --member {members}");
+            return await ServeAsync($"run {identity} --stores kv,{Markup} --http {Http(node)} --timing wan "
+                + "--log-busy-polling false --exit-with-input true");
+        }));
+    }
+
+    private Process Start(string arguments)
+    {
+        ProcessStartInfo start = KvNodeProgram.Prepare(
+            arguments.Split(' '), assembly: Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
+        start.WorkingDirectory = _directory.Path;
+        Process process = Process.Start(start)!;
+        _processes.Enqueue(process);
+        return process;
+    }
+
+    private async Task<string> RunAsync(string arguments)
+    {
+        Process process = Start(arguments);
+        string[] text = await Task.WhenAll(
+            process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(Patience);
+        await process.WaitForExitAsync();
+        Assert.True(process.ExitCode == 0, $"{arguments}: {text[1]}");
+        return text[0];
+    }
+
+    private async Task<Process> ServeAsync(string arguments)
+    {
+        Process process = Start(arguments);
+        Task<string> errors = process.StandardError.ReadToEndAsync();
+        while (await process.StandardOutput.ReadLineAsync().WaitAsync(Patience) is { } line)
+        {
+            if (line.Contains("\"ready\"", StringComparison.Ordinal))
+            {
+                return process;
+            }
+        }
+
+        throw new InvalidOperationException($"{arguments}: {await errors}");
+    }
+}
