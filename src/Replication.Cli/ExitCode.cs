@@ -50,4 +50,10 @@ internal enum ExitCode
 
     /// <summary>The revision or timestamp is no longer retained.</summary>
     Compacted = 15,
+
+    /// <summary>The doctor has findings.</summary>
+    ProblemsFound = 16,
+
+    /// <summary>The doctor has no findings, but could not make every check.</summary>
+    CheckIncomplete = 17,
 }

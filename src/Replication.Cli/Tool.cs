@@ -49,7 +49,7 @@ internal static class Tool
             LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
-            BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(),
+            BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(), DoctorCommand.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

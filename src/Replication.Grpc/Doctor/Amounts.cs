@@ -1,0 +1,27 @@
+using static System.FormattableString;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>Formats the numbers in findings.</summary>
+internal static class Amounts
+{
+    public static string Of(TimeSpan span) => span switch
+    {
+        { TotalSeconds: < 1 } => Invariant($"{span.TotalMilliseconds:0} ms"),
+        { TotalMinutes: < 2 } => Invariant($"{span.TotalSeconds:0.#} s"),
+        { TotalHours: < 2 } => Invariant($"{span.TotalMinutes:0} min"),
+        { TotalDays: < 2 } => Invariant($"{span.TotalHours:0.#} h"),
+        _ => Invariant($"{span.TotalDays:0.#} days"),
+    };
+
+    public static string Bytes(double bytes) => bytes switch
+    {
+        < 1 << 10 => Invariant($"{bytes:0} B"),
+        < 1 << 20 => Invariant($"{bytes / (1 << 10):0.#} KiB"),
+        < 1 << 30 => Invariant($"{bytes / (1 << 20):0.#} MiB"),
+        _ => Invariant($"{bytes / (1 << 30):0.#} GiB"),
+    };
+
+    public static string Nodes(IEnumerable<int> ids) =>
+        ids.Order().ToArray() is var all && all.Length == 1 ? $"node {all[0]}" : $"nodes {string.Join(", ", all)}";
+}

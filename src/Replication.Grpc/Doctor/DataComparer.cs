@@ -1,0 +1,116 @@
+using Google.Protobuf;
+using Replication.Grpc.Api.V1;
+using static Replication.Grpc.Api.V1.HashDataResponse.Types;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>Compares the replicas of a group page by page. All replicas hash a page at the same log position, and each
+/// page has its own position, so no node keeps an old state for long.</summary>
+internal static class DataComparer
+{
+    private const int MaxAttempts = 5;
+
+    // Each of these attempts waits for the pin's whole timeout.
+    private const int MaxAttemptsBehind = 2;
+
+    /// <summary>Compares all pages. A replica that fails, or differs from the majority, takes no further part.
+    /// </summary>
+    public static async Task<DataComparison> CompareAsync(string group, IReadOnlyList<ReplicaHasher> replicas)
+    {
+        List<ReplicaHasher> active = [.. replicas];
+        List<PageMismatch> mismatches = [];
+        (ByteString from, long keys, bool isComplete) = (ByteString.Empty, 0, false);
+        while (!isComplete && await HashPageAsync(group, from, active).ConfigureAwait(false) is var (position, pages))
+        {
+            PageVariant[] variants =
+            [
+                .. pages.GroupBy(page => (page.Response.Hash, page.Response.Next))
+                    .Select(same => new PageVariant([.. same.Select(page => page.Node)], same.First().Response))
+                    .OrderByDescending(variant => variant.Nodes.Count),
+            ];
+            if (variants.Length > 1)
+            {
+                mismatches.Add(new(position, from, variants));
+                active.RemoveAll(replica => mismatches[^1].Suspects.Contains(replica.Node));
+            }
+
+            (from, keys) = (variants[0].Page.Next, keys + variants[0].Page.Keys);
+            isComplete = from.IsEmpty;
+        }
+
+        int[] equal = isComplete ? [.. active.Select(replica => replica.Node)] : [];
+        HashSet<int> decided = [.. equal, .. mismatches.SelectMany(mismatch => mismatch.Suspects)];
+        return new(group, equal, keys, mismatches, replicas.Where(replica => !decided.Contains(replica.Node))
+            .ToDictionary(replica => replica.Node, replica => replica.Failure ?? "No other replica was available."));
+    }
+
+    // Returns null once fewer than two replicas are left.
+    private static async Task<(DataPosition, (int Node, HashDataResponse Response)[])?> HashPageAsync(
+        string group, ByteString from, List<ReplicaHasher> active)
+    {
+        for (int attempt = 1; active.Count > 1; attempt++)
+        {
+            var pins = await AskAsync(active, new() { Group = group }).ConfigureAwait(false);
+            if (active.Count < 2)
+            {
+                break;
+            }
+
+            // No replica was past the latest pin when it took its own, so each can still read that state.
+            DataPosition position = pins.Select(pin => pin.Response.Position).MaxBy(pinned => pinned.LogTime)!;
+            var pages = await AskAsync(active, new() { Group = group, From = from, Position = position })
+                .ConfigureAwait(false);
+            foreach ((int node, HashDataResponse page) in pages)
+            {
+                active.Find(replica => replica.Node == node)!.Failure = page.Outcome switch
+                {
+                    Outcome.Hashed => null,
+                    Outcome.Behind when attempt >= MaxAttemptsBehind => $"It did not reach entry {position.Index}.",
+                    _ when attempt >= MaxAttempts => "It could not hold one state long enough. Retry later.",
+                    _ => null,
+                };
+            }
+
+            active.RemoveAll(replica => replica.Failure is not null);
+            pages = Array.FindAll(pages, page => page.Response.Outcome == Outcome.Hashed);
+            if (pages.Length > 1 && pages.Length == active.Count)
+            {
+                return (position, pages);
+            }
+        }
+
+        return null;
+    }
+
+    private static async Task<(int Node, HashDataResponse Response)[]> AskAsync(
+        List<ReplicaHasher> active, HashDataRequest request)
+    {
+        HashDataResponse?[] responses =
+            await Task.WhenAll(active.Select(replica => replica.AskAsync(request))).ConfigureAwait(false);
+        (int, HashDataResponse)[] received =
+            [.. active.Zip(responses).Where(pair => pair.Second is not null).Select(p => (p.First.Node, p.Second!))];
+        active.RemoveAll(replica => replica.Failure is not null);
+        return received;
+    }
+}
+
+/// <summary>The result of comparing one group.</summary>
+/// <param name="Group">Its name.</param>
+/// <param name="Equal">The nodes that agree on every page: none, or at least two.</param>
+/// <param name="Keys">How many keys were compared.</param>
+/// <param name="Mismatches">The first page on which each of the other replicas differs.</param>
+/// <param name="Failures">Why nodes could not be compared.</param>
+internal sealed record DataComparison(
+    string Group, IReadOnlyList<int> Equal, long Keys, IReadOnlyList<PageMismatch> Mismatches,
+    IReadOnlyDictionary<int, string> Failures);
+
+/// <summary>A page on which replicas differ. The most common variant is first.</summary>
+internal sealed record PageMismatch(DataPosition Position, ByteString From, IReadOnlyList<PageVariant> Variants)
+{
+    public bool HasMajority => 2 * Variants[0].Nodes.Count > Variants.Sum(variant => variant.Nodes.Count);
+
+    /// <summary>Gets the nodes outside the majority.</summary>
+    public IEnumerable<int> Suspects => Variants.Skip(HasMajority ? 1 : 0).SelectMany(variant => variant.Nodes).Order();
+}
+
+internal sealed record PageVariant(IReadOnlyList<int> Nodes, HashDataResponse Page);

@@ -1,0 +1,41 @@
+using Replication.Access;
+using Replication.Kv;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>Turns the comparison of a group's replicas into findings. Pure.</summary>
+internal static class DataRules
+{
+    private const int ShownHashBytes = 4;
+
+    public static IEnumerable<Finding> Check(DataComparison comparison) =>
+        comparison.Mismatches.Select(mismatch => Describe(mismatch) with { Groups = [comparison.Group] });
+
+    public static IEnumerable<SkippedCheck> Skipped(DataComparison comparison) =>
+        comparison.Failures.GroupBy(failure => failure.Value, failure => failure.Key).Select(
+            nodes => new SkippedCheck($"The data was not compared. {nodes.Key}", IsExpected: false)
+            {
+                Nodes = [.. nodes.Order()],
+                Groups = [comparison.Group],
+            });
+
+    private static Finding Describe(PageMismatch mismatch)
+    {
+        (long revision, long index) = (mismatch.Position.Revision, mismatch.Position.Index);
+        KeyRange range = new(mismatch.From.Memory, mismatch.Variants[0].Page.Next.Memory);
+        IEnumerable<string> hashes = mismatch.Variants.Select(variant =>
+            $"{Convert.ToHexStringLower(variant.Page.Hash.Span[..ShownHashBytes])} ({variant.Page.Keys} keys) on "
+            + Amounts.Nodes(variant.Nodes));
+        int[] suspects = [.. mismatch.Suspects];
+        return new(
+            FindingKind.DataMismatch, Severity.Critical,
+            $"At {(revision > 0 ? $"revision {revision} (entry {index})" : $"entry {index}")}, the replicas differ in "
+                + $"{DisplayText.Of(range)}. The hash is {string.Join("; ", hashes)}.",
+            mismatch.HasMajority
+                ? $"Stop {Amounts.Nodes(suspects)}, keep the data directory for analysis, and add an empty "
+                    + "replacement with 'replication members'. Check the machine's memory and disk."
+                : "No majority agrees. Stop writes, copy every data directory, and compare the replicas with a backup "
+                    + "before you replace any.")
+        { Nodes = suspects };
+    }
+}

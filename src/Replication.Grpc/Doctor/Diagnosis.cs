@@ -1,0 +1,36 @@
+using Replication.Grpc.Surveys;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>The result of an examination.</summary>
+/// <param name="Nodes">How many nodes it covered.</param>
+/// <param name="Groups">How many groups it covered.</param>
+/// <param name="Findings">The problems, the most urgent first.</param>
+/// <param name="Skipped">The checks that were not made.</param>
+/// <param name="Comparisons">The groups whose data was hashed.</param>
+internal sealed record Diagnosis(
+    int Nodes, int Groups, IReadOnlyList<Finding> Findings, IReadOnlyList<SkippedCheck> Skipped,
+    IReadOnlyList<DataComparison> Comparisons)
+{
+    /// <summary>Gets whether every check that applies was made.</summary>
+    public bool IsComplete => Skipped.All(check => check.IsExpected);
+
+    /// <summary>Applies all rules. Results that differ only in their group are merged.</summary>
+    public static Diagnosis Of(
+        Survey before, Survey after, IReadOnlyList<GroupHealth> groups, IReadOnlyList<DataComparison> comparisons,
+        IEnumerable<SkippedCheck> skipped, TimeSpan horizon)
+    {
+        IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
+            .Concat(groups.SelectMany(GroupRules.Check))
+            .Concat(QuotaRules.Check(before, after, horizon))
+            .Concat(comparisons.SelectMany(DataRules.Check))
+            .GroupBy(finding => finding.Evidence)
+            .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
+            .OrderBy(finding => finding.Severity).ThenBy(finding => finding.Kind);
+        IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(skipped)
+            .Concat(comparisons.SelectMany(DataRules.Skipped))
+            .GroupBy(check => (check.Reason, Amounts.Nodes(check.Nodes)))
+            .Select(same => same.First() with { Groups = [.. same.SelectMany(check => check.Groups)] });
+        return new(after.Nodes.Count, groups.Count, [.. findings], [.. omissions], comparisons);
+    }
+}

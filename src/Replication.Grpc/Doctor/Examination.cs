@@ -1,0 +1,106 @@
+using Replication.Access;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Surveys;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>Collects what the rules need: two surveys, then the hashes of each store and log. It writes nothing.
+/// </summary>
+internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, TimeProvider time)
+{
+    /// <exception cref="ReplicationException">No endpoint responded, or the access policy refused the caller.
+    /// </exception>
+    /// <exception cref="ArgumentException">There is no such group, or the endpoints are of several clusters.
+    /// </exception>
+    public async Task<Diagnosis> RunAsync(CancellationToken cancellationToken = default)
+    {
+        Survey before = await SurveyAsync(cancellationToken).ConfigureAwait(false);
+        if (options.Group is { } name && !before.Groups.Any(group => group.Status.Group == name))
+        {
+            throw new ArgumentException(
+                $"There is no store '{name}'. The groups are: "
+                    + $"{string.Join(", ", before.Groups.Select(group => group.Status.Group))}.");
+        }
+
+        await Task.Delay(options.Sample, time, cancellationToken).ConfigureAwait(false);
+        Survey after = await SurveyAsync(cancellationToken).ConfigureAwait(false);
+        GroupHealth[] groups =
+        [
+            .. after.Groups.Where(group => options.Group is null || group.Status.Group == options.Group)
+                .Select(group => new GroupHealth(before, after, group)),
+        ];
+        List<DataComparison> comparisons = [];
+        List<SkippedCheck> skipped = [];
+        foreach (GroupHealth group in groups)
+        {
+            if (WhyNotApplicable(group) is { } reason)
+            {
+                skipped.Add(new($"The data was not compared. {reason}", IsExpected: true) { Groups = [group.Name] });
+            }
+            else
+            {
+                comparisons.Add(await CompareAsync(after, group, cancellationToken).ConfigureAwait(false));
+            }
+        }
+
+        return Diagnosis.Of(before, after, groups, comparisons, skipped, options.Horizon);
+    }
+
+    private static IEnumerable<Member> ReplicasOf(GroupHealth group) =>
+        group.Members.Where(member => member.Role != Member.Types.Role.Witness);
+
+    private static string? ObstacleOf(SurveyedNode? node, GroupHealth group, Member member) => node switch
+    {
+        null or { Report: null } => "The node sent no report.",
+        { State: NodeState.Legacy } => "Release 0.1 cannot hash its data.",
+        { Report.Fault.Length: > 0 } => "The node is faulted.",
+        _ => group.LagOf(member) is null ? null : "The replica is behind.",
+    };
+
+    private string? WhyNotApplicable(GroupHealth group) =>
+        !options.ComparesData ? "The comparison is turned off."
+        : group.View.Kind == GroupReport.Types.Kind.StateMachine ? "A custom state machine has no data hash."
+        : ReplicasOf(group).Count() < 2 ? "There is no second replica."
+        : null;
+
+    private async Task<Survey> SurveyAsync(CancellationToken cancellationToken)
+    {
+        Survey survey = await cluster.RunAsync(options.Timeout, cancellationToken).ConfigureAwait(false);
+        return survey.Nodes.Any(node => node.Report is not null) ? survey
+            : survey.Nodes.FirstOrDefault(node => node.State == NodeState.Denied) is { } denied
+                ? throw new AccessDeniedException(denied.Error!)
+            : throw new ReplicationException(
+                $"Cannot reach {string.Join(", ", survey.Nodes.Select(node => node.Address))}. "
+                    + survey.Nodes[0].Error);
+    }
+
+    private async Task<DataComparison> CompareAsync(
+        Survey survey, GroupHealth group, CancellationToken cancellationToken)
+    {
+        Dictionary<int, string> failures = [];
+        List<ReplicaHasher> replicas = [];
+        try
+        {
+            foreach (Member member in ReplicasOf(group))
+            {
+                SurveyedNode? node = survey.Find(member.NodeId);
+                if (ObstacleOf(node, group, member) is { } obstacle)
+                {
+                    failures[member.NodeId] = obstacle;
+                }
+                else
+                {
+                    replicas.Add(new(member.NodeId, cluster.ChannelTo(node!)!, options.Timeout, cancellationToken));
+                }
+            }
+
+            DataComparison result = await DataComparer.CompareAsync(group.Name, replicas).ConfigureAwait(false);
+            return result with { Failures = failures.Concat(result.Failures).ToDictionary() };
+        }
+        finally
+        {
+            await Task.WhenAll(replicas.Select(replica => replica.DisposeAsync().AsTask())).ConfigureAwait(false);
+        }
+    }
+}

@@ -1,0 +1,70 @@
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Surveys;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>What two surveys tell about one group. A state must show in both, so that an election or a short pause is
+/// no finding.</summary>
+internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
+{
+    private readonly GroupReport? _earlier =
+        before.Groups.FirstOrDefault(group => group.Status.Group == view.Status.Group);
+
+    public string Name => view.Status.Group;
+
+    /// <summary>Gets the newest view in the second survey.</summary>
+    public GroupReport View => view;
+
+    public IEnumerable<Member> Members => Survey.MembersOf(view);
+
+    /// <summary>Gets whether the group had a leader in either survey, or is newer than the first.</summary>
+    public bool HasLeader => _earlier is null || KnowsLeader(view) || KnowsLeader(_earlier);
+
+    /// <summary>Tells whether the leader hears from a member.</summary>
+    public bool IsHeard(int node) => view.Status.Leader?.NodeId == node || PeerOf(view, node) is { IsActive: true };
+
+    /// <summary>Tells whether a member responds to the survey but has no contact with the group's leader.</summary>
+    public bool IsCutOff(int node) =>
+        KnowsLeader(view) && KnowsLeader(_earlier) && after.Find(node)?.Report is { Fault: "" }
+        && IsApart(before, _earlier!, node) && IsApart(after, view, node);
+
+    /// <summary>Finds how far a member is from an entry that was already committed in the first survey. That does not
+    /// depend on the write rate.</summary>
+    /// <returns>Null if it has that entry, or if nothing is known.</returns>
+    public (long Reached, long Committed, TimeSpan Age)? LagOf(Member member)
+    {
+        if (_earlier is null || !Survey.MembersOf(_earlier).Any(known => known.NodeId == member.NodeId)
+            || after.Find(member.NodeId) is not { Report.Fault: "" } node || node.Group(Name) is not { } replica)
+        {
+            return null;
+        }
+
+        long reached = member.Role == Member.Types.Role.Witness
+            ? replica.Status.DurableIndex
+            : replica.Status.Applied?.Index ?? 0;
+        DateTimeOffset seenAt = before.Nodes.First(other => ReferenceEquals(other.Group(Name), _earlier)).ReceivedAt;
+        return reached < _earlier.Status.CommitIndex
+            ? (reached, _earlier.Status.CommitIndex, node.ReceivedAt - node.RoundTrip - seenAt)
+            : null;
+    }
+
+    /// <summary>Tells why a member cannot help to commit a write now; null if it can.</summary>
+    public string? ProblemOf(Member member) => after.Find(member.NodeId) switch
+    {
+        null or { Report: null, State: NodeState.Unreachable } => IsHeard(member.NodeId) ? null : "is unreachable",
+        { Report: null } => PeerOf(view, member.NodeId) is { IsActive: false } ? "is cut off" : null,
+        { Report.Fault.Length: > 0 } => "is faulted",
+        { Report: var report } when NodeRules.IsDiskHanging(report) => "has a hanging disk",
+        _ => IsCutOff(member.NodeId) ? "is cut off" : LagOf(member) is not null ? "is behind" : null,
+    };
+
+    private static bool KnowsLeader(GroupReport? group) => group?.Status.Leader is { NodeId: > 0 };
+
+    private static PeerReport? PeerOf(GroupReport group, int node) =>
+        group.Peers.FirstOrDefault(peer => peer.NodeId == node);
+
+    // A leader of release 0.1 does not report its peers.
+    private bool IsApart(Survey survey, GroupReport newest, int node) => PeerOf(newest, node) is { } peer
+        ? !peer.IsActive
+        : survey.Find(node)?.Group(Name) is { } own && !KnowsLeader(own);
+}

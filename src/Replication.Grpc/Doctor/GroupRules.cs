@@ -1,0 +1,127 @@
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Raft.Members;
+using CopyRule = Replication.Raft.Quorums.CopyRule;
+using Membership = Replication.Raft.Members.Membership;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>The rules about one group's leader, fault tolerance, replicas and links. Pure.</summary>
+internal static class GroupRules
+{
+    private static readonly TimeSpan MaxRpo = TimeSpan.FromMinutes(1);
+
+    public static IEnumerable<Finding> Check(GroupHealth group) =>
+        Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(Links(group.View))
+            .Select(finding => finding with { Groups = [group.Name] });
+
+    private static IEnumerable<Finding> Leader(GroupHealth group)
+    {
+        if (!group.HasLeader)
+        {
+            yield return new(
+                FindingKind.NoLeader, Severity.Critical,
+                group.Members.Any()
+                    ? $"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}"
+                    : "The nodes that responded have not been added to the group.",
+                "Bring a majority of the voters back and check the network between them. If a majority is lost for "
+                    + "good, run 'replication recover-quorum'. Add a new node with 'replication members'.");
+        }
+    }
+
+    private static IEnumerable<Finding> Tolerance(GroupHealth group)
+    {
+        Membership membership = group.View.Members.ToMembership();
+        CopyRule rule = CopyRule.Parse(group.View.CommitRule);
+        int[] working = [.. group.Members.Where(member => group.ProblemOf(member) is null).Select(m => m.NodeId)];
+        int[] needed = [.. working.Where(lost => !Commits(membership, rule, id => id != lost && working.Contains(id)))];
+        bool commits = Commits(membership, rule, working.Contains);
+        if (!group.HasLeader || !group.Members.Any() || (commits && needed.Length == 0))
+        {
+            yield break;
+        }
+
+        string state = commits
+            ? $"Writes stop if {(needed.Length == 1 ? "" : "one of ")}{Amounts.Nodes(needed)} fails."
+            : "Too few members work to commit a write.";
+        string ruleText = rule.Equals(CopyRule.Majority) ? "" : $" The commit rule is '{rule}'.";
+        yield return new(
+            FindingKind.NoFaultTolerance, commits ? Severity.Warning : Severity.Critical,
+            $"{state} {DescribeVoters(group)}{ruleText}",
+            working.Length < group.Members.Count()
+                ? "Repair or replace the members that do not work. Until then, restart no other node."
+                : "Add voters with 'replication members'. Use at least three, and one more than a commit rule needs.");
+    }
+
+    private static bool Commits(Membership membership, CopyRule rule, Func<int, bool> works)
+    {
+        return Commit(membership.Members) && (!membership.IsJoint || Commit(membership.Outgoing));
+
+        bool Commit(IReadOnlyList<RaftMember> members)
+        {
+            RaftMember[] left = [.. members.Where(member => works(member.Id.Value))];
+            return 2 * left.Count(member => member.Votes) > members.Count(member => member.Votes)
+                && rule.Obstacle(left) is null;
+        }
+    }
+
+    private static string DescribeVoters(GroupHealth group)
+    {
+        Member[] voters = [.. group.Members.Where(member => member.Role != Member.Types.Role.Learner)];
+        string[] problems =
+        [
+            .. from member in voters
+               let problem = group.ProblemOf(member)
+               where problem is not null
+               select $"; node {member.NodeId} {problem}",
+        ];
+        return $"Working voters: {voters.Length - problems.Length} of {voters.Length}{string.Concat(problems)}.";
+    }
+
+    private static IEnumerable<Finding> Replicas(GroupHealth group)
+    {
+        foreach (Member member in group.Members)
+        {
+            int node = member.NodeId;
+            if (group.IsCutOff(node))
+            {
+                yield return new(
+                    FindingKind.UnreachableNode, Severity.Critical,
+                    $"Node {node} is running, but has no contact with the leader, "
+                        + $"node {group.View.Status.Leader.NodeId}.",
+                    "Check the network between the two, and that the node hosts the group. Their logs say why a "
+                        + "connection is refused.")
+                { Nodes = [node] };
+            }
+
+            if (group.LagOf(member) is var (reached, committed, age))
+            {
+                bool needsSnapshot = group.View.Peers.Any(peer => peer.NodeId == node && peer.NeedsSnapshot);
+                yield return new(
+                    FindingKind.LaggingReplica, Severity.Warning,
+                    $"Node {node} is at entry {reached}, but entry {committed} was committed at least "
+                        + $"{Amounts.Of(age)} earlier. The group is now at entry {group.View.Status.CommitIndex}."
+                        + (needsSnapshot ? " The node needs a snapshot." : ""),
+                    "If the node is new or was down, wait and check again. If the gap grows, check its disk, CPU and "
+                        + "network, or lower the write rate.")
+                { Nodes = [node] };
+            }
+        }
+    }
+
+    // Only the leader talks to the other cluster.
+    private static IEnumerable<Finding> Links(GroupReport view) =>
+        from link in view.Links
+        where view.Status.Role == GroupStatus.Types.Role.Leader
+        let rpo = TimeSpan.FromMilliseconds(link.RpoMs)
+        where link.IsPaused || link.Error.Length > 0 || rpo > MaxRpo
+        select new Finding(
+            FindingKind.LaggingLink, Severity.Warning,
+            $"Link '{link.Name}' to {string.Join(", ", link.PeerEndpoints)} "
+                + (link.IsPaused ? "is paused" : link.Error.Length > 0 ? "fails" : "is behind")
+                + $", and its RPO is {(link.HasRpoMs ? Amounts.Of(rpo) : "unknown")}. {link.Error}".TrimEnd(),
+            link.IsPaused
+                ? "Run 'replication link resume'."
+                : "Run 'replication link status' and 'replication doctor' on both clusters, and check the network "
+                    + "between them. A failover now would lose the writes within the RPO.");
+}

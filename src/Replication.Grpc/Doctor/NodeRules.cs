@@ -1,0 +1,160 @@
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Security;
+using Replication.Grpc.Surveys;
+using static System.FormattableString;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>The rules about nodes: whether they run, and their disks, clocks, certificates and versions. Pure.
+/// </summary>
+internal static class NodeRules
+{
+    // One slow flush on an idle node is not a slow disk.
+    private const int MinFlushes = 3;
+
+    private static readonly TimeSpan SlowFlush = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan HangingFlush = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxSkew = TimeSpan.FromMilliseconds(500);
+
+    public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups) =>
+        after.Nodes
+            .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node))
+                .Select(finding => finding with { Nodes = [node.Id] }))
+            .Concat(Clocks(before, after)).Concat(Versions(after));
+
+    /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
+    public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
+        from node in survey.Nodes
+        where node.State is NodeState.Legacy or NodeState.Denied
+        select new SkippedCheck(
+            node.State == NodeState.Legacy
+                ? "Release 0.1 does not report its disk, quotas, clock or certificates."
+                : $"The node refused the report: {node.Error}",
+            IsExpected: false)
+        { Nodes = [node.Id] };
+
+    public static bool IsDiskHanging(NodeReport report) =>
+        report.Flushes is { } flushes && TimeSpan.FromMicroseconds(flushes.StalledUs) >= HangingFlush;
+
+    private static IEnumerable<Finding> Running(SurveyedNode node, IReadOnlyList<GroupHealth> groups)
+    {
+        if (node.State == NodeState.Unreachable)
+        {
+            bool isHeard = groups.Any(group => group.IsHeard(node.Id));
+            yield return new(
+                FindingKind.UnreachableNode, isHeard ? Severity.Warning : Severity.Critical,
+                $"Node {node.Id} did not respond at {node.Address}"
+                    + $"{(isHeard ? ", although its peers hear from it" : "")}: {node.Error}",
+                isHeard
+                    ? "Check the node's advertised address, and the network and TLS settings of this machine."
+                    : "Start the node, or check its address and the network. If it is lost for good, replace it with "
+                        + "'replication members'.");
+        }
+        else if (node.Report is { Fault.Length: > 0 })
+        {
+            yield return new(
+                FindingKind.FaultedNode, Severity.Critical, $"Node {node.Id} has stopped serving: {node.Report.Fault}",
+                "Fix the cause and restart the node. If its data is damaged, replace it with 'replication members'.");
+        }
+    }
+
+    private static IEnumerable<Finding> Disk(SurveyedNode node)
+    {
+        const string Remedy = "Check the volume for errors, throttling and other users, or move the data directory "
+            + "to a faster one. Meanwhile keep leaders off the node with 'replication transfer-leader'.";
+        if (node.Report is not { Flushes: { } flushes, Fault: "" })
+        {
+            yield break;
+        }
+
+        var typical = TimeSpan.FromMicroseconds(flushes.TypicalUs);
+        if (IsDiskHanging(node.Report))
+        {
+            yield return new(
+                FindingKind.SlowDisk, Severity.Critical,
+                $"A flush on node {node.Id} has been waiting for "
+                    + $"{Amounts.Of(TimeSpan.FromMicroseconds(flushes.StalledUs))}.",
+                Remedy);
+        }
+        else if (flushes.Count >= MinFlushes && typical >= SlowFlush)
+        {
+            yield return new(
+                FindingKind.SlowDisk, Severity.Warning,
+                $"The last {flushes.Count} flushes on node {node.Id} typically took {Amounts.Of(typical)}, and up to "
+                    + $"{Amounts.Of(TimeSpan.FromMicroseconds(flushes.MaxUs))}. The limit is {Amounts.Of(SlowFlush)}.",
+                Remedy);
+        }
+    }
+
+    private static IEnumerable<Finding> Certificates(SurveyedNode node) =>
+        from certificate in node.Report?.Certificates ?? []
+        let expiry = DateTimeOffset.FromUnixTimeMilliseconds(certificate.NotAfterUnixMs)
+        let left = expiry - node.ReceivedAt
+        let lifetime = TimeSpan.FromMilliseconds(certificate.NotAfterUnixMs - certificate.NotBeforeUnixMs)
+        where CertificateMonitor.IsDue(left, lifetime)
+        let isOwn = ReferenceEquals(certificate, node.Report!.Certificates[0])
+        select new Finding(
+            FindingKind.ExpiringCertificate, left > TimeSpan.Zero ? Severity.Warning : Severity.Critical,
+            $"The {(isOwn ? "certificate" : "issuer")} '{certificate.Subject}' of node {node.Id} "
+                + (left > TimeSpan.Zero ? $"expires in {Amounts.Of(left)}" : $"expired {Amounts.Of(-left)} ago")
+                + Invariant($", at {expiry:yyyy-MM-dd HH:mm} UTC."),
+            isOwn
+                ? "Renew it. A node reloads its certificate files within 10 s."
+                : "Add a new authority on every node and client, then renew the certificates with it.");
+
+    // The surveyor's own clock cancels out. A node read its clock at some moment of the round trip, so only the part
+    // of a difference that exceeds both uncertainties counts.
+    private static IEnumerable<Finding> Clocks(Survey before, Survey after)
+    {
+        SurveyedNode[] clocks =
+        [
+            .. before.Nodes.Concat(after.Nodes).Where(node => node.State == NodeState.Reported)
+                .GroupBy(node => node.Id, (_, samples) => samples.MinBy(sample => sample.RoundTrip)!),
+        ];
+
+        // The clock that most others agree with is taken as right. Among equals, the one nearest to the surveyor's.
+        SurveyedNode? usual = clocks
+            .OrderBy(node => clocks.Count(other => AreApart(node, other))).ThenBy(node => node.ClockOffset.Duration())
+            .FirstOrDefault();
+        IEnumerable<(SurveyedNode Node, SurveyedNode Other)> pairs = clocks.Any(node => AreApart(node, usual!))
+            ? clocks.Where(node => AreApart(node, usual!)).Select(node => (node, usual!))
+            : from node in clocks
+              from other in clocks
+              where node.Id > other.Id && AreApart(node, other)
+              select (node, other);
+        return pairs.Select(pair => Skew(pair.Node, pair.Other));
+
+        static bool AreApart(SurveyedNode left, SurveyedNode right) =>
+            (left.ClockOffset - right.ClockOffset).Duration() - ((left.RoundTrip + right.RoundTrip) / 2) > MaxSkew;
+    }
+
+    private static Finding Skew(SurveyedNode node, SurveyedNode other)
+    {
+        TimeSpan skew = node.ClockOffset - other.ClockOffset;
+        return new(
+            FindingKind.ClockSkew, Severity.Warning,
+            $"The clock of node {node.Id} is {Amounts.Of(skew.Duration())} "
+                + $"{(skew > TimeSpan.Zero ? "ahead of" : "behind")} that of node {other.Id}, give or take "
+                + $"{Amounts.Of((node.RoundTrip + other.RoundTrip) / 2)}. The limit is {Amounts.Of(MaxSkew)}.",
+            "Synchronize the clocks with NTP. A leader whose clock is ahead expires sessions and history early.")
+        { Nodes = [node.Id] };
+    }
+
+    private static IEnumerable<Finding> Versions(Survey survey)
+    {
+        IGrouping<(int Protocol, string Version), int>[] versions =
+        [
+            .. survey.Nodes.Where(node => node.Report is not null)
+                .GroupBy(node => (node.Report!.Protocol, node.Report.Version), node => node.Id)
+                .OrderBy(nodes => nodes.Key.Protocol),
+        ];
+        if (versions.Length > 1)
+        {
+            IEnumerable<string> parts = versions.Select(
+                nodes => $"{nodes.Key.Version} (protocol {nodes.Key.Protocol}) on {Amounts.Nodes(nodes)}");
+            yield return new(
+                FindingKind.MixedVersions, Severity.Warning, $"The nodes run {string.Join("; ", parts)}.",
+                "Finish the rolling upgrade, one node at a time. New features wait until every node has them.");
+        }
+    }
+}
