@@ -1,4 +1,5 @@
 using Replication.Primitives;
+using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups;
@@ -11,6 +12,9 @@ internal sealed class ForwardedProposals
     private int _head;
     private int _count;
     private long _firstId;
+
+    // Requests below this number were sent before a leadership transfer.
+    private long _transferredBefore;
 
     /// <summary>Creates an empty table.</summary>
     /// <param name="bootId">Differs each time the process starts, so that no answer to an earlier process is taken
@@ -75,14 +79,26 @@ internal sealed class ForwardedProposals
         return proposal;
     }
 
-    /// <summary>Ends what was sent to a node other than the one that leads now: whether it arrived there is not
-    /// known.</summary>
+    /// <summary>Notices a leadership transfer. The former leader is then alive and will respond, so its proposals
+    /// outlast the term. A broken connection or the write timeout still ends them.</summary>
+    /// <param name="message">A message that the core is about to receive.</param>
+    public void Observe(RaftMessage message)
+    {
+        if (_count > 0 && message is TimeoutNow or RequestVote { IsLeadershipTransfer: true })
+        {
+            _transferredBefore = _firstId + _count;
+        }
+    }
+
+    /// <summary>Ends what was sent to a node other than the one that leads now, unless that node transferred its
+    /// leadership: whether it arrived there is not known.</summary>
     /// <param name="leader">The leader; none if unknown.</param>
     public void LeaderIs(NodeId leader)
     {
         for (int i = 0; i < _count; i++)
         {
-            if (_slots[At(i)].Proposal is not null && _slots[At(i)].Leader != leader)
+            if (_slots[At(i)].Proposal is not null && _slots[At(i)].Leader != leader
+                && _firstId + i >= _transferredBefore)
             {
                 Complete(i, Unknown(leader));
             }

@@ -422,7 +422,11 @@ internal sealed partial class ReplicaGroup
             return;
         }
 
-        _forwardAgainAt = _turn.Now + _core.Config.HeartbeatInterval;
+        if (from == _status.Leader)
+        {
+            _forwardAgainAt = _turn.Now + _core.Config.HeartbeatInterval;
+        }
+
         _waiting.Add(proposal);
     }
 

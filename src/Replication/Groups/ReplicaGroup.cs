@@ -175,6 +175,7 @@ internal sealed partial class ReplicaGroup : IDisposable
                 break;
             case RaftPeerMessage raft when raft.Message.From == from && raft.Message.To == Self:
                 AcknowledgedLog.Check(Name, raft.Message, _status);
+                _forwards.Observe(raft.Message);
                 Step(new MessageReceived(raft.Message), raft.EntrySpan);
                 break;
             case ForwardedProposal proposal:

@@ -280,14 +280,15 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             await DrainAsync().ConfigureAwait(false);
         }
 
+        // The executors refuse the last calls first. Closing the transport would cancel them, with an unknown outcome.
         _isClosed = true;
-        await _parts.Transport.DisposeAsync().ConfigureAwait(false);
         ObjectDisposedException stopped = new(nameof(ReplicaHost), "The host is stopped.");
         foreach (ExecutorLoop executor in _executors)
         {
             await executor.StopAsync(stopped).ConfigureAwait(false);
         }
 
+        await _parts.Transport.DisposeAsync().ConfigureAwait(false);
         await _links.DisposeAsync().ConfigureAwait(false);
         await CloseDiskAsync().ConfigureAwait(false);
         _parts.Metrics.Dispose();

@@ -57,6 +57,55 @@ public sealed class ForwardingTests
     }
 
     [Fact]
+    public void Writes_on_every_node_commit_once_during_a_leadership_transfer()
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        List<TestProposal> proposals = [];
+
+        for (int step = 0; step < 60; step++)
+        {
+            if (step == 10)
+            {
+                leader.Post(new TransferCommand(leader.Group, NodeId.None));
+            }
+
+            foreach (SteppedNode node in cluster.Nodes)
+            {
+                proposals.Add(node.Propose($"{node.Id}-{step}"));
+            }
+
+            cluster.RunFor(0.0005);
+        }
+
+        // Less than a heartbeat interval after the transfer: no write waits for the next attempt to forward.
+        cluster.RunFor(0.02);
+
+        Assert.NotEqual(leader.Id, leader.Group.Raft.Leader);
+        Assert.All(proposals, proposal => Assert.Equal(WriteOutcome.Committed, proposal.Result?.Outcome));
+        Assert.Equal(proposals.Count, leader.Machine.Commands.Count);
+    }
+
+    [Fact]
+    public void After_a_transfer_it_is_indeterminate_once_the_former_leader_is_gone()
+    {
+        SteppedCluster cluster = new() { Loses = (_, _, message) => message is ForwardedProposalReply };
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        TestProposal proposal = cluster.Follower.Propose("a");
+        leader.Post(new TransferCommand(leader.Group, NodeId.None));
+        cluster.RunFor(0.2);
+        Assert.NotEqual(leader.Id, leader.Group.Raft.Leader);
+        Assert.Null(proposal.Result);
+
+        cluster.Kill(leader);
+        cluster.RunFor(0.01);
+
+        Assert.Equal(WriteOutcome.Indeterminate, proposal.Result!.Value.Outcome);
+    }
+
+    [Fact]
     public void Lost_on_the_way_it_is_indeterminate_when_its_time_is_up()
     {
         SteppedCluster cluster = new() { Loses = (_, _, message) => message is ForwardedProposal };

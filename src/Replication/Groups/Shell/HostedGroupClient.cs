@@ -123,14 +123,15 @@ internal sealed class HostedGroupClient : GroupClient
         PooledProposal<TResult> proposal, CopyRule? acknowledgement, CompletionReader<TResult> reader,
         CancellationToken cancellationToken)
     {
-        if (cancellationToken.IsCancellationRequested)
-        {
-            return ValueTask.FromCanceled<TResult>(cancellationToken);
-        }
-
+        // A stopping server also cancels its calls. Only the refusal tells its client that a retry is safe.
         if (Refusal is { } refusal)
         {
             return ValueTask.FromException<TResult>(refusal);
+        }
+
+        if (cancellationToken.IsCancellationRequested)
+        {
+            return ValueTask.FromCanceled<TResult>(cancellationToken);
         }
 
         proposal.Group = _group;
