@@ -10,6 +10,9 @@ internal static class ReportLine
     public static void Initialized(int node, Guid cluster, Guid directory, string path) =>
         Write(new { @event = "initialized", node, cluster, directory, path });
 
+    public static void Waiting(int node) =>
+        Write(new { @event = "waiting", node, pid = Environment.ProcessId });
+
     public static void Ready(int node, Uri address) =>
         Write(new { @event = "ready", node, address = Plain(address), pid = Environment.ProcessId });
 

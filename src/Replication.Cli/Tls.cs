@@ -29,12 +29,14 @@ internal static class Tls
         {
             return create();
         }
-        catch (ArgumentException e) when (
-            e.Message.StartsWith(nameof(GrpcTransportOptions.Certificate), StringComparison.Ordinal))
+        catch (ArgumentException e) when (IsCertificateError(e))
         {
             throw new NodeException(ExitCode.BadCertificate, e.Message, e);
         }
     }
+
+    public static bool IsCertificateError(ArgumentException error) =>
+        error.Message.StartsWith(nameof(GrpcTransportOptions.Certificate), StringComparison.Ordinal);
 
     private static void Refuse(bool isWrong, string message)
     {

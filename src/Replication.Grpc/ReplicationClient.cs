@@ -174,7 +174,7 @@ public sealed class ReplicationClient : IDisposable
         BackupWriter.CreateAsync(
             new RemoteBackupSource(this, _endpoints), storage, options ?? new(), _time, cancellationToken);
 
-    /// <summary>Founds a cluster from <c>AddReplicationNode</c> nodes that are waiting for it. Every member must
+    /// <summary>Founds a cluster from empty nodes that are waiting for it. Every member must
     /// respond within <see cref="ReplicationClientOptions.CallTimeout"/>.</summary>
     /// <param name="cancellationToken">Interrupts the bootstrap. Another call completes it.</param>
     /// <returns>True if this call founded the cluster; false if all members were already running.</returns>

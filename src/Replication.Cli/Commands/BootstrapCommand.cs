@@ -7,7 +7,7 @@ namespace Replication.Cli.Commands;
 internal static class BootstrapCommand
 {
     public static Command Create() => ClientContext.Define(
-        new Command("bootstrap", "Found a cluster from empty AddReplicationNode nodes, once."), BootstrapAsync);
+        new Command("bootstrap", "Found a cluster from empty nodes that wait for it, once."), BootstrapAsync);
 
     private static async Task BootstrapAsync(ClientContext context)
     {

@@ -10,19 +10,7 @@ internal static class InitCommand
     public static ExitCode Execute(NodeSettings settings)
     {
         RequiredSettings.Check(settings);
-        if (settings.Members.Count == 0)
-        {
-            throw new NodeException(ExitCode.BadSetting, "--member is missing: init needs every member as ID=ADDRESS.");
-        }
-
-        int node = settings.Host.NodeId.Value;
-        if (!settings.Members.ContainsKey(node))
-        {
-            throw new NodeException(
-                ExitCode.BadSetting, $"--member has no entry for node {node}, the node that --node-id names.");
-        }
-
-        IReadOnlyList<ClusterMember> members = settings.Ranked(settings.Members.Values);
+        IReadOnlyList<ClusterMember> members = RequiredSettings.Members(settings, "init");
         Guid directory = Guid.NewGuid();
         string path = Path.GetFullPath(settings.DataDirectory);
         PhysicalFileSystem files = new(path);
@@ -35,7 +23,7 @@ internal static class InitCommand
             DataDirectory.Initialize(files, settings.Host.ClusterId, settings.Host.NodeId, members, directory);
         }
 
-        ReportLine.Initialized(node, settings.Host.ClusterId, directory, path);
+        ReportLine.Initialized(settings.Host.NodeId.Value, settings.Host.ClusterId, directory, path);
         return ExitCode.Stopped;
     }
 }

@@ -9,13 +9,13 @@ internal static class NodeCommands
     public static Command[] Create()
     {
         string[] founding = ["Member", "Join", "RegionPriorities"];
-        string[] changing = ["Add", "Learner", "Remove", "Groups", "ChangeTimeout", "RegionPriorities"];
+        string[] changing = ["Add", "Learner", "Remove", "Groups", "ChangeTimeout"];
         string[] offline = ["DataDirectory", "Stores", "Logs"];
         string[] calling = ["Endpoints", "Token", "TokenFile"];
         string[] running =
-            [.. SettingTable.All.Select(s => s.Name).Except([.. founding, .. changing, .. calling, "AcceptDataLoss"])];
+            [.. SettingTable.All.Select(s => s.Name).Except(["Join", .. changing, .. calling, "AcceptDataLoss"])];
         Command members = new Command("members", "List or change the members of a running cluster.")
-            .WithSettings([.. changing, .. ClientContext.SettingNames]).WithConfig().WithHiddenSettings()
+            .WithSettings([.. changing, "RegionPriorities", .. ClientContext.SettingNames]).WithConfig().WithHiddenSettings()
             .Runs(MembersCommand.ExecuteAsync);
         members.Options.Single(option => option.Name == "--groups").Aliases.Add("--store");
         return

@@ -1,4 +1,5 @@
 using Replication.Cli.Settings;
+using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 
@@ -10,6 +11,22 @@ internal static class RequiredSettings
         Need(settings.Host.NodeId.IsNone, "--node-id");
         Need(settings.Host.ClusterId == Guid.Empty, "--cluster-id");
         Need(settings.DataDirectory.Length == 0, "--data-directory");
+    }
+
+    /// <summary>Returns the members that a new data directory starts with.</summary>
+    public static IReadOnlyList<ClusterMember> Members(NodeSettings settings, string neededBy)
+    {
+        if (settings.Members.Count == 0)
+        {
+            throw new NodeException(
+                ExitCode.BadSetting, $"--member is missing: {neededBy} needs every member as ID=ADDRESS.");
+        }
+
+        int node = settings.Host.NodeId.Value;
+        return settings.Members.ContainsKey(node)
+            ? settings.Ranked(settings.Members.Values)
+            : throw new NodeException(
+                ExitCode.BadSetting, $"--member has no entry for node {node}, the node that --node-id names.");
     }
 
     public static void Need(bool missing, string option)

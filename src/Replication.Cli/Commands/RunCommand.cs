@@ -35,6 +35,11 @@ internal static partial class RunCommand
         using ILoggerFactory loggers = CreateLoggers(settings.LogLevel);
         await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
         ReportLine.Http(operations.Address);
+        if (settings.WaitForBootstrap && !await BootstrapWait.RunAsync(settings, loggers, signals))
+        {
+            return ExitCode.Stopped;
+        }
+
         ReplicaHost host = await StartAsync(settings, loggers, reload, operations, signals.Requested);
         EarlyCollections.Start();
         return await RunAsync(host, settings, signals, loggers.CreateLogger(Tool.IsKvNode ? "KvNode" : "Replication"));

@@ -27,6 +27,9 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets whether <c>init</c> is for a node that joins a cluster which is there already.</summary>
     public bool Join { get; set; }
 
+    /// <summary>Gets or sets whether <c>run</c> waits for a bootstrap if the node has never run.</summary>
+    public bool WaitForBootstrap { get; set; }
+
     /// <summary>Gets or sets the cluster of which <c>recover-quorum</c> may lose data; none if it may not.</summary>
     public Guid AcceptDataLoss { get; set; }
 

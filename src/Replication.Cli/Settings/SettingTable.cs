@@ -23,12 +23,14 @@ internal static class SettingTable
             SetPeer) { IsPerNode = true },
         new("Advertise", "ID=ADDRESS", "node address advertised to clients (default: the member's address); once "
             + "per node", SetAdvertised) { IsPerNode = true },
-        new("Member", SettingText.MemberForm, "init only: a member of the cluster; once per member",
+        new("Member", SettingText.MemberForm, "a founding member, for init or --wait-for-bootstrap; once per member",
             SetMember) { IsPerNode = true },
-        new("RegionPriorities", "NAME=PRIORITY,...", "init and members only: preferred leader regions; a member's own "
+        new("RegionPriorities", "NAME=PRIORITY,...", "with --member or --add: preferred leader regions; a member's own "
             + "priority then ranks it within its region", (s, t) => s.RegionPriorities = Priorities(t)),
         new("Join", "BOOL", "init only: join an existing cluster; --member names this node and some of its "
             + "members (false)", (s, t) => s.Join = Flag(t)),
+        new("WaitForBootstrap", "BOOL", "run only: a node that has never run waits for 'replication bootstrap'; needs "
+            + "--member (false)", (s, t) => s.WaitForBootstrap = Flag(t)),
         new("Endpoints", "ADDRESSES", "addresses of running nodes, comma-separated", (s, t) =>
             s.Change.Endpoints = [.. Names(t).Select(name => Address(name, s.DefaultScheme))]),
         new("Add", SettingText.MemberForm, "members only: add a voter or promote a learner; once "

@@ -1,0 +1,60 @@
+using Microsoft.Extensions.Logging;
+using Replication.Cli.Settings;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Keeps a node that has never run waiting until <c>replication bootstrap</c> founds its cluster.</summary>
+internal static partial class BootstrapWait
+{
+    /// <summary>Returns true when the node may start, and false if a signal ended the wait.</summary>
+    public static async Task<bool> RunAsync(NodeSettings settings, ILoggerFactory loggers, StopSignals signals)
+    {
+        IReadOnlyList<ClusterMember> members = RequiredSettings.Members(settings, "--wait-for-bootstrap");
+        NodeIdentity identity = new(settings.Host.ClusterId, settings.Host.NodeId, Guid.NewGuid());
+        string path = Path.GetFullPath(settings.DataDirectory);
+        using FoundingDirectory? directory = FoundingDirectory.Open(new PhysicalFileSystem(path), identity, members);
+        if (directory is null)
+        {
+            return true;
+        }
+
+        int node = identity.NodeId.Value;
+        settings.Network.Listen = settings.Listen ?? ListenAddress.Of(directory.Planned, identity.NodeId);
+        try
+        {
+            await GrpcTransport.WaitForBootstrapAsync(
+                settings.Network, directory, loggers, TimeProvider.System, OnListening, signals.Requested);
+            return true;
+        }
+        catch (OperationCanceledException) when (signals.Requested.IsCancellationRequested)
+        {
+            ReportLine.Stopping(node, signals.Name);
+            ReportLine.Stopped(node);
+            return false;
+        }
+        catch (ArgumentException e) when (Tls.IsCertificateError(e))
+        {
+            throw new NodeException(ExitCode.BadCertificate, e.Message, e);
+        }
+        catch (IOException e)
+        {
+            throw new NodeException(ExitCode.BadAddress, $"Cannot listen on {settings.Network.Listen}: {e.Message}", e);
+        }
+
+        void OnListening()
+        {
+            LogWaiting(loggers.CreateLogger("Replication"), node, identity.ClusterId, path);
+            ReportLine.Waiting(node);
+        }
+    }
+
+    [LoggerMessage(5500, LogLevel.Warning,
+        "Node {Node} of cluster {Cluster} has no data in '{Directory}' and is waiting for bootstrap. For a new "
+        + "cluster, start all members and run 'replication bootstrap' once. If the cluster exists, check the "
+        + "directory, or join it with a new node id.")]
+    private static partial void LogWaiting(ILogger logger, int node, Guid cluster, string directory);
+}

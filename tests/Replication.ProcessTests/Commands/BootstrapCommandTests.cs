@@ -1,0 +1,62 @@
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using KvProcesses.Processes;
+
+namespace Replication.ProcessTests.Commands;
+
+public sealed class BootstrapCommandTests : ToolTestBase
+{
+    private readonly string _cluster = $"{Guid.NewGuid()}";
+    private readonly string[] _addresses = [.. FreePorts.Take(2).Select(port => $"127.0.0.1:{port}")];
+
+    [Fact]
+    public async Task Nodes_wait_for_one_bootstrap_and_an_emptied_node_stays_out()
+    {
+        Process first = Start(Run(1));
+        Process second = Start(Run(2));
+        Assert.Equal("waiting", await NextEventAsync(first));
+        Assert.Equal("waiting", await NextEventAsync(second));
+
+        Assert.True((bool)(await JsonAsync(Bootstrap()))["founded"]!);
+        Assert.Equal("ready", await NextEventAsync(first));
+        Assert.Equal("ready", await NextEventAsync(second));
+
+        await StopAsync(second);
+        second = Start(Run(2));
+        Assert.Equal("ready", await NextEventAsync(second));
+        Assert.False((bool)(await JsonAsync(Bootstrap()))["founded"]!);
+
+        await StopAsync(second);
+        Directory.Delete(PathOf("node2"), recursive: true);
+        second = Start(Run(2));
+        Assert.Equal("waiting", await NextEventAsync(second));
+        await FailAsync(9, "these nodes have no data: 2", Bootstrap());
+        await StopAsync(second);
+        Assert.False(File.Exists(PathOf("node2/identity")));
+    }
+
+    [Fact]
+    public async Task Waiting_needs_a_member_list_that_includes_the_node()
+    {
+        await FailAsync(2, "--wait-for-bootstrap needs every member", Run(1)[..^2]);
+        await FailAsync(2, "--member has no entry for node 3", Run(3));
+        Assert.False(Directory.Exists(PathOf("node1")));
+    }
+
+    private static async Task<string> NextEventAsync(Process node) =>
+        (string)JsonNode.Parse(await NextLineAsync(node))!["event"]!;
+
+    private static async Task StopAsync(Process node)
+    {
+        PosixSignals.Send(node.Id, PosixSignals.Terminate);
+        Assert.Equal(0, await ExitCodeAsync(node));
+    }
+
+    private string[] Bootstrap() => ["bootstrap", "--endpoints", _addresses[0], "--timeout", "50s"];
+
+    private string[] Run(int node) =>
+    [
+        "run", "--wait-for-bootstrap", "true", "--node-id", $"{node}", "--cluster-id", _cluster,
+        "--data-directory", PathOf($"node{node}"), "--member", $"1={_addresses[0]},2={_addresses[1]}",
+    ];
+}
