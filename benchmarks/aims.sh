@@ -6,7 +6,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
-    failover-leases memory embedded embedded-one embedded-groups idle restart snapshot half-hour half-hour-large parts \
+    failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart snapshot half-hour half-hour-large parts \
     puts-gets transactions-scans watchers read-levels overwrites geo
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
@@ -95,6 +95,7 @@ for name in "$@"; do
         parts) parts ;;
         idle) printed Replication.Embedded idle 10000 ;;
         restart) recovery 1000000 256 20 ;;
+        rolling-restart) recovery rolling-restart 5 ;;
         snapshot) recovery 1000000 1000 1 ;;
         *)
             echo "There is no measurement '$name': see the list in $0." >&2

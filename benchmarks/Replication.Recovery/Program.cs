@@ -13,11 +13,22 @@ RootCommand command = new("Measures restarts, a planned stop of the leader, and 
     Symbols.TextArgument("directory", "A published KvNode (default: the one beside this program).", isOptional: true),
 };
 command.SetAction(line => MeasureAsync(
-    line.GetValue<string>("directory") is { } path ? Path.Combine(path, "KvNode.dll") : KvNodeProgram.Assembly,
+    NodeOf(line),
     line.GetValue<int?>("keys") is int keys and > 0 ? keys : 1_000_000,
     line.GetValue<int?>("bytes") is int bytes and > 0 ? bytes : 256,
     line.GetValue<int?>("repetitions") is int repetitions and > 0 ? repetitions : 5));
+Command rolling = new("rolling-restart", "Restarts each node in turn under write load.")
+{
+    Symbols.NumberArgument("rounds", "Restarts of each node (default, or 0: 5).", min: 0),
+    Symbols.TextArgument("directory", "A published KvNode (default: the one beside this program).", isOptional: true),
+};
+rolling.SetAction(line => RollingRestartReport.PrintAsync(
+    NodeOf(line), line.GetValue<int?>("rounds") is int rounds and > 0 ? rounds : 5));
+command.Add(rolling);
 return CommandRunner.Run(command, args);
+
+static string NodeOf(ParseResult line) =>
+    line.GetValue<string>("directory") is { } path ? Path.Combine(path, "KvNode.dll") : KvNodeProgram.Assembly;
 
 static async Task MeasureAsync(string node, int keys, int bytes, int repetitions)
 {
