@@ -1,0 +1,92 @@
+using System.Diagnostics;
+using System.Security.Cryptography;
+using KvProcesses.Processes;
+
+namespace Replication.SystemTests.Kubernetes;
+
+/// <summary>etcd, kube-apiserver and kube-controller-manager on loopback. There is no kubelet, so no pod runs.
+/// </summary>
+public sealed class ControlPlane : IAsyncLifetime, IDisposable
+{
+    private readonly TemporaryDirectory _directory = new("replication-control-plane");
+    private readonly Stack<(Process Process, Task<string> Log)> _servers = [];
+
+    private string Config => PathOf("kubeconfig");
+
+    public async Task InitializeAsync()
+    {
+        IReadOnlyList<int> ports = FreePorts.Take(3);
+        (string etcd, string etcdPeer) = ($"http://127.0.0.1:{ports[0]}", $"http://127.0.0.1:{ports[1]}");
+        await WriteCredentialsAsync(ports[2]);
+        Start("etcd", $"--data-dir={PathOf("etcd")}", $"--listen-client-urls={etcd}", $"--advertise-client-urls={etcd}",
+            $"--listen-peer-urls={etcdPeer}", $"--initial-advertise-peer-urls={etcdPeer}",
+            $"--initial-cluster=default={etcdPeer}");
+        Start("kube-apiserver", $"--etcd-servers={etcd}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+            $"--secure-port={ports[2]}", "--endpoint-reconciler-type=none", $"--cert-dir={_directory.Path}",
+            $"--token-auth-file={PathOf("tokens.csv")}", "--service-cluster-ip-range=10.96.0.0/24",
+            "--service-account-issuer=https://127.0.0.1", $"--service-account-key-file={PathOf("accounts.key")}",
+            $"--service-account-signing-key-file={PathOf("accounts.key")}");
+        await UntilAsync(output => output == "ok", "get", "--raw=/readyz");
+        Start("kube-controller-manager", $"--kubeconfig={Config}", "--secure-port=0", "--leader-elect=false",
+            "--controllers=serviceaccount,statefulset,job,disruption");
+    }
+
+    public Task DisposeAsync() => Task.CompletedTask;
+
+    public void Dispose()
+    {
+        while (_servers.TryPop(out (Process Process, Task<string> Log) server))
+        {
+            server.Process.Kill();
+            server.Process.WaitForExit();
+            server.Process.Dispose();
+        }
+
+        _directory.Dispose();
+    }
+
+    internal Task<ToolResult> KubectlAsync(string[] arguments, string input = "") =>
+        Tool.RunAsync("kubectl", [$"--kubeconfig={Config}", $"--cache-dir={PathOf("cache")}", .. arguments], input);
+
+    /// <summary>Repeats a kubectl command until its output meets a condition.</summary>
+    internal async Task UntilAsync(Func<string, bool> condition, params string[] arguments)
+    {
+        Stopwatch elapsed = Stopwatch.StartNew();
+        while (await KubectlAsync(arguments) is var result && !condition(result.Output))
+        {
+            foreach ((Process process, Task<string> log) in _servers.Where(server => server.Process.HasExited))
+            {
+                Assert.Fail($"{process.StartInfo.FileName} exited: {await log}");
+            }
+
+            Assert.True(elapsed.Elapsed < TimeSpan.FromMinutes(3), $"kubectl {string.Join(' ', arguments)}: {result}");
+            await Task.Delay(500);
+        }
+    }
+
+    private async Task WriteCredentialsAsync(int port)
+    {
+        string token = RandomNumberGenerator.GetHexString(32);
+        using RSA key = RSA.Create(2048);
+        await File.WriteAllTextAsync(PathOf("accounts.key"), key.ExportRSAPrivateKeyPem());
+        await File.WriteAllTextAsync(PathOf("tokens.csv"), $"{token},admin,admin,system:masters\n");
+        await File.WriteAllTextAsync(Config, $$"""
+            apiVersion: v1
+            kind: Config
+            current-context: test
+            contexts: [{ name: test, context: { cluster: test, user: admin } }]
+            users: [{ name: admin, user: { token: "{{token}}" } }]
+            clusters:
+              - name: test
+                cluster: { server: "https://127.0.0.1:{{port}}", certificate-authority: apiserver.crt }
+            """);
+    }
+
+    private void Start(string program, params string[] arguments)
+    {
+        Process process = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardError = true })!;
+        _servers.Push((process, process.StandardError.ReadToEndAsync()));
+    }
+
+    private string PathOf(string name) => Path.Combine(_directory.Path, name);
+}
