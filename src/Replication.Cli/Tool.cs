@@ -47,6 +47,7 @@ internal static class Tool
             KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
             LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
+            StoreCommands.Create(),
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(), DoctorCommand.Create(),

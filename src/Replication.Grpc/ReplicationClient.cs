@@ -9,6 +9,7 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc;
@@ -23,6 +24,7 @@ public sealed class ReplicationClient : IDisposable
     private readonly EndpointSelector _selector;
     private readonly RemoteCaller _caller;
     private readonly RemoteMembership _membership;
+    private readonly RemoteCatalog _catalog;
     private readonly TimeSpan _callTimeout;
     private readonly TimeProvider _time;
 
@@ -49,6 +51,10 @@ public sealed class ReplicationClient : IDisposable
         _selector = new EndpointSelector(_endpoints, clock);
         _caller = new RemoteCaller(_endpoints, _selector, options.CallTimeout, options.AttemptTimeout, clock);
         _membership = new RemoteMembership(_caller);
+
+        // A node waits for elections and for the upgrade gate, which takes longer than an ordinary attempt.
+        TimeSpan patient = TimeSpan.FromTicks(Math.Max(options.AttemptTimeout.Ticks, options.CallTimeout.Ticks / 2));
+        _catalog = new RemoteCatalog(new RemoteCaller(_endpoints, _selector, options.CallTimeout, patient, clock));
         _callTimeout = options.CallTimeout;
         _time = clock;
     }
@@ -100,6 +106,20 @@ public sealed class ReplicationClient : IDisposable
     /// <exception cref="QuorumUnavailableException">No node answered in time.</exception>
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken = default) =>
         _membership.GetGroupsAsync(cancellationToken);
+
+    /// <inheritdoc cref="ReplicaHost.CreateStoreAsync"/>
+    public Task<StoreInfo> CreateStoreAsync(
+        string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>
+        _catalog.CreateAsync(name, kind, cancellationToken);
+
+    /// <inheritdoc cref="ReplicaHost.ListStoresAsync"/>
+    public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
+        _catalog.ListAsync("", cancellationToken);
+
+    /// <inheritdoc cref="ReplicaHost.DeleteStoreAsync"/>
+    public Task<bool> DeleteStoreAsync(
+        string name, GroupId id = default, CancellationToken cancellationToken = default) =>
+        _catalog.DeleteAsync(name, id, cancellationToken);
 
     /// <summary>Asks the leader of a group, or another node if none is known, who belongs to it.</summary>
     /// <param name="group">Its name.</param>

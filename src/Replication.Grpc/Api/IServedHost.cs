@@ -2,6 +2,7 @@ using Replication.Backup.Creating;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Hosting;
+using Replication.Hosting.Cataloging;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Log;
@@ -24,6 +25,8 @@ internal interface IServedHost
     TimeSpan Uptime { get; }
 
     IBackupSource? Backups => null;
+
+    CatalogCalls? Catalog => null;
 
     /// <summary>Finds a store; null if this host has none of that name.</summary>
     IServedStore? FindStore(string group);

@@ -110,8 +110,8 @@ internal sealed class MembershipApi(
             if (Caller.Of(context) is { } admin)
             {
                 await Placement.DemandAsync(
-                    admin, request.Group, host.StatusOf(request.Group).Raft.Membership, change, context.WorkToken())
-                    .ConfigureAwait(false);
+                    admin, request.Group, host.StatusOf(request.Group).Raft.Membership, change,
+                    "Membership/ChangeMembers", context.WorkToken()).ConfigureAwait(false);
             }
 
             await host.ChangeMembershipAsync(request.Group, change, context.WorkToken()).ConfigureAwait(false);

@@ -5,6 +5,7 @@ using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Hosting;
+using Replication.Hosting.Cataloging;
 using Replication.Kv;
 using Replication.Kv.Shell;
 using Replication.Log;
@@ -33,6 +34,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     public TimeSpan Uptime => host.Uptime;
 
     public IBackupSource Backups => host.BackupSource;
+
+    public CatalogCalls Catalog => host.Catalog;
 
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 

@@ -50,7 +50,8 @@ internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings 
     }
 
     public async Task DemandAsync(
-        Caller caller, string group, Membership current, MembershipChange change, CancellationToken token)
+        Caller caller, string group, Membership current, MembershipChange change, string operation,
+        CancellationToken token)
     {
         AccessPolicy policy = caller.Access.Policy;
         if (policy.AllowsPlacement(group, KeyRange.All, null) && policy.AllowsEgress(group, KeyRange.All, null))
@@ -64,7 +65,7 @@ internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings 
                 || known != member.Address)
             {
                 string? region = options.UsesTls ? await ReadRegionAsync(member, token).ConfigureAwait(false) : null;
-                RouteCall call = new(caller, null, $"Membership/ChangeMembers +{member.NodeId}");
+                RouteCall call = new(caller, null, $"{operation} +{member.NodeId}");
                 call.DemandPlacement(group, region);
                 if (!policy.AllowsEgress(group, KeyRange.All, region))
                 {

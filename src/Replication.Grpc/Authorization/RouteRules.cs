@@ -24,6 +24,9 @@ internal sealed class RouteRules
         Add<GetMembersRequest>("Membership/GetMembers", (call, request) => DemandStatus(call, request.Group));
         Add<ChangeMembersRequest>("Membership/ChangeMembers", (call, r) => Describe(call, r).Demand(Admin, r.Group));
         Whole<TransferLeadershipRequest>("Membership/TransferLeadership", Admin, r => r.Group);
+        Whole<CreateStoreRequest>("Catalog/CreateStore", Admin, r => r.Group);
+        Whole<DeleteStoreRequest>("Catalog/DeleteStore", Write | Admin, r => r.Group);
+        Add<ListStoresRequest>("Catalog/ListStores", (call, request) => DemandStatus(call, request.Group));
         Whole<object>("Bootstrap/GetState", Admin, _ => AccessPolicy.AllStores);
         Whole<object>("Bootstrap/Prepare", Admin, _ => AccessPolicy.AllStores);
         Whole<object>("Bootstrap/Start", Admin, _ => AccessPolicy.AllStores);

@@ -60,6 +60,8 @@ internal sealed class NodeChannel : IDisposable
 
     public Api.V1.NodeDiagnostics.NodeDiagnosticsClient Diagnostics => new(_channel);
 
+    public Api.V1.Catalog.CatalogClient Catalog => new(_channel);
+
     public HealthClient Health { get; }
 
     public Api.V1.Bootstrap.BootstrapClient Bootstrap => new(_channel);

@@ -42,15 +42,56 @@ internal sealed class GroupChanges
         return Task.CompletedTask;
     });
 
+    /// <summary>Creates a group that the replicated catalog lists, unless it was removed from this node. The name may
+    /// be that of a removed group.</summary>
+    public Task CreateListedAsync(GroupRecord wanted) => Post(wanted.Name, () =>
+    {
+        if (_groups.Find(wanted.Name) is { } known)
+        {
+            CheckSame(known.Record, wanted);
+        }
+        else if (!_catalog.IsRemoved(wanted.Id))
+        {
+            Add(wanted);
+        }
+
+        return Task.CompletedTask;
+    });
+
+    /// <summary>Creates the group of the replicated catalog, unless this node has one.</summary>
+    public Task CreateCatalogAsync(GroupRecord wanted) => Post(wanted.Name, () =>
+    {
+        if (_groups.Catalog is null)
+        {
+            Add(wanted);
+        }
+
+        return Task.CompletedTask;
+    });
+
+    /// <summary>Makes this node's vote on founding the replicated catalog durable.</summary>
+    public Task WriteVoteAsync(CatalogVote vote) => Post(CatalogVote.FileName, () =>
+    {
+        OrFail(() => vote.Write(_definition.Directory.Files, _definition.Directory.Incarnation));
+        return Task.CompletedTask;
+    });
+
     /// <summary>Removes a group.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="id">Its id; default for whichever group has the name.</param>
     /// <returns>Whether it was there.</returns>
-    public async Task<bool> RemoveAsync(string name)
+    public async Task<bool> RemoveAsync(string name, GroupId id = default)
     {
         HostedGroup? removed = null;
-        await Post(name, () => (removed = _groups.Find(name)) is null ? Task.CompletedTask : Remove(removed))
-            .ConfigureAwait(false);
+        await Post(name, () =>
+        {
+            removed = _groups.Find(name) is { } found && (id == default || id == found.Id) ? found : null;
+            return removed is null ? Task.CompletedTask : Remove(removed);
+        }).ConfigureAwait(false);
         return removed is not null;
     }
+
+    public void ThrowIfStopped() => _runtime.ThrowIfStopped();
 
     /// <summary>Ends what was begun, and refuses the rest: the host is stopped.</summary>
     /// <returns>Completes when the thread has ended.</returns>
@@ -108,6 +149,11 @@ internal sealed class GroupChanges
                     + "still have the old group, whose log would mix with the new one. Choose another name.");
         }
 
+        Add(wanted);
+    }
+
+    private void Add(GroupRecord wanted)
+    {
         CheckRoom(wanted.Name);
         if (_catalog.Claim(wanted.Id, wanted.Name) is var owner && owner != wanted.Name)
         {
@@ -116,8 +162,8 @@ internal sealed class GroupChanges
                 nameof(wanted));
         }
 
-        IStateMachine? own = wanted.Kind == GroupKind.StateMachine
-            ? _groups.NewMachine(wanted.Name, wanted.StateMachineType)
+        IStateMachine? own = wanted.IsCatalog ? _groups.CatalogMachine
+            : wanted.Kind == GroupKind.StateMachine ? _groups.NewMachine(wanted.Name, wanted.StateMachineType)
             : null;
         OrFail(() =>
         {
@@ -155,7 +201,8 @@ internal sealed class GroupChanges
         if (known.Id != wanted.Id)
         {
             throw new ArgumentException(
-                $"Group '{known.Name}' already exists with different initial members.",
+                $"Group '{known.Name}' already exists"
+                    + (known.Generation > 0 ? " in the cluster's catalog." : " with different initial members."),
                 nameof(wanted));
         }
     }

@@ -35,7 +35,14 @@ internal sealed class HostCatalog
         }
 
         GroupCatalog.DeleteStates(_files, _removed.Values);
+        Vote = CatalogVote.Read(_files, directory.Incarnation);
     }
+
+    /// <summary>Gets the group of the replicated catalog; null if this node has none.</summary>
+    public GroupRecord? Replicated { get; private set; }
+
+    /// <summary>Gets this node's vote on founding the replicated catalog, as of the start.</summary>
+    public CatalogVote Vote { get; }
 
     /// <summary>Gets the groups that are there.</summary>
     public IEnumerable<GroupRecord> Groups => _records.Values.Where(record => !record.IsRemoved);
@@ -65,7 +72,16 @@ internal sealed class HostCatalog
 
     private void Note(GroupRecord record)
     {
-        _records[record.Name] = record;
+        if (record.IsCatalog)
+        {
+            Replicated = record;
+        }
+        else if (!record.IsRemoved || Find(record.Name) is not { IsRemoved: false } live || live.Id == record.Id)
+        {
+            // The replicated catalog reuses names, so a removed group may have a successor.
+            _records[record.Name] = record;
+        }
+
         _names[record.Id] = record.Name;
         if (record.IsRemoved)
         {

@@ -126,6 +126,9 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     /// <summary>Gets or sets what changes the groups; it ends before the files are closed.</summary>
     public GroupChanges? Changes { get; set; }
 
+    /// <summary>Gets or sets the receiver of the replicated catalog's messages.</summary>
+    public Action<NodeId, CatalogMessage>? CatalogReceived { get; set; }
+
     /// <summary>Starts the threads, then the transport.</summary>
     /// <param name="cancellationToken">Stops the start.</param>
     /// <returns>Completes when this node takes part.</returns>
@@ -219,6 +222,12 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         {
             place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message));
             CallHold.Start(place.Loop.Inbox, StepBy.Caller);
+            return;
+        }
+
+        if (message is CatalogMessage catalog)
+        {
+            CatalogReceived?.Invoke(from, catalog);
             return;
         }
 

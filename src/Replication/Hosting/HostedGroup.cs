@@ -85,6 +85,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         _client = client;
         Requests = new RequestMeter(metrics.RequestDuration, Name, metrics.Node);
         metrics.GroupStarted(Name);
+        client.IdBase = record.IdBase;
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
+using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;
@@ -25,6 +26,7 @@ internal sealed class HostedGroups : IDisposable
     // Includes the machines of removed groups, which are disposed and still hold their old state.
     private readonly ConditionalWeakTable<IStateMachine, string> _machineOwners = [];
     private IReadOnlyList<string>? _names;
+    private volatile HostedGroup? _catalog;
 
     /// <summary>Opens the state machines of all groups, defined or created, at their newest checkpoints.</summary>
     /// <param name="definition">The defined groups.</param>
@@ -52,6 +54,11 @@ internal sealed class HostedGroups : IDisposable
                     ? own
                     : NewMachine(record.Name, record.StateMachineType)));
             }
+
+            if (catalog.Replicated is { } replicated)
+            {
+                Add(Open(replicated, CatalogMachine));
+            }
         }
         catch
         {
@@ -62,6 +69,15 @@ internal sealed class HostedGroups : IDisposable
 
     /// <summary>Gets the checked kinds of the defined groups.</summary>
     public GroupKindCheck Kinds { get; }
+
+    /// <summary>Gets the state machine of <see cref="Catalog"/>, which is empty until that exists.</summary>
+    public CatalogMachine CatalogMachine { get; } = new();
+
+    /// <summary>Gets the group of the replicated catalog, which has no name that users can address.</summary>
+    public HostedGroup? Catalog => _catalog;
+
+    /// <summary>Gets <see cref="All"/> and <see cref="Catalog"/>.</summary>
+    public IReadOnlyList<HostedGroup> WithCatalog => _catalog is { } catalog ? [.. All, catalog] : All;
 
     /// <summary>Gets the names, in ordinal order.</summary>
     public IReadOnlyList<string> Names
@@ -84,6 +100,12 @@ internal sealed class HostedGroups : IDisposable
 
     public void Add(HostedGroup group)
     {
+        if (group.Record.IsCatalog)
+        {
+            _catalog = group;
+            return;
+        }
+
         _groups[group.Name] = group;
         NamesChanged();
     }
@@ -112,8 +134,8 @@ internal sealed class HostedGroups : IDisposable
             _definition.Directory.Files, _values, directory, _engineOptions);
         if (record.Kind == GroupKind.KeyValueStore)
         {
-            KvStateMachine store = new(engine, _definition.Directory.Files);
-            return new HostedGroup(record, new SessionedStateMachine(store))
+            KvStateMachine store = new(engine, _definition.Directory.Files) { IdBase = record.IdBase };
+            return new HostedGroup(record, new SessionedStateMachine(store) { IdBase = record.IdBase })
             {
                 Engine = engine,
                 Duties = DutiesOf(record.Name, store),
@@ -121,7 +143,7 @@ internal sealed class HostedGroups : IDisposable
         }
 
         LogStateMachine log = new(engine, _definition.Directory.Files);
-        return new HostedGroup(record, new SessionedStateMachine(log))
+        return new HostedGroup(record, new SessionedStateMachine(log) { IdBase = record.IdBase })
         {
             Engine = engine,
             LogMachine = log,
@@ -155,7 +177,7 @@ internal sealed class HostedGroups : IDisposable
     /// <summary>Closes the machines; only if no group ran on them, for then the groups close them.</summary>
     public void Dispose()
     {
-        foreach (HostedGroup group in _groups.Values)
+        foreach (HostedGroup group in WithCatalog)
         {
             group.Machine.Dispose();
         }

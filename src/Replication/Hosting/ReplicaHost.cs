@@ -6,8 +6,10 @@ using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Shell;
+using Replication.Hosting.Cataloging;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -30,17 +32,21 @@ public sealed class ReplicaHost : IAsyncDisposable
     private readonly HostedGroups _groups;
     private readonly HostRuntime _runtime;
     private readonly GroupChanges _changes;
+    private readonly CatalogAgent _catalog;
 
     // One close for all who ask: a second that ended early would unlock the directory while the first still writes.
     private readonly Lazy<Task> _closed;
 
     private ReplicaHost(
-        ReplicaHostDefinition definition, HostedGroups groups, HostRuntime runtime, GroupChanges changes)
+        ReplicaHostDefinition definition, HostedGroups groups, HostRuntime runtime, GroupChanges changes,
+        HostCatalog records)
     {
         _definition = definition;
         _groups = groups;
         _runtime = runtime;
         _changes = changes;
+        _catalog = new(new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")));
+        runtime.CatalogReceived = _catalog.Received;
         BackupSource = new HostBackupSource(groups, definition.Directory);
         _closed = new Lazy<Task>(CloseAsync);
     }
@@ -91,10 +97,11 @@ public sealed class ReplicaHost : IAsyncDisposable
             runtime = CreateRuntime(definition, catalog, groups);
             runtime.Changes = new GroupChanges(definition, catalog, groups, runtime);
             definition.Directory.Failed = runtime.Failed;
-            ReplicaHost host = new(definition, groups, runtime, runtime.Changes);
+            ReplicaHost host = new(definition, groups, runtime, runtime.Changes, catalog);
             runtime.Faulted.UnsafeRegister(static state => ((ReplicaHost)state!).EndSubscriptions(), host);
             await runtime.StartAsync(cancellationToken).ConfigureAwait(false);
             groups.Kinds.Record();
+            host._catalog.Start();
             return host;
         }
         catch
@@ -181,6 +188,46 @@ public sealed class ReplicaHost : IAsyncDisposable
         cancellationToken.ThrowIfCancellationRequested();
         return _changes.RemoveAsync(group).WaitAsync(cancellationToken);
     }
+
+    /// <summary>Creates a store or log on every node, including those that are down or join later. Safe to
+    /// retry.</summary>
+    /// <param name="name">1 to 128 letters, digits, '.', '_', '-' or '/', starting with a letter or digit.</param>
+    /// <param name="kind">A store or a log.</param>
+    /// <param name="cancellationToken">Stops the wait; the group may still be created.</param>
+    /// <returns>The new or existing group, once it serves on this node.</returns>
+    /// <exception cref="ArgumentException">The name or the kind is invalid.</exception>
+    /// <exception cref="CatalogException">The name is taken, a limit is reached, or this is the cluster's first such
+    /// call and some member is down or runs an older release.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is not a voter.</exception>
+    /// <remarks>The first call ends the rollback to release 0.1. A group of this name and kind from
+    /// <see cref="CreateGroupAsync"/> or a restore is added to the catalog with its data.</remarks>
+    public Task<StoreInfo> CreateStoreAsync(
+        string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>
+        Catalog.CreateAsync(name, kind, approve: null, cancellationToken);
+
+    /// <summary>Lists the stores and logs of the cluster's catalog, linearizably, and this node's other ones.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The stores and logs, in ordinal order of their names.</returns>
+    /// <exception cref="ReplicationException">No majority responded, or this node is not a voter.</exception>
+    public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
+        Catalog.ListAsync(cancellationToken);
+
+    /// <summary>Deletes a store or log of the catalog, with its data, from every node. The name is free again.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="id">Deletes only the group with this <see cref="StoreInfo.Id"/>, so that a retry cannot hit a newer
+    /// one of the same name. By default, whichever has the name.</param>
+    /// <param name="cancellationToken">Stops the wait; the group may still be deleted.</param>
+    /// <returns>Whether this call deleted it. The data is then gone from this node; the others follow.</returns>
+    /// <exception cref="CatalogException">The group exists, but is not in the catalog.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is not a voter.</exception>
+    public Task<bool> DeleteStoreAsync(
+        string name, GroupId id = default, CancellationToken cancellationToken = default) =>
+        Catalog.DeleteAsync(name, id, cancellationToken);
+
+    internal CatalogCalls Catalog => _catalog.Calls;
+
+    /// <summary>Gets the status of the replicated catalog's own group; null if this node has none.</summary>
+    internal GroupStatus? CatalogStatus => _groups.Catalog?.Client.Status;
 
     /// <summary>Adds a backup to a location while the cluster serves.</summary>
     /// <param name="storage">The location.</param>
@@ -271,8 +318,10 @@ public sealed class ReplicaHost : IAsyncDisposable
         string group, MembershipChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        return await new MembershipSteps(Find(group).Client, NodeId, change, _definition.TimeProvider)
+        Membership members = await new MembershipSteps(Find(group).Client, NodeId, change, _definition.TimeProvider)
             .RunAsync(cancellationToken).ConfigureAwait(false);
+        await _catalog.FollowAsync(cancellationToken).ConfigureAwait(false);
+        return members;
     }
 
     /// <summary>Stops: refuses new work, hands leadership over, flushes, closes. Pending writes end as committed or
@@ -286,6 +335,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         try
         {
+            await _catalog.DisposeAsync().ConfigureAwait(false);
             await _runtime.DisposeAsync().ConfigureAwait(false);
         }
         finally
@@ -329,7 +379,7 @@ public sealed class ReplicaHost : IAsyncDisposable
                 Records = definition.Records,
                 Transport = definition.Transport,
                 LinkTransport = definition.LinkTransport,
-                Groups = groups.All,
+                Groups = groups.WithCatalog,
                 Catalog = catalog,
                 TimeProvider = definition.TimeProvider,
                 LoggerFactory = definition.LoggerFactory,

@@ -46,7 +46,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(recordBytesMax);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogCommandCodec.RecordBytesMax);
         _group = group;
-        _pages = new LogPages(group.Name, machine.Engine);
+        _pages = new LogPages(group.Name, machine.Engine) { MayHavePredecessor = group.IdBase > 0 };
         _recordBytesMax = recordBytesMax;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
         _resultOf = ResultOf;

@@ -33,6 +33,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         _sessions = ReadAttachment(machine.CheckpointId, machine.CheckpointAttachment, _limits, out _);
     }
 
+    /// <summary>Gets what is added to the index of a session's entry to make its id. Equal on all replicas.</summary>
+    public long IdBase { get; init; }
+
     /// <inheritdoc/>
     public LogId CheckpointId => _machine.CheckpointId;
 
@@ -179,7 +182,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 break;
             case CommandKind.OpenSession:
                 bool isOpened = _sessions.TryOpen(
-                    context.Id.Index.Value, envelope.TimeoutMilliseconds, context.Timestamp);
+                    IdBase + context.Id.Index.Value, envelope.TimeoutMilliseconds, context.Timestamp);
                 CommandResult.Write(isOpened ? CommandResultCode.SessionOpened : CommandResultCode.SessionsFull,
                     result);
                 break;

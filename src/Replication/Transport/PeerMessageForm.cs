@@ -40,6 +40,10 @@ internal static partial class PeerMessageForm
                 writer.Write(formats.Format);
                 NumberList.Write(ref writer, formats.WaitingFor);
                 break;
+            case CatalogMessage catalog:
+                WriteHead(ref writer, PeerMessageKind.Catalog, catalog.Group, HeadFields + 1);
+                writer.Write(catalog.Packet.AsSpan());
+                break;
             case ResourceReport report:
                 WriteHead(ref writer, PeerMessageKind.ResourceReport, report.Group, ResourceReportFields);
                 writer.Write(report.IndexBytesMax);
@@ -74,6 +78,8 @@ internal static partial class PeerMessageForm
                 return ReadProposalReply(ref reader, group);
             case PeerMessageKind.FormatReport:
                 return new FormatReport(group, reader.ReadInt64(), reader.ReadByte(), NumberList.Read(ref reader));
+            case PeerMessageKind.Catalog:
+                return new CatalogMessage(reader.ReadBytesArray());
             case PeerMessageKind.ResourceReport:
                 return new ResourceReport(
                     group, ReadNotNegative(ref reader, "memory quota"), reader.ReadBoolean(), reader.ReadBoolean());
@@ -114,6 +120,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,
             PeerMessageKind.ResourceReport => ResourceReportFields,
             PeerMessageKind.FormatReport => FormatReportFields,
+            PeerMessageKind.Catalog => HeadFields + 1,
             _ => throw new MalformedMessageException(
                 $"Peer message kind {(byte)kind} is unknown in protocol version {PeerMessageCodec.VersionMax}."),
         };

@@ -20,6 +20,7 @@ internal enum PeerMessageKind : byte
     SnapshotRefusal = 37,
     ResourceReport = 38,
     FormatReport = 39,
+    Catalog = 40,
     HealthReport = 44,
     TracedProposal = 48,
 }

@@ -30,6 +30,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
         ["Replication.Healing"] = Groups,
+        ["Replication.Catalog"] = Seams,
         ["Replication.Backup"] = [.. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo"],
         ["Replication.Kv"] =
         [
@@ -51,6 +52,7 @@ public sealed partial class FolderLayerTests
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
             "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup", "Replication.Healing",
+            "Replication.Catalog",
         ],
 
         // The root namespace holds the entry points for applications, and may use every folder.

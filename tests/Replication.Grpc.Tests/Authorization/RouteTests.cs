@@ -65,7 +65,8 @@ public sealed class RouteTests : GuardedNodeTest
 
         // The streams have no calls here, and the lease has no keys. StoreAccessTests covers both.
         Assert.Equal(
-            "GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession KeyValue/GetOutcome "
+            "Catalog/ListStores GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession "
+            + "KeyValue/GetOutcome "
             + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
             + "Leases/KeepAlive Leases/Revoke Membership/GetMembers NodeDiagnostics/GetReport",
             string.Join(' ', open.Order(StringComparer.Ordinal)));

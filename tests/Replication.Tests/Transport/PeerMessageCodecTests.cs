@@ -32,7 +32,7 @@ public sealed class PeerMessageCodecTests
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
                 .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(18, sampled.Count);
+        Assert.Equal(19, sampled.Count);
     }
 
     [Fact]
@@ -173,7 +173,7 @@ public sealed class PeerMessageCodecTests
         {
             Assert.Equal((offer.File, offer.Term), (((SnapshotOffer)actual).File, ((SnapshotOffer)actual).Term));
         }
-        else if (expected is ResourceReport or FormatReport or HealthReport)
+        else if (expected is ResourceReport or FormatReport or HealthReport or CatalogMessage)
         {
             Assert.Equivalent(expected, actual);
         }

@@ -112,6 +112,7 @@ internal static class PeerMessageSamples
         yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
         yield return ("health-report", new HealthReport(
             leaders: 3, TimeSpan.FromMilliseconds(2), acceptsLeaders: true, HealingActivity.Waiting, heard: [2, 4]));
+        yield return ("catalog", new CatalogMessage([1, 2, 7, 0, 0xc4, 0, 0]));
     }
 
     private static AppendEntries AppendOf(LogId previous, long last, LogEntry[] entries) => new()

@@ -22,6 +22,9 @@ internal abstract class GroupClient
     /// <summary>Gets whether this node holds none of the group's data.</summary>
     public abstract bool IsWitness { get; }
 
+    /// <summary>Gets or sets the offset of session ids; see <see cref="Storage.Identity.GroupRecord.IdBase"/>.</summary>
+    public long IdBase { get; set; }
+
     /// <summary>Gets the node's monotonic clock.</summary>
     public virtual Instant Now => throw new NotSupportedException($"{GetType().Name} has no clock.");
 

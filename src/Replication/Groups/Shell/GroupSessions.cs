@@ -34,7 +34,7 @@ internal static class GroupSessions
                 completion.Leader);
         }
 
-        return new ClientSession(result.Id.Index.Value, timeout);
+        return new ClientSession(group.IdBase + result.Id.Index.Value, timeout);
     }
 
     /// <summary>Closes a session: its results are forgotten at once.</summary>

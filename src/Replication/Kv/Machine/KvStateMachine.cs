@@ -49,6 +49,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         }
     }
 
+    /// <summary>Gets the offset of lease ids. Equal on all replicas.</summary>
+    public long IdBase { get; init; }
+
     /// <summary>Occurs after a store with revisions has published a state. Handlers must not block.</summary>
     public event Action? Published;
 
@@ -131,6 +134,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
         {
             _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers);
+            _revisions?.Head.LastLeaseId = LeaseTable.WithinEpoch(IdBase);
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;
         }

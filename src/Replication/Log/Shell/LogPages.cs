@@ -26,6 +26,9 @@ internal sealed class LogPages
         _engine = engine;
     }
 
+    /// <summary>Gets whether a cursor may come from a deleted log of the same name.</summary>
+    public bool MayHavePredecessor { get; init; }
+
     /// <summary>Gets the position after the last record of what is published.</summary>
     public long End()
     {
@@ -52,6 +55,14 @@ internal sealed class LogPages
             throw Replaced(cursor.Position);
         }
 
+        if (MayHavePredecessor && head is null && IsForeign(snapshot, bounds, cursor))
+        {
+            throw new KeyValueStoreException(
+                StoreError.SessionLost,
+                $"Record {cursor.Position} of log '{_name}' is not the one that was read: the log was deleted and "
+                + "created again, or recovered. Read it again from the start.");
+        }
+
         Fill(snapshot, bounds, from, end, page);
         return cursor.MoveTo(Math.Min(from + page.Count, bounds.Next) - 1, page.LastOrDefault().Timestamp, head);
     }
@@ -60,6 +71,21 @@ internal sealed class LogPages
         StoreError.SessionLost,
         $"Record {position} of log '{_name}' was lost in a failover or recovery, and its position is reused. Read "
         + "again from the first lost position, which a failback's divergence report names.");
+
+    // Timestamps rise along a log, so the last record also exposes a cursor that lies beyond the end.
+    private static bool IsForeign(IKeyValueSnapshot snapshot, LogBounds bounds, LogCursor cursor)
+    {
+        long position = Math.Min(cursor.Position, bounds.Next - 1);
+        if (cursor.Timestamp == default || position < bounds.First
+            || !snapshot.TryGet(LogKeys.OfRecord(position), out KeyValueRecord record))
+        {
+            return false;
+        }
+
+        return position == cursor.Position
+            ? LogKeys.TimestampOf(record) != cursor.Timestamp
+            : LogKeys.TimestampOf(record) > cursor.Timestamp;
+    }
 
     private void Fill(IKeyValueSnapshot snapshot, LogBounds bounds, long from, long end, List<LogRecord> page)
     {

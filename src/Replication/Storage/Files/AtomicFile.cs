@@ -43,7 +43,7 @@ internal static class AtomicFile
     /// <summary>Reads a file's content.</summary>
     /// <exception cref="DataDirectoryException">It has another format version.</exception>
     /// <exception cref="StorageCorruptedException">It is damaged.</exception>
-    public static byte[] Read(IFileSystem files, string path, int formatVersion)
+    public static byte[] Read(IFileSystem files, string path, params ReadOnlySpan<int> formatVersions)
     {
         using IFile file = files.Open(path, FileOpenMode.Existing);
         byte[] bytes = new byte[file.Length];
@@ -66,11 +66,12 @@ internal static class AtomicFile
         }
 
         int found = BinaryPrimitives.ReadInt32LittleEndian(bytes);
-        return found == formatVersion
+        return formatVersions.Contains(found)
             ? bytes[HeaderBytes..]
             : throw new DataDirectoryException(
-                $"{path} has format version {found}; this release reads version {formatVersion}. Use the release that "
-                    + $"wrote it, or a later one.");
+                $"{path} has format version {found}; this release reads version "
+                    + $"{string.Join(" or ", formatVersions.ToArray())}. Use the release that wrote it, or a later "
+                    + "one.");
     }
 
     private static uint Sum(ReadOnlySpan<byte> bytes) =>

@@ -9,11 +9,13 @@ namespace Replication.Storage.Identity;
 /// What else the disk holds of a group is written later, and deleted later. The file of a removed group stays, so that
 /// neither an old record of the write-ahead log nor a late message is taken for one of a new group. Little-endian:
 /// identity (8), kind (1; 0 if removed), name and type of state machine (length in 7-bit groups, UTF-8), length of the
-/// founders (4; 0 for those of the cluster), founders. Files of different groups may be written at the same time.
+/// founders (4; 0 for those of the cluster), founders. Version 2, for the groups of the replicated catalog, adds the
+/// generation (4) and whether it is the catalog's own group (1). Different files may be written at the same time.
 /// </remarks>
 internal static class GroupCatalog
 {
     public const int FormatVersion = 1;
+    private const int ReplicatedVersion = 2;
 
     /// <summary>Notes a group, durably.</summary>
     /// <param name="files">The data directory.</param>
@@ -29,8 +31,15 @@ internal static class GroupCatalog
         byte[] founders = group.Founders is null ? [] : MembershipCodec.Write(group.Founders);
         writer.Write(founders.Length);
         writer.Write(founders);
+        bool isReplicated = group.IsCatalog || group.Generation > 0;
+        if (isReplicated)
+        {
+            writer.Write(group.Generation);
+            writer.Write(group.IsCatalog);
+        }
+
         FilePath.CreateDurableDirectory(files, DirectoryLayout.Catalog);
-        AtomicFile.Write(files, PathOf(group.Id), FormatVersion, stream.ToArray());
+        AtomicFile.Write(files, PathOf(group.Id), isReplicated ? ReplicatedVersion : FormatVersion, stream.ToArray());
     }
 
     /// <summary>Reads everything that is noted.</summary>
@@ -69,17 +78,20 @@ internal static class GroupCatalog
 
     private static GroupRecord Read(IFileSystem files, string path)
     {
-        using var stream = new MemoryStream(AtomicFile.Read(files, path, FormatVersion));
+        using var stream = new MemoryStream(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion));
         using var reader = new BinaryReader(stream);
         GroupId id = new(reader.ReadInt64());
         byte kind = reader.ReadByte();
         string name = reader.ReadString();
         string machine = reader.ReadString();
         byte[] founders = reader.ReadBytes(reader.ReadInt32());
+        bool isReplicated = stream.Position < stream.Length;
         return new GroupRecord(id, name, kind == 0 ? null : (GroupKind)kind)
         {
             StateMachineType = machine,
             Founders = founders.Length == 0 ? null : MembershipCodec.Read(founders),
+            Generation = isReplicated ? reader.ReadInt32() : 0,
+            IsCatalog = isReplicated && reader.ReadBoolean(),
         };
     }
 }

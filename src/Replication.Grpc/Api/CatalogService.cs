@@ -1,0 +1,114 @@
+using Grpc.Core;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Serving;
+using Replication.Hosting;
+using Replication.Hosting.Cataloging;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using GroupKind = Replication.Primitives.GroupKind;
+using Members = Replication.Raft.Members.Membership;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serves <c>replication.v1.Catalog</c>.</summary>
+/// <param name="catalog">Returns the host's catalog; null while the node starts.</param>
+/// <param name="errors">Makes errors.</param>
+/// <param name="authorize">As <see cref="Security.OperatorCertificate.Authorize"/>.</param>
+/// <param name="placement">Applies residency rules.</param>
+internal sealed class CatalogService(
+    Func<CatalogCalls?> catalog, ApiErrors errors, Func<ServerCallContext, (string? Refusal, NodeId Node)> authorize,
+    MemberPlacement placement) : V1.Catalog.CatalogBase
+{
+    public override Task<CreateStoreResponse> CreateStore(CreateStoreRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            Authorize(calls, context);
+            GroupKind kind = request.Kind == StoreKind.Unspecified ? GroupKind.KeyValueStore : (GroupKind)request.Kind;
+            Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
+            StoreInfo store = await calls
+                .CreateAsync(request.Group, kind, members => PlaceAsync(request, members, context), context.WorkToken())
+                .ConfigureAwait(false);
+            return new CreateStoreResponse { Store = Describe(store) };
+        });
+
+    public override Task<ListStoresResponse> ListStores(ListStoresRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            IEnumerable<StoreInfo> stores = await calls.ListAsync(context.WorkToken()).ConfigureAwait(false);
+            stores = stores.Where(store => (request.Group.Length == 0 || request.Group == store.Name)
+                && Caller.Of(context)?.Sees(store.Name) != false);
+            return new ListStoresResponse { Stores = { stores.Select(Describe) } };
+        });
+
+    public override Task<DeleteStoreResponse> DeleteStore(DeleteStoreRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            Authorize(calls, context);
+            Validate(request.Group, () => CatalogCalls.CheckLength(request.Group));
+            return new DeleteStoreResponse
+            {
+                Deleted = await calls.DeleteAsync(request.Group, new(request.Id), context.WorkToken())
+                    .ConfigureAwait(false),
+            };
+        });
+
+    private static StoreDescription Describe(StoreInfo store) => new()
+    {
+        Group = store.Name,
+        Kind = (StoreKind)store.Kind,
+        Id = store.Id.Value,
+        InCatalog = store.IsInCatalog,
+    };
+
+    private void Validate(string group, Action check) => errors.Validate(group, WriteOutcome.Unspecified, () =>
+    {
+        check();
+        return true;
+    });
+
+    private void Authorize(CatalogCalls calls, ServerCallContext context)
+    {
+        (string? refusal, NodeId node) = authorize(context);
+        refusal ??= node.IsNone || calls.IsMember(node)
+            ? null
+            : $"Node {node} is not a member. Use the certificate of an operator or of a current member.";
+        if (refusal is not null)
+        {
+            throw new RpcException(new Status(StatusCode.PermissionDenied, refusal));
+        }
+    }
+
+    private Task PlaceAsync(CreateStoreRequest request, Members members, ServerCallContext context) =>
+        Caller.Of(context) is { } admin
+            ? placement.DemandAsync(
+                admin, request.Group, Members.None, new() { Voters = ClusterMember.Of([members]) },
+                "Catalog/CreateStore", context.WorkToken())
+            : Task.CompletedTask;
+
+    private async Task<T> RunAsync<T>(string group, Func<CatalogCalls, Task<T>> call)
+    {
+        // The name goes into the error's trailer, which must stay small.
+        group = group.Length > 128 ? "" : group;
+        try
+        {
+            return await call(catalog() ?? throw errors.Starting(group, WriteOutcome.Unspecified))
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (errors.Explain(e, group, WriteOutcome.Unspecified) is { } explained)
+        {
+            throw explained;
+        }
+        catch (ReplicationException e)
+        {
+            CatalogError reason = (e as CatalogException)?.Error ?? CatalogError.None;
+            throw ErrorDetails.ToException(new CallFailure
+            {
+                Code = (int)StatusCode.FailedPrecondition,
+                Message = e.Message,
+                Error = new ReplicationError { Group = group, CatalogError = (CatalogErrorCode)reason },
+            });
+        }
+    }
+}

@@ -1,0 +1,76 @@
+using Grpc.Core;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Hosting;
+using Replication.Hosting.Cataloging;
+using GroupId = Replication.Primitives.GroupId;
+using GroupKind = Replication.Primitives.GroupKind;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>Calls <c>replication.v1.Catalog</c>. Thread-safe.</summary>
+internal sealed class RemoteCatalog(RemoteCaller caller)
+{
+    private static readonly RemoteMethod<CreateStoreRequest, CreateStoreResponse> Create = new(
+        static (channel, request, options) => channel.Catalog.CreateStoreAsync(request, options), static _ => null);
+
+    private static readonly RemoteMethod<ListStoresRequest, ListStoresResponse> List = new(
+        static (channel, request, options) => channel.Catalog.ListStoresAsync(request, options), static _ => null);
+
+    private static readonly RemoteMethod<DeleteStoreRequest, DeleteStoreResponse> Delete = new(
+        static (channel, request, options) => channel.Catalog.DeleteStoreAsync(request, options), static _ => null);
+
+    public async Task<StoreInfo> CreateAsync(string name, GroupKind kind, CancellationToken token)
+    {
+        CatalogCalls.Check(name, kind);
+        CreateStoreRequest request = new() { Group = name, Kind = (StoreKind)kind };
+        return Read((await CallAsync(Create, request, name, token).ConfigureAwait(false)).Store);
+    }
+
+    /// <summary>Lists one name, or all if it is empty.</summary>
+    public async Task<IReadOnlyList<StoreInfo>> ListAsync(string name, CancellationToken token)
+    {
+        ListStoresResponse response =
+            await CallAsync(List, new() { Group = name }, "the catalog", token).ConfigureAwait(false);
+        return [.. response.Stores.Select(Read)];
+    }
+
+    public async Task<bool> DeleteAsync(string name, GroupId id, CancellationToken token)
+    {
+        CatalogCalls.CheckLength(name);
+        if (id == default)
+        {
+            // The request may be sent more than once, and must not hit a newer group of this name.
+            if (await ListAsync(name, token).ConfigureAwait(false) is not [var found])
+            {
+                return false;
+            }
+
+            id = found.Id;
+        }
+
+        DeleteStoreRequest request = new() { Group = name, Id = id.Value };
+        return (await CallAsync(Delete, request, name, token).ConfigureAwait(false)).Deleted;
+    }
+
+    private static StoreInfo Read(StoreDescription store) =>
+        new(store.Group, (GroupKind)store.Kind, new GroupId(store.Id), store.InCatalog);
+
+    private async Task<TResponse> CallAsync<TRequest, TResponse>(
+        RemoteMethod<TRequest, TResponse> method, TRequest request, string name, CancellationToken token)
+        where TResponse : class
+    {
+        RemoteResult<TResponse> result =
+            await caller.CallAsync(method, request, CallKind.Read, token).ConfigureAwait(false);
+        return result.Response ?? throw result switch
+        {
+            { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(
+                Enum.IsDefined((CatalogError)code) ? (CatalogError)code : CatalogError.None,
+                result.Failure!.Status.Detail),
+            { Failure.StatusCode: StatusCode.Unimplemented } => new CatalogException(
+                CatalogError.MembersNotReady,
+                $"The server at {result.Endpoint?.Address.Authority} has no catalog. Upgrade all nodes, then retry."),
+            _ => RemoteOutcomes.OfFailedRead(result, name, token),
+        };
+    }
+}

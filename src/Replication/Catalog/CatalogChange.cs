@@ -1,0 +1,8 @@
+using Replication.Storage.Identity;
+
+namespace Replication.Catalog;
+
+/// <summary>The creation or the removal of a store or log.</summary>
+/// <param name="Group">The group, as each node records it.</param>
+/// <param name="Incarnation">The cluster's incarnation at the time. Its founders are void in any later one.</param>
+internal sealed record CatalogChange(GroupRecord Group, int Incarnation);

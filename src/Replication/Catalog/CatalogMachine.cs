@@ -1,0 +1,63 @@
+using System.Buffers;
+using Replication.StateMachines;
+
+namespace Replication.Catalog;
+
+/// <summary>The state machine of the catalog's Raft group.</summary>
+internal sealed class CatalogMachine : IStateMachine
+{
+    private volatile CatalogState _state = CatalogState.Empty;
+
+    /// <summary>Gets the applied changes. Thread-safe.</summary>
+    public CatalogState State => _state;
+
+    /// <summary>Gets or sets what is called after each change. It must not block.</summary>
+    public Action? Changed { get; set; }
+
+    public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
+    {
+        foreach (CatalogChange change in CatalogCodec.ReadChanges(command.ToArray()))
+        {
+            result.Write([(byte)Execute(change)]);
+        }
+
+        Changed?.Invoke();
+    }
+
+    public CatalogVerdict Execute(CatalogChange change)
+    {
+        CatalogVerdict verdict = _state.Judge(change);
+        if (verdict != CatalogVerdict.Accepted)
+        {
+            return verdict;
+        }
+
+        // The proposer may have missed a creation and a removal. An adopted group keeps its generation.
+        if (change.Group.Generation == CatalogCodec.NextGeneration)
+        {
+            change = change with { Group = change.Group with { Generation = _state.NextGeneration(change.Group.Name) } };
+        }
+
+        _state = _state.With(change);
+        return verdict;
+    }
+
+    public IStateMachineSnapshot CaptureSnapshot() => new Snapshot(_state);
+
+    public void RestoreSnapshot(Stream source)
+    {
+        using MemoryStream bytes = new();
+        source.CopyTo(bytes);
+        _state = CatalogState.Empty.WithPage(0, CatalogCodec.ReadChanges(bytes.ToArray()));
+        Changed?.Invoke();
+    }
+
+    private sealed class Snapshot(CatalogState state) : IStateMachineSnapshot
+    {
+        public void WriteTo(Stream destination) => destination.Write(CatalogCodec.WriteChanges(state.Changes));
+
+        public void Dispose()
+        {
+        }
+    }
+}

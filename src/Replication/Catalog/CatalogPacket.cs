@@ -1,0 +1,34 @@
+using Replication.Storage.Identity;
+
+namespace Replication.Catalog;
+
+/// <summary>What nodes tell each other about the catalog, outside its Raft group.</summary>
+internal abstract record CatalogPacket;
+
+/// <summary>Says how many committed changes the sender knows, and carries some that the receiver lacks. This reaches
+/// witnesses and nodes that are not yet members, which the Raft group does not.</summary>
+/// <param name="Catalog">The catalog's own group.</param>
+/// <param name="Count">The number of changes that the sender knows.</param>
+/// <param name="From">The number of changes before the page.</param>
+/// <param name="Page">The changes; empty in an announcement.</param>
+internal sealed record CatalogSync(GroupRecord Catalog, int Count, int From, IReadOnlyList<CatalogChange> Page)
+    : CatalogPacket;
+
+/// <summary>A step of a <see cref="FoundingRound"/>.</summary>
+/// <param name="Round">Identifies the round in replies.</param>
+/// <param name="Ballot">0 only asks, and makes the receiver write nothing.</param>
+/// <param name="Proposal">The catalog to accept; null asks for a promise.</param>
+internal sealed record FoundingRequest(long Round, long Ballot, GroupRecord? Proposal) : CatalogPacket
+{
+    /// <summary>Gets the receiver's vote after this request.</summary>
+    public CatalogVote ApplyTo(CatalogVote vote) => Ballot < vote.Promised ? vote
+        : Proposal is null ? vote with { Promised = Ballot }
+        : new CatalogVote(Ballot, Ballot, Proposal);
+}
+
+/// <summary>The reply to a <see cref="FoundingRequest"/>.</summary>
+/// <param name="Round">That of the request.</param>
+/// <param name="Vote">The sender's durable vote.</param>
+/// <param name="Catalog">The catalog, if the sender knows that one was founded.</param>
+/// <param name="Nodes">The members of the sender's groups.</param>
+internal sealed record FoundingReply(long Round, CatalogVote Vote, GroupRecord? Catalog, long[] Nodes) : CatalogPacket;

@@ -1,0 +1,47 @@
+using Replication.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Catalog;
+
+/// <summary>What a node must do to match the catalog. It is safe to stop after any step and plan again, also from an
+/// older state of the catalog.</summary>
+/// <param name="Remove">The groups to delete. These steps come first, because they free names.</param>
+/// <param name="Create">The groups to create.</param>
+/// <param name="Conflicts">The names that another group of this node has taken. That group is left alone.</param>
+internal sealed record CatalogPlan(
+    IReadOnlyList<GroupRecord> Remove, IReadOnlyList<GroupRecord> Create, IReadOnlyList<string> Conflicts)
+{
+    /// <param name="catalog">The committed changes that the node knows.</param>
+    /// <param name="hosted">The node's groups.</param>
+    /// <param name="wasRemoved">Tells whether the node has removed a group. It must never host that one again, because
+    /// it has forgotten its votes.</param>
+    /// <param name="incarnation">The node's incarnation.</param>
+    public static CatalogPlan Of(
+        CatalogState catalog, IEnumerable<GroupRecord> hosted, Func<GroupId, bool> wasRemoved, int incarnation)
+    {
+        // Absence proves nothing: the state may be old, or a recovery may have lost the creation.
+        ILookup<bool, GroupRecord> isRemoved = hosted.ToLookup(group => catalog.Removed.Contains(group.Id));
+        Dictionary<string, GroupRecord> kept = isRemoved[false].ToDictionary(each => each.Name, StringComparer.Ordinal);
+        List<GroupRecord> create = [];
+        List<string> conflicts = [];
+        foreach ((GroupRecord wanted, int createdIn) in catalog.Groups.Values)
+        {
+            if (wasRemoved(wanted.Id))
+            {
+                continue;
+            }
+
+            if (!kept.TryGetValue(wanted.Name, out GroupRecord? present))
+            {
+                // After a quorum recovery the cluster's only founder is the recovered node.
+                create.Add(createdIn < incarnation ? wanted with { Founders = null } : wanted);
+            }
+            else if (present.Id != wanted.Id || present.Kind != wanted.Kind)
+            {
+                conflicts.Add(wanted.Name);
+            }
+        }
+
+        return new CatalogPlan([.. isRemoved[true]], create, conflicts);
+    }
+}

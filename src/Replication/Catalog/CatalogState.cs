@@ -1,0 +1,84 @@
+using System.Collections.Immutable;
+using Replication.Primitives;
+
+namespace Replication.Catalog;
+
+/// <summary>A prefix of the catalog's committed changes. Of two states, the longer is the newer. Immutable.</summary>
+internal sealed record CatalogState
+{
+    /// <summary>The most stores and logs at one time.</summary>
+    public const int MaxGroups = 4096;
+
+    /// <summary>The most creations in the life of a cluster. Removal records are kept forever.</summary>
+    public const int MaxCreations = 65_536;
+
+    public static CatalogState Empty { get; } = new();
+
+    public ImmutableList<CatalogChange> Changes { get; private init; } = [];
+
+    /// <summary>Gets the creations that no removal has followed, by name.</summary>
+    public ImmutableSortedDictionary<string, CatalogChange> Groups { get; private init; } =
+        ImmutableSortedDictionary.Create<string, CatalogChange>(StringComparer.Ordinal);
+
+    /// <summary>Gets the groups that have a removal record.</summary>
+    public ImmutableHashSet<GroupId> Removed { get; private init; } = [];
+
+    private ImmutableHashSet<GroupId> Created { get; init; } = [];
+
+    private ImmutableDictionary<string, int> Generations { get; init; } =
+        ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
+
+    /// <summary>Gets the generation of the next group with a name.</summary>
+    public int NextGeneration(string name) => Generations.GetValueOrDefault(name) + 1;
+
+    /// <summary>Decides whether a change may follow this state.</summary>
+    public CatalogVerdict Judge(CatalogChange change)
+    {
+        CatalogChange? present = Groups.GetValueOrDefault(change.Group.Name);
+        if (change.Group.IsRemoved)
+        {
+            // By id, so that a repeated or delayed removal spares a newer group of the same name.
+            return present?.Group.Id == change.Group.Id ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
+        }
+
+        return present is not null || Created.Contains(change.Group.Id) ? CatalogVerdict.Obsolete
+            : Groups.Count >= MaxGroups ? CatalogVerdict.TooManyGroups
+            : Created.Count >= MaxCreations ? CatalogVerdict.TooManyCreations
+            : CatalogVerdict.Accepted;
+    }
+
+    /// <summary>Appends an accepted change.</summary>
+    public CatalogState With(CatalogChange change)
+    {
+        (string name, GroupId id) = (change.Group.Name, change.Group.Id);
+        return change.Group.IsRemoved
+            ? this with { Changes = Changes.Add(change), Groups = Groups.Remove(name), Removed = Removed.Add(id) }
+            : this with
+            {
+                Changes = Changes.Add(change),
+                Groups = Groups.SetItem(name, change),
+                Created = Created.Add(id),
+                Generations = Generations.SetItem(name, Math.Max(change.Group.Generation, NextGeneration(name))),
+            };
+    }
+
+    /// <summary>Appends the changes of a page that are new. A page that would leave a gap changes nothing.</summary>
+    /// <param name="from">The number of changes before the page.</param>
+    /// <param name="page">Committed changes from another node.</param>
+    public CatalogState WithPage(int from, IEnumerable<CatalogChange> page) => from > Changes.Count
+        ? this
+        : page.Skip(Changes.Count - from).Aggregate(this, (state, change) => state.With(change));
+}
+
+/// <summary>The result of a catalog command. The numbers are sent between nodes.</summary>
+internal enum CatalogVerdict : byte
+{
+    Accepted = 1,
+
+    /// <summary>The name or id is taken, or the group to remove is gone.</summary>
+    Obsolete = 2,
+
+    TooManyGroups = 3,
+
+    TooManyCreations = 4,
+}

@@ -1,0 +1,21 @@
+using Microsoft.Extensions.Logging;
+
+namespace Replication.Diagnostics;
+
+/// <summary>Log events of the replicated catalog, 5400 to 5499.</summary>
+internal static partial class CatalogEvents
+{
+    [LoggerMessage(5400, LogLevel.Warning,
+        "The catalog lists '{GroupName}', but this node has another group of that name, so it does not host the "
+        + "catalog's. Take the name out of the node's startup definition, or remove the node's own group.")]
+    public static partial void CatalogNameConflict(this ILogger logger, string groupName);
+
+    [LoggerMessage(5401, LogLevel.Warning, "This node could not {Work}, and keeps trying. {Reason}")]
+    public static partial void CatalogWorkFailed(this ILogger logger, string work, string reason);
+
+    [LoggerMessage(5402, LogLevel.Information, "The catalog's members follow the other groups: {Members}.")]
+    public static partial void CatalogMembersChanged(this ILogger logger, string members);
+
+    [LoggerMessage(5403, LogLevel.Warning, "A catalog message from node {Peer} was ignored. {Reason}")]
+    public static partial void CatalogMessageIgnored(this ILogger logger, int peer, string reason);
+}

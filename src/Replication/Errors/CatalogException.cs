@@ -1,0 +1,26 @@
+namespace Replication.Errors;
+
+/// <summary>The cluster refused to create, list or delete stores and logs.</summary>
+/// <param name="error">Why.</param>
+/// <param name="message">What failed, and what to do.</param>
+public sealed class CatalogException(CatalogError error, string message) : ReplicationException(message)
+{
+    /// <summary>Gets why the call was refused.</summary>
+    public CatalogError Error => error;
+}
+
+/// <summary>The reason of a <see cref="CatalogException"/>.</summary>
+public enum CatalogError
+{
+    /// <summary>A reason that this release does not know.</summary>
+    None = 0,
+
+    /// <summary>The catalog does not exist yet, and some members are unreachable or run an older release.</summary>
+    MembersNotReady = 1,
+
+    /// <summary>The name belongs to a group of another kind, or to one that the catalog does not manage.</summary>
+    NameConflict = 2,
+
+    /// <summary>The catalog has reached its limit of stores and logs, or of creations.</summary>
+    LimitReached = 3,
+}

@@ -1,0 +1,162 @@
+using System.Threading.Channels;
+using MessagePack;
+using Replication.Catalog;
+using Replication.Diagnostics;
+using Replication.Errors;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Owns the parts and the background loops of the replicated catalog. Until a cluster uses the catalog, the
+/// loops have no timer, send nothing and write nothing. Thread-safe.</summary>
+internal sealed class CatalogAgent : IAsyncDisposable
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+
+    private readonly CatalogContext _host;
+    private readonly CatalogReplica _replica;
+    private readonly CatalogFounder _founder;
+    private readonly CatalogFollower _follower;
+    private readonly CancellationTokenSource _stop = new();
+    private readonly CancellationToken _stopping;
+
+    // Senders repeat themselves, so a full queue may drop packets.
+    private readonly Channel<(NodeId From, CatalogMessage Message)> _inbox =
+        Channel.CreateBounded<(NodeId, CatalogMessage)>(256);
+
+    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
+    private Task _loops = Task.CompletedTask;
+    private long _warnedAt;
+
+    public CatalogAgent(CatalogContext host)
+    {
+        (_host, _stopping) = (host, _stop.Token);
+        _replica = new CatalogReplica(host, Wake);
+        _founder = new CatalogFounder(host, _replica, Wake, _stopping);
+        _follower = new CatalogFollower(host);
+        Calls = new CatalogCalls(host, _replica, _founder, _follower, _stopping);
+        host.Groups.CatalogMachine.Changed = Wake;
+    }
+
+    public CatalogCalls Calls { get; }
+
+    private bool IsInUse => _host.Groups.Catalog is not null || _founder.IsUnfinished;
+
+    public void Start() => _loops = Task.WhenAll(Task.Run(ReceiveAllAsync), Task.Run(MaintainAsync));
+
+    public void Received(NodeId from, CatalogMessage message) => _inbox.Writer.TryWrite((from, message));
+
+    /// <summary>Lets the catalog follow a membership change before the caller stops the nodes that it removed. A
+    /// failure is logged, and left to the background loop.</summary>
+    public Task FollowAsync(CancellationToken token) =>
+        TryAsync("change the catalog's members", _follower.FollowAsync).WaitAsync(token);
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync().ConfigureAwait(false);
+        await _loops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        _stop.Dispose();
+    }
+
+    private void Wake() => _wake.Writer.TryWrite(true);
+
+    private async Task ReceiveAllAsync()
+    {
+        await foreach (var (from, message) in _inbox.Reader.ReadAllAsync(_stopping).ConfigureAwait(false))
+        {
+            try
+            {
+                await HandleAsync(from, CatalogCodec.ReadPacket(message.Packet)).ConfigureAwait(false);
+            }
+            catch (Exception e) when (e is ReplicationException or MessagePackSerializationException)
+            {
+                if (MayWarn())
+                {
+                    _host.Logger.CatalogMessageIgnored(from.Value, e.Message);
+                }
+            }
+        }
+    }
+
+    private async Task HandleAsync(NodeId from, CatalogPacket packet)
+    {
+        switch (packet)
+        {
+            case CatalogSync sync:
+                await _replica.ReceiveAsync(from, sync, _stopping).ConfigureAwait(false);
+                break;
+            case FoundingRequest request:
+                _host.Send(from, await _founder.VoteAsync(request, _stopping).ConfigureAwait(false));
+                break;
+            case FoundingReply reply:
+                _founder.Receive(from, reply);
+                break;
+        }
+    }
+
+    private async Task MaintainAsync()
+    {
+        while (!IsInUse)
+        {
+            await _wake.Reader.ReadAsync(_stopping).ConfigureAwait(false);
+        }
+
+        // Work that waits for a quorum must not delay the reconciling.
+        Task slow = MaintainGroupAsync();
+        using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, Interval, Interval);
+        try
+        {
+            while (true)
+            {
+                if (!_replica.IsCatchingUp())
+                {
+                    _replica.Announce();
+                    await TryAsync("create or remove a group of the catalog", _replica.ReconcileAsync)
+                        .ConfigureAwait(false);
+                }
+
+                await _wake.Reader.ReadAsync(_stopping).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            await slow.ConfigureAwait(false);
+        }
+    }
+
+    private async Task MaintainGroupAsync()
+    {
+        while (true)
+        {
+            await Task.Delay(Interval, _host.Time, _stopping).ConfigureAwait(false);
+            await (_founder.IsUnfinished
+                ? TryAsync("finish founding the catalog", token => _founder.FindAsync(mayFound: true, token))
+                : TryAsync("change the catalog's members", _follower.FollowAsync)).ConfigureAwait(false);
+        }
+    }
+
+    private async Task TryAsync(string work, Func<CancellationToken, Task> run)
+    {
+        try
+        {
+            await run(_stopping).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            // The top of a background loop. A disk error has already faulted the host.
+            if (!_stopping.IsCancellationRequested && MayWarn())
+            {
+                _host.Logger.CatalogWorkFailed(work, e.Message);
+            }
+        }
+    }
+
+    private bool MayWarn()
+    {
+        long last = Interlocked.Read(ref _warnedAt);
+        return (last == 0 || _host.Time.GetElapsedTime(last) >= WarningInterval)
+            && Interlocked.CompareExchange(ref _warnedAt, _host.Time.GetTimestamp(), last) == last;
+    }
+}

@@ -1,0 +1,59 @@
+using Microsoft.Extensions.Logging;
+using Replication.Catalog;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>The host as the parts of the replicated catalog see it. Thread-safe.</summary>
+internal sealed record CatalogContext(
+    ReplicaHostDefinition Definition, HostCatalog Records, HostedGroups Groups, GroupChanges Changes, ILogger Logger)
+{
+    public NodeId Self => Definition.Options.NodeId;
+
+    public TimeProvider Time => Definition.TimeProvider;
+
+    public int Incarnation => Definition.Directory.Incarnation;
+
+    /// <summary>Draws a group id. One that depended on the name or a counter could repeat after a recovery.</summary>
+    public static GroupId NewId() => new(Random.Shared.NextInt64(1, long.MaxValue));
+
+    public static Membership MembersOf(HostedGroup group) => group.Client.Status.Raft.Membership;
+
+    /// <summary>Gets the groups whose members the catalog follows: those that are meant for the whole cluster, or all
+    /// if there are none. Only a member's view of a group is current.</summary>
+    public HostedGroup[] ReferenceGroups()
+    {
+        HostedGroup[] joined = [.. Groups.All.Where(group => MembersOf(group).Find(Self) is not null)];
+        HostedGroup[] wide = [.. joined.Where(group => group.Record is { Founders: null } or { Generation: > 0 })];
+        return wide.Length > 0 ? wide : joined;
+    }
+
+    /// <summary>Gets the cluster's founders if this node has no group at all; otherwise nobody.</summary>
+    public Membership MembersWithoutGroups() => Groups.Names.Count == 0 && Groups.Catalog is null
+        ? new Membership(Definition.Directory.Founders.Select(founder => founder.InGroup()))
+        : Membership.None;
+
+    /// <summary>Gets the members of all groups that this node belongs to, in order.</summary>
+    public NodeId[] Nodes() =>
+    [
+        .. Groups.WithCatalog.Select(MembersOf).Append(MembersWithoutGroups())
+            .Where(members => members.Find(Self) is not null)
+            .SelectMany(members => members.Members.Concat(members.Outgoing)).Select(member => member.Id)
+            .Distinct().Order(),
+    ];
+
+    /// <summary>Tells whether a node is known to support the catalog. An unreachable one is not.</summary>
+    public bool Speaks(NodeId node) =>
+        node == Self || Definition.Transport.ProtocolVersionOf(node) >= CatalogMessage.ProtocolVersion;
+
+    public void Send(NodeId peer, CatalogPacket packet)
+    {
+        if (Speaks(peer))
+        {
+            Definition.Transport.Send(peer, new CatalogMessage(CatalogCodec.WritePacket(packet)));
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using Replication.Catalog;
+using Replication.Diagnostics;
+using Replication.Groups;
+using Replication.Primitives;
+using Replication.Raft;
+using Replication.Raft.Members;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Gives the catalog's group the members that most other groups have, so that nobody has to change it by hand.
+/// Any member may do this at any time. Thread-safe.</summary>
+internal sealed class CatalogFollower(CatalogContext host)
+{
+    private const int MaxConfirmedGroups = 32;
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>Changes the members if they differ. Gives up after the write timeout.</summary>
+    /// <exception cref="Errors.QuorumUnavailableException">A group has no quorum.</exception>
+    public async Task FollowAsync(CancellationToken token)
+    {
+        long start = host.Time.GetTimestamp();
+        while (host.Groups.Catalog is { } catalog && Wanted(CatalogContext.MembersOf(catalog)) is not null
+            && host.Time.GetElapsedTime(start) < host.Definition.Options.WriteTimeout)
+        {
+            if (!await StepAsync(catalog, token).ConfigureAwait(false))
+            {
+                return;
+            }
+
+            await Task.Delay(Pause, host.Time, token).ConfigureAwait(false);
+        }
+    }
+
+    // Null if there is nothing to do, or nothing that could succeed now.
+    private Membership? Wanted(Membership present)
+    {
+        Membership wanted = CatalogMembers.Choose(host.ReferenceGroups().Select(CatalogContext.MembersOf), present);
+        bool isDue = present.Find(host.Self) is not null
+            && (present.IsJoint || !wanted.Members.SequenceEqual(present.Members))
+            && wanted.Members.All(member => present.Find(member.Id) is not null || host.Speaks(member.Id));
+        return isDue ? wanted : null;
+    }
+
+    // Returns whether another step may help.
+    private async Task<bool> StepAsync(HostedGroup catalog, CancellationToken token)
+    {
+        // The leader accepts the step only while these are still the members. Reading them before the other groups
+        // therefore keeps a node that lags from undoing a newer change.
+        RaftStatus status = catalog.Client.Status.Raft;
+        Membership present = status.Membership;
+        if (present.IsJoint || status.CommitIndex < status.MembershipIndex || Wanted(present) is not { } wanted)
+        {
+            return true;
+        }
+
+        IEnumerable<HostedGroup> evidence = host.ReferenceGroups()
+            .Where(group => CatalogContext.MembersOf(group).Members.SequenceEqual(wanted.Members))
+            .Take(MaxConfirmedGroups);
+        await Task.WhenAll(evidence.Select(group => group.Client.ReadIndexForManyAsync(false, token).AsTask()))
+            .ConfigureAwait(false);
+        if (!wanted.Equals(Wanted(present)))
+        {
+            return true;
+        }
+
+        IReadOnlyList<RaftMember> next = CatalogMembers.NextStep(present, wanted);
+        ProposalCompletion result =
+            await catalog.Client.ProposeAsync(MembershipRequest.ToPayload(next, present), token).ConfigureAwait(false);
+        await catalog.Client.LeaveStepAsync();
+        if (result.Outcome == WriteOutcome.Committed)
+        {
+            string members = new Membership(next).ToString();
+            host.Logger.CatalogMembersChanged(members);
+        }
+
+        // Without forwarding, this is left to the catalog's leader.
+        return result.Outcome != WriteOutcome.Rejected
+            || result.Reason is RejectReason.MembershipChangeInProgress or RejectReason.MemberNotCaughtUp
+            || (result.Reason == RejectReason.NotLeader && host.Definition.Options.ForwardWrites);
+    }
+}

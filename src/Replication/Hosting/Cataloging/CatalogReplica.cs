@@ -1,0 +1,113 @@
+using System.Diagnostics.CodeAnalysis;
+using Replication.Catalog;
+using Replication.Diagnostics;
+using Replication.Errors;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Keeps the newest committed changes that this node has heard of, passes them on, and creates and removes its
+/// groups to match. Thread-safe.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
+internal sealed class CatalogReplica(CatalogContext host, Action changed)
+{
+    // Even with the longest member lists, a page stays below the size limit of a message.
+    private const int PageChanges = 16;
+
+    private readonly SemaphoreSlim _reconciling = new(1);
+    private volatile CatalogState _heard = CatalogState.Empty;
+    private volatile bool _isCatchingUp;
+    private IReadOnlyList<string> _conflicts = [];
+
+    /// <summary>Gets the longer of what this node has applied and what its peers have told it.</summary>
+    public CatalogState State
+    {
+        get
+        {
+            (CatalogState applied, CatalogState heard) = (host.Groups.CatalogMachine.State, _heard);
+            return applied.Changes.Count >= heard.Changes.Count ? applied : heard;
+        }
+    }
+
+    /// <summary>Starts this node's replica of the catalog's group, unless it has one.</summary>
+    public async Task JoinAsync(GroupRecord catalog, CancellationToken token)
+    {
+        if (host.Groups.Catalog is null)
+        {
+            await host.Changes.CreateCatalogAsync(catalog).WaitAsync(token).ConfigureAwait(false);
+            changed();
+        }
+    }
+
+    /// <summary>Tells every peer how much this node knows. Whichever side is behind then gets a page.</summary>
+    public void Announce()
+    {
+        if (host.Groups.Catalog is { Record: var catalog })
+        {
+            int count = State.Changes.Count;
+            foreach (NodeId peer in host.Nodes().Where(node => node != host.Self))
+            {
+                host.Send(peer, new CatalogSync(catalog, count, count, []));
+            }
+        }
+    }
+
+    /// <summary>Handles one packet at a time.</summary>
+    public async Task ReceiveAsync(NodeId from, CatalogSync sync, CancellationToken token)
+    {
+        await JoinAsync(sync.Catalog, token).ConfigureAwait(false);
+        GroupRecord catalog = host.Groups.Catalog!.Record;
+        if (catalog.Id != sync.Catalog.Id)
+        {
+            throw new ReplicationException($"It belongs to catalog {sync.Catalog.Id}, and this node to {catalog.Id}.");
+        }
+
+        CatalogState before = State;
+        CatalogState state = _heard = before.WithPage(sync.From, sync.Page);
+        int count = state.Changes.Count;
+        bool hasGrown = count > before.Changes.Count;
+        if (hasGrown)
+        {
+            _isCatchingUp = count < sync.Count;
+            changed();
+        }
+
+        // A page that brought nothing is a duplicate, and a reply would start a second transfer.
+        if (count != sync.Count && (hasGrown || sync.Page.Count == 0))
+        {
+            int start = Math.Min(count, sync.Count);
+            host.Send(from, new CatalogSync(
+                catalog, count, start, state.Changes.GetRange(start, Math.Min(PageChanges, count - start))));
+        }
+    }
+
+    /// <summary>Tells whether pages have arrived since the last call and more are due. Acting now could create groups
+    /// that were deleted long ago.</summary>
+    public bool IsCatchingUp() => Interlocked.Exchange(ref _isCatchingUp, false);
+
+    /// <summary>Makes this node's groups match <see cref="State"/>.</summary>
+    public async Task ReconcileAsync(CancellationToken token)
+    {
+        await _reconciling.WaitAsync(token).ConfigureAwait(false);
+        try
+        {
+            CatalogPlan plan = CatalogPlan.Of(
+                State, host.Groups.All.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation);
+            foreach (string name in plan.Conflicts.Except(_conflicts))
+            {
+                host.Logger.CatalogNameConflict(name);
+            }
+
+            _conflicts = plan.Conflicts;
+            await Task.WhenAll(plan.Remove.Select(group => host.Changes.RemoveAsync(group.Name, group.Id)))
+                .WaitAsync(token).ConfigureAwait(false);
+            await Task.WhenAll(plan.Create.Select(host.Changes.CreateListedAsync)).WaitAsync(token)
+                .ConfigureAwait(false);
+        }
+        finally
+        {
+            _reconciling.Release();
+        }
+    }
+}
