@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
 using Replication.Raft;
 using Replication.Raft.Members;

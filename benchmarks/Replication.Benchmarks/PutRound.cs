@@ -1,5 +1,5 @@
 using Replication.Codecs;
-using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Machine;

@@ -1,4 +1,6 @@
 using Replication.Errors;
+using Replication.Groups.Applying;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft;

@@ -1,4 +1,7 @@
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
+using Replication.Raft;
 using Replication.Raft.Inputs;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
@@ -31,15 +34,32 @@ internal sealed class MessageOutlet
         _bytesMax = bytesMax;
     }
 
-    /// <summary>Sends a message with this turn.</summary>
-    /// <param name="message">The message as the core made it.</param>
-    public void Send(in OutgoingMessage message) => _messages.Send(message.To, Fill(message));
+    /// <summary>Sends the messages of a step that need not wait for a flush.</summary>
+    public void SendImmediate(RaftOutput output)
+    {
+        for (int i = 0; i < output.Messages.Count; i++)
+        {
+            OutgoingMessage message = output.Messages[i];
+            _messages.Send(message.To, Fill(message));
+        }
+    }
 
-    /// <summary>Keeps a message until a sequence is durable.</summary>
-    /// <param name="message">The message as the core made it.</param>
-    /// <param name="sequence">The persist sequence.</param>
-    public void Hold(in OutgoingMessage message, long sequence) =>
-        _held.Enqueue(new Held(Fill(message), message.To, sequence));
+    /// <summary>Holds the other messages of a step until its output is durable.</summary>
+    /// <param name="output">The step's output.</param>
+    /// <param name="durable">The highest durable sequence.</param>
+    public void SendWhenDurable(RaftOutput output, long durable)
+    {
+        for (int i = 0; i < output.MessagesAfterPersist.Count; i++)
+        {
+            OutgoingMessage message = output.MessagesAfterPersist[i];
+            _held.Enqueue(new Held(Fill(message), message.To, output.PersistSequence));
+        }
+
+        if (output.PersistSequence <= durable)
+        {
+            Release(durable);
+        }
+    }
 
     /// <summary>Sends what waited for a sequence, leaving out acknowledgements that a later one repeats.</summary>
     /// <param name="durable">The highest durable sequence.</param>

@@ -1,7 +1,10 @@
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Groups.Applying;
+using Replication.Groups.Persistence;
+using Replication.Groups.Proposals;
+using Replication.Groups.Reads;
 using Replication.Groups.Resources;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft;
@@ -13,77 +16,68 @@ using Replication.Transport;
 
 namespace Replication.Groups;
 
-/// <summary>One group on this node: the Raft core with its log, its clients' proposals and reads, and its state
-/// machine.</summary>
-/// <remarks>Owned by one executor. In a turn: items are delivered, then <see cref="StepCore"/>, then
+/// <summary>One group on this node. It steps the Raft core, and passes each step's output to the parts that own the
+/// proposals, reads, log, state machine and snapshots.</summary>
+/// <remarks>One executor owns it, and members are not thread-safe unless they say so. In a turn the executor delivers
+/// items, calls <see cref="StepCore"/>, hands the turn's batch to the write-ahead log, and calls
 /// <see cref="ApplyCommitted"/>.</remarks>
-internal sealed partial class ReplicaGroup : IDisposable
+internal sealed class ReplicaGroup : IDisposable
 {
-    private readonly GroupSettings _settings;
+    private readonly GroupContext _context;
     private readonly TurnContext _turn;
     private readonly RaftCore _core;
+    private readonly RaftView _raft;
     private readonly GroupLog _log;
-    private readonly GroupApplier _applier;
+    private readonly LogCompactor _compactor;
     private readonly MessageOutlet _outlet;
     private readonly ICheckpointedStateMachine _machine;
-    private readonly ReadRounds _reads = new();
-    private readonly LogClock _clock = new();
-    private readonly StatusBoard _board;
-    private readonly MemberResources _resources;
-    private readonly WriteAdmission _admission;
+    private readonly GroupApplier _applier;
     private readonly CleanupProposals _cleanup;
     private readonly IGroupDuties? _duties;
-    private readonly IWriteGuard? _guard;
-    private RaftStatus _status;
+    private readonly StatusBoard _board;
     private Instant _coreDeadline;
-    private long _durableSequence;
-    private long _notedSequence;
-    private bool _isCompactionDue;
-    private bool _hasCalls;
+    private volatile bool _hasCalls;
 
-    public ReplicaGroup(GroupOrigin origin, GroupSettings settings, TurnContext turn, Func<RecordLocation,
-        LogEntry> read)
+    public ReplicaGroup(
+        GroupOrigin origin, GroupSettings settings, TurnContext turn, Func<RecordLocation, LogEntry> read)
     {
-        Instant now = origin.StartsAt ?? turn.Now;
-        Name = origin.Name;
-        Id = origin.Id;
-        _settings = settings;
-        _turn = turn;
-        (_machine, _duties, _guard) = (origin.Machine, origin.Duties, origin.Guard);
-        RecoveredGroup recovered = origin.Recovered;
-        _log = new GroupLog(recovered, read, settings.EntryCacheBytesMax);
-        IsWitness = origin.IsWitness;
-        _applier = IsWitness
-            ? new GroupApplier(Name, origin.Machine, recovered.Base)
-            : new GroupApplier(
-                Name, _machine, new MachineWorker(_machine, origin.MachineQueue, turn.Home, origin.IsUserCode));
-        Background = origin.Background ?? turn.Background;
-        _resources = new MemberResources(Id, origin.Config.NodeId, turn);
-        _resources.Account(_applier.Worker.Usage, isWriting: false);
-        _admission = new WriteAdmission(Name, _machine, _resources, turn) { Guard = _guard };
-        _cleanup = new CleanupProposals(this, turn);
-        _applier.BringFirstCheckpointForward(
-            CheckpointPhase.HeadStart(Id, origin.Config.NodeId, settings.CheckpointLogBytes));
-        recovered.CheckFits(Name, _applier.CheckpointId);
+        (Name, Id, IsWitness, _turn, _duties) = (origin.Name, origin.Id, origin.IsWitness, turn, origin.Duties);
+        Slot = new GroupSlot(this, origin.Background ?? turn.Background);
+        _log = new GroupLog(origin.Recovered, read, settings.EntryCacheBytesMax);
+        _machine = origin.Machine;
+        _applier = GroupApplier.Open(origin, settings, turn.Home);
+        Resources = new MemberResources(Id, origin.Config.NodeId, turn);
+        Resources.Account(_applier.Worker.Usage, isWriting: false);
+        origin.Recovered.CheckFits(Name, CheckpointId);
         _log.RaiseTimestamp(_applier.AppliedTimestamp);
-        _core = new RaftCore(origin.Config, origin.Recovery(_applier.CheckpointId.Index), now);
+
+        _coreDeadline = origin.StartsAt ?? turn.Now;
+        _core = new RaftCore(origin.Config, origin.Recovery(CheckpointId.Index), _coreDeadline);
+        _raft = new RaftView(_core);
+        _context = new GroupContext(Name, Id, settings, turn, _raft, Slot);
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
-        _forwards = new ForwardedProposals(settings.BootId);
-        _acknowledgements = new(_core, proposal => _guard?.MayAcknowledge(proposal.LentPayload, turn.Now) != false);
         _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule };
-        SnapshotSettings snapshots = settings.Snapshots;
-        _sender = new SnapshotSender(this, turn, origin.Files, origin.SnapshotDirectory, snapshots);
-        _receiver = new SnapshotReceiver(
-            this, turn, origin.Files, origin.SnapshotDirectory, snapshots, origin.Leftovers);
-        _installedIndex = origin.Leftovers.Whole?.Id.Index ?? LogIndex.Zero;
-        _status = _core.Status;
-        _coreDeadline = now;
-        CheckRole();
-        turn.MembersChanged(Id, _status.Membership);
+        _cleanup = new CleanupProposals(this, turn);
+        _compactor = new LogCompactor(_context, _log, IsWitness);
+
+        PendingProposals pending = new();
+        LogWriter = new GroupLogWriter(_context, _log);
+        Applying = new ApplyScheduler(_context, _log, _applier, pending);
+        Checkpoints = new CheckpointScheduler(_context, _applier, _compactor);
+        Reads = new GroupReads(_context);
+        Proposals = new GroupProposals(_context, origin, LogWriter, pending, Resources, new ProposalBackpressure(
+            IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
+            IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax,
+            HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true));
+        Snapshots = new GroupSnapshots(
+            _context, origin, _applier, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
+
+        GroupRoles.CheckWitness(_context, IsWitness);
+        turn.MembersChanged(Id, Raft.Membership);
         Publish();
         turn.Logger.GroupRecovered(
-            Name, Self.Value, _status.CurrentTerm.Value, _applier.CheckpointId.Index.Value,
-                _log.Base.Index.Value + 1, _log.LastIndex.Value);
+            Name, _raft.Self.Value, Raft.CurrentTerm.Value, CheckpointId.Index.Value, _log.Base.Index.Value + 1,
+            _log.LastIndex.Value);
         if (origin.Leftovers.Whole is { } finished)
         {
             turn.Logger.SnapshotInstalled(Name, finished.Id.Index.Value);
@@ -94,74 +88,132 @@ internal sealed partial class ReplicaGroup : IDisposable
 
     public GroupId Id { get; }
 
-    /// <inheritdoc/>
-    public IInbox Background { get; }
-
-    /// <summary>Gets whether this node holds none of the group's data; callable from any thread.</summary>
+    /// <summary>Gets whether this node holds none of the group's data. Thread-safe.</summary>
     public bool IsWitness { get; }
 
-    /// <summary>Gets or sets its place among the groups of its executor.</summary>
-    public int Position { get; set; }
+    public GroupSlot Slot { get; }
 
-    /// <summary>Gets or sets whether the executor has this group among those to look at in this turn.</summary>
-    public bool IsReady { get; set; }
+    public GroupProposals Proposals { get; }
 
-    /// <summary>Gets or sets whether the executor looks at this group when a batch need not wait for a flush.</summary>
-    public bool WaitsForFlush { get; set; }
+    public GroupReads Reads { get; }
 
-    /// <summary>Gets the executor that owns this group; set when it takes it over.</summary>
-    public GroupExecutor Executor { get; set; } = null!;
+    public GroupLogWriter LogWriter { get; }
 
-    /// <summary>Gets by what other threads read while this node has a lease.</summary>
+    public ApplyScheduler Applying { get; }
+
+    public CheckpointScheduler Checkpoints { get; }
+
+    public GroupSnapshots Snapshots { get; }
+
+    public MemberResources Resources { get; }
+
+    /// <summary>Gets what other threads need to read under this node's lease.</summary>
     public LeaseBoard Lease { get; } = new();
 
-    /// <summary>Gets the status as of the last turn; callable from any thread.</summary>
+    /// <summary>Gets the status after the last turn. Thread-safe.</summary>
     public GroupStatus Status => _board.Read();
 
-    /// <summary>Gets what the core is and knows; for the owner alone, and at no cost.</summary>
-    public ref readonly RaftStatus Raft => ref _status;
+    /// <summary>Gets whether any call was in progress after the last turn. Thread-safe.</summary>
+    public bool HasCalls => _hasCalls;
 
-    /// <summary>Gets after how long without a sign of a leader others stand for election.</summary>
-    public TimeSpan ElectionTimeoutMax => _core.Config.ElectionTimeoutMax;
-
-    /// <summary>Gets the time between two heartbeats while the group is awake.</summary>
-    public TimeSpan HeartbeatInterval => _core.Config.HeartbeatInterval;
-
-    /// <summary>Gets what the leader knows of its peers, empty elsewhere; for the owner alone.</summary>
-    public IReadOnlyList<PeerStatus> Peers => _core.Peers;
-
-    /// <summary>Gets the last applied entry; for the owner alone.</summary>
-    public LogId AppliedId => _applier.AppliedId;
-
-    /// <summary>Gets the entry that the newest durable checkpoint holds; for the owner alone.</summary>
-    public LogId CheckpointId => _applier.CheckpointId;
-
-    /// <summary>Gets when this group wants a turn, at the latest.</summary>
+    /// <summary>Gets when the group needs its next turn, at the latest.</summary>
     public Instant Deadline { get; private set; }
 
-    /// <summary>Gets the bytes of log entries in memory; for tests.</summary>
+    public GroupExecutor Executor => Slot.Executor;
+
+    public RaftConfig Config => _raft.Config;
+
+    public ref readonly RaftStatus Raft => ref _raft.Status;
+
+    public IReadOnlyList<PeerStatus> Peers => _raft.Peers;
+
+    public LogId AppliedId => _applier.AppliedId;
+
+    /// <summary>Gets the last entry of the newest durable checkpoint.</summary>
+    public LogId CheckpointId => _applier.CheckpointId;
+
     public long CachedLogBytes => _log.CachedBytes;
 
-    /// <summary>Gets whether nothing of a client is pending here and no leadership is being handed over: it is, or
-    /// nobody could take it.</summary>
-    public bool IsDrained => !IsCalled && _status.TransferTarget.IsNone;
+    /// <summary>Gets whether no call and no leadership transfer is in progress.</summary>
+    public bool IsDrained => Proposals.IsEmpty && Reads.IsEmpty && Raft.TransferTarget.IsNone;
 
-    /// <summary>Gets whether something of a client was pending after the last turn. Readable from any thread.</summary>
-    public bool HasCalls => Volatile.Read(ref _hasCalls);
+    /// <summary>Gets whether a leader rejects writes for lack of disk space.</summary>
+    public bool IsOutOfSpace => _turn.IsDiskFull || Resources.IsQuorumOutOfSpace(Raft.Membership, Peers);
 
-    private bool IsCalled =>
-        !(_pending.IsEmpty && _acknowledgements.IsEmpty && _forwards.IsEmpty && _waiting.IsEmpty && _reads.IsEmpty);
+    /// <summary>The first half of a turn: steps the core with completed flushes, the time, proposals and
+    /// reads.</summary>
+    public void StepCore()
+    {
+        if (LogWriter.TryAdvanceDurable())
+        {
+            Step(new Persisted(LogWriter.DurableSequence));
+            _outlet.Release(LogWriter.DurableSequence);
+        }
 
-    private NodeId Self => _core.Config.NodeId;
+        if (_coreDeadline <= _turn.Now)
+        {
+            Step(TimePassed.Instance);
+        }
 
-    private bool IsLeader => _status.Role == RaftRole.Leader;
+        if (Applying.WatchMachine())
+        {
+            TransferLeadership(NodeId.None);
+        }
 
-    /// <summary>A message of a peer arrived.</summary>
-    /// <param name="from">The peer, its identity checked.</param>
-    /// <param name="message">The message.</param>
+        Resources.ReportDiskChange(Raft.Membership);
+        ProposeWaiting();
+        Resources.AccountPending(Proposals.Pending.Bytes);
+        Reads.ConfirmByLease();
+        while (Reads.TryBeginRound(out long readId))
+        {
+            Step(new ReadRequested(readId));
+        }
+
+        if (_compactor.TryCompact(CheckpointId.Index, Snapshots.CompactionLimit, out LogIndex compacted))
+        {
+            Step(new Compacted(compacted));
+        }
+
+        _outlet.Forget();
+    }
+
+    /// <summary>The second half of a turn: applies committed entries, responds to callers, and starts background
+    /// work.</summary>
+    /// <param name="isAlone">Whether no other group takes part in this turn.</param>
+    public void ApplyCommitted(bool isAlone)
+    {
+        if (Applying.Apply(Proposals.Acknowledgements, mayPause: isAlone))
+        {
+            Lease.Published(AppliedId.Index);
+            Proposals.Queue.EntriesApplied();
+        }
+
+        Applying.EvictApplied();
+        Reads.Serve(AppliedId);
+        Proposals.Settle();
+        Resources.Account(_applier.Worker.Usage, _applier.HasDiskWork);
+        Resources.AccountPending(Proposals.Pending.Bytes);
+
+        // Disk work can begin only between two batches, so it comes before the next one.
+        Checkpoints.Run();
+        Snapshots.Run();
+        Applying.StartBatch();
+        if (_raft.IsLeader)
+        {
+            _cleanup.Run(_applier.Worker.Usage.Cleanup);
+        }
+
+        Instant dutiesAt = _duties?.Run(this, _turn) ?? Instant.Never;
+        Publish();
+        Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));
+        Deadline = Instant.Min(
+            Instant.Min(Deadline, Applying.Deadline), Instant.Min(Checkpoints.Deadline, Snapshots.Deadline));
+    }
+
+    /// <summary>Routes a message from an authenticated peer.</summary>
     public void Received(NodeId from, PeerMessage message)
     {
-        Executor.MarkReady(this);
+        Slot.Wake();
         switch (message)
         {
             case var _ when _duties?.Intercept(this, _turn, from, message) == true:
@@ -170,22 +222,22 @@ internal sealed partial class ReplicaGroup : IDisposable
                 // To Raft this is a lost message. A write to a full disk would stop the node.
                 _turn.Metrics.Dropped();
                 break;
-            case ResourceReport report:
-                _resources.Received(from, report, _status.Membership);
-                break;
-            case RaftPeerMessage raft when raft.Message.From == from && raft.Message.To == Self:
-                AcknowledgedLog.Check(Name, raft.Message, _status);
-                _forwards.Observe(raft.Message);
+            case RaftPeerMessage raft when raft.Message.From == from && raft.Message.To == _raft.Self:
+                AcknowledgedLog.Check(Name, raft.Message, Raft);
+                Proposals.Forwarder.Observe(raft.Message);
                 Step(new MessageReceived(raft.Message), raft.EntrySpan);
                 break;
-            case ForwardedProposal proposal:
-                ReceiveForwarded(from, proposal);
+            case ResourceReport report:
+                Resources.Received(from, report, Raft.Membership);
+                break;
+            case ForwardedProposal proposal when Proposals.Forwarder.TryAccept(from, proposal):
+                new ForwardedIn(this, _turn.Messages, from, proposal).Deliver(Executor);
                 break;
             case ForwardedProposalReply reply:
-                ReceiveAnswer(from, reply);
+                Proposals.Receive(from, reply);
                 break;
             default:
-                if (!TryReceiveSnapshot(from, message))
+                if (IsWitness || !Snapshots.TryReceive(from, message))
                 {
                     _turn.Metrics.Dropped();
                 }
@@ -194,299 +246,196 @@ internal sealed partial class ReplicaGroup : IDisposable
         }
     }
 
-    /// <summary>The way to a peer broke.</summary>
-    /// <param name="peer">The peer.</param>
-    /// <param name="hasClosed">Whether it closed the connection itself.</param>
+    /// <summary>Handles a broken connection, which the peer may have closed itself.</summary>
     public void Disconnected(NodeId peer, bool hasClosed)
     {
-        Executor.MarkReady(this);
-        _forwards.Disconnected(peer);
+        Slot.Wake();
+        Proposals.Forwarder.Disconnected(peer);
         Step(new PeerDisconnected(peer) { HasClosed = hasClosed });
     }
 
-    /// <summary>A read wants to be answered from here.</summary>
-    /// <param name="read">The read.</param>
-    public void Enqueue(ReadRequest read)
-    {
-        if (_turn.IsStopping)
-        {
-            read.Fail(new Errors.QuorumUnavailableException(
-                $"Group {Name}: node {Self} is stopping; read at another node.", RejectReason.Stopping,
-                    _status.Leader));
-            return;
-        }
-
-        Executor.MarkReady(this);
-        _reads.Add(read, _settings.ReadTimeout);
-    }
-
-    /// <summary>Notes where an entry's record lies.</summary>
-    /// <param name="id">The entry.</param>
-    /// <param name="location">Its place.</param>
-    public void SetLocation(LogId id, RecordLocation location)
-    {
-        _writingBytes -= location.Length;
-        _log.SetLocation(id.Index, id.Term, location);
-    }
-
-    /// <summary>Notes that a persist sequence is durable; the core hears of it within the turn.</summary>
-    /// <param name="sequence">The sequence.</param>
-    public void NoteDurable(long sequence)
-    {
-        Executor.MarkReady(this);
-        _notedSequence = Math.Max(_notedSequence, sequence);
-        _flushedAt = _turn.Now;
-    }
-
-    /// <summary>Hands leadership over, if this node leads.</summary>
-    /// <param name="target">To whom; none for the most up-to-date voter.</param>
+    /// <summary>Transfers leadership if this node leads.</summary>
+    /// <param name="target">The new leader; none for the most up-to-date voter.</param>
     public void TransferLeadership(NodeId target)
     {
-        Executor.MarkReady(this);
+        Slot.Wake();
         Step(new TransferLeadership(target));
     }
 
-    /// <summary>The disk has finished nothing for an election timeout.</summary>
+    /// <summary>Tells the core that no flush has completed for an election timeout.</summary>
     public void DiskHangs()
     {
-        Executor.MarkReady(this);
+        Slot.Wake();
         Step(DiskHung.Instance);
     }
 
-    /// <summary>The executor has stood still; that makes nothing due.</summary>
-    /// <param name="stall">For how long.</param>
-    public void Stalled(Stalled stall) => Step(stall);
-
-    /// <summary>Steps the core with everything that waits: durable sequences, time, proposals, reads,
-    /// compaction.</summary>
-    public void StepCore()
+    /// <summary>Has a leader whose disk is below its reserve transfer leadership to a voter with space.</summary>
+    public void DiskIsFull()
     {
-        if (_notedSequence > _durableSequence)
+        if (_raft.IsLeader)
         {
-            _durableSequence = _notedSequence;
-            Step(new Persisted(_durableSequence));
-            _outlet.Release(_durableSequence);
+            Resources.Poll(Raft.Membership);
+            if (Resources.ChooseLeader(Raft.Membership, Peers) is { } successor)
+            {
+                TransferLeadership(successor);
+            }
         }
-
-        if (_coreDeadline <= _turn.Now)
-        {
-            Step(TimePassed.Instance);
-        }
-
-        WatchMachine();
-        _resources.ReportDiskChange(_status.Membership);
-        AdmitProposals();
-        _resources.AccountPending(_pending.Bytes);
-        if (_status.LeaseUntil > _turn.Now)
-        {
-            // The moment of the turn is later than that of any read in it.
-            _reads.ConfirmByLease(_status.CommitIndex);
-        }
-
-        while (_reads.TryBegin(_turn.Now, out long readId))
-        {
-            Step(new ReadRequested(readId));
-        }
-
-        Compact();
-        _outlet.Forget();
     }
 
-    /// <summary>The executor failed: ends everything that waits here.</summary>
-    /// <param name="error">Why.</param>
+    /// <summary>Tells the core that the process was paused. That makes nothing due, so it needs no turn.</summary>
+    public void Stalled(Stalled stall) => Step(stall);
+
+    /// <summary>Ends all calls in progress with an error.</summary>
     public void Fail(Exception error)
     {
         _applier.Fail(error);
-        FailProposals(error);
-        _reads.Fail(error);
-        RefuseDeferred(error);
+        Proposals.Fail(error);
+        Reads.Fail(error);
+        Snapshots.Fail(error);
     }
+
+    /// <summary>Ends the group on this node while the host goes on. It gets no items or turns afterwards.</summary>
+    /// <param name="removal">The error that its calls end with.</param>
+    public void Remove(Exception removal)
+    {
+        // Other nodes may keep the group, and would be slow to miss the leader of an idle one.
+        TransferLeadership(NodeId.None);
+        Slot.Removal = removal;
+        Lease.Stepped(default);
+        Resources.Account(default, isWriting: false);
+        Resources.AccountPending(0);
+        Fail(removal);
+    }
+
+    /// <summary>Runs an item after all state machine calls and disk work that the group has begun.</summary>
+    public void RunLast(BackgroundItem item) => _applier.Worker.PostWhenIdle(Slot.Background, item);
 
     public void Dispose() => _machine.Dispose();
 
-    private void Step(RaftInput input, ReadOnlySpan<LogEntry> arrived = default)
+    private void ProposeWaiting()
     {
-        RaftOutput output = _core.Step(input, _turn.Now);
-        RaftStatus before = _status;
-        _status = _core.Status;
-        Lease.Stepped(_status);
-        _coreDeadline = output.NextDeadline;
-        if (output.Proposal != ProposalResult.None)
+        if (!Proposals.Queue.TryBeginDraining())
         {
-            _proposalResult = output.Proposal;
+            return;
         }
 
-        if (!ReferenceEquals(before.Membership, _status.Membership))
+        while (Proposals.Queue.NextBatch() is { } batch)
+        {
+            bool isFull = Proposals.Batch.IsFull;
+            Proposals.Batch.Finish(Step(batch));
+            if (isFull)
+            {
+                // The executor's other groups go first.
+                Slot.Wake();
+                return;
+            }
+        }
+    }
+
+    // The core reuses its output, so nothing may step it again until the output is consumed.
+    private ProposalResult Step(RaftInput input, ReadOnlySpan<LogEntry> arrived = default)
+    {
+        RaftStatus before = Raft;
+        RaftOutput output = _core.Step(input, _turn.Now);
+        ProposalResult result = output.Proposal;
+        _coreDeadline = output.NextDeadline;
+        _raft.Refresh();
+        Lease.Stepped(Raft);
+        if (!ReferenceEquals(before.Membership, Raft.Membership))
         {
             MembershipChanged();
         }
 
         UpdateLog(output, arrived);
-        for (int i = 0; i < output.Messages.Count; i++)
-        {
-            _outlet.Send(output.Messages[i]);
-        }
-
-        Persist(output);
-        SendAfterPersist(output);
-        SendSnapshots(output);
-        for (int i = 0; i < output.Reads.Count; i++)
-        {
-            _reads.Answer(output.Reads[i], _turn.Now + _core.Config.HeartbeatInterval);
-        }
-
-        if (before.Role != _status.Role || before.Leader != _status.Leader || before.CurrentTerm != _status.CurrentTerm)
+        _outlet.SendImmediate(output);
+        LogWriter.Persist(output);
+        _outlet.SendWhenDurable(output, LogWriter.DurableSequence);
+        Snapshots.Send(output, _log.Base.Index);
+        Reads.RoundsEnded(output);
+        if (before.Role != Raft.Role || before.Leader != Raft.Leader || before.CurrentTerm != Raft.CurrentTerm)
         {
             LeadershipChanged(before);
         }
 
-        // The output is used up: the core may be stepped again.
         while (_outlet.TryTakeShortened(out EntriesSent? report))
         {
             Step(report!);
         }
+
+        return result;
     }
 
     private void UpdateLog(RaftOutput output, ReadOnlySpan<LogEntry> arrived)
     {
         if (output.SnapshotId != LogId.Zero)
         {
-            _pending.Truncate(LogIndex.Zero, _status.Leader);
+            Proposals.Pending.Truncate(LogIndex.Zero, Raft.Leader);
             _log.Reset(output.SnapshotId);
+            _outlet.Forget();
             if (IsWitness)
             {
                 _applier.PassTo(output.SnapshotId);
             }
-
-            _outlet.Forget();
         }
 
         if (output.TruncateFrom > LogIndex.Zero)
         {
             _log.Truncate(output.TruncateFrom);
-            _pending.Truncate(output.TruncateFrom, _status.Leader);
+            Proposals.Pending.Truncate(output.TruncateFrom, Raft.Leader);
             _outlet.Forget();
         }
 
-        if (output.AppendFirst == LogIndex.Zero)
+        if (output.AppendFirst > LogIndex.Zero && output.Proposal == ProposalResult.Accepted)
         {
-            return;
+            Proposals.Batch.Append(output);
         }
-
-        for (LogIndex index = output.AppendFirst; index <= output.AppendLast; index = index.Next())
+        else if (output.AppendFirst > LogIndex.Zero)
         {
-            if (output.Proposal == ProposalResult.Accepted)
-            {
-                AppendProposed(index, _admitted[(int)(index - output.AppendFirst)], output.Membership);
-            }
-            else if (!arrived.IsEmpty && output.Membership is null)
-            {
-                ref readonly LogEntry entry = ref arrived[(int)(index - arrived[0].Id.Index)];
-                Invariant.Check(entry.Id.Index == index, "the entries of a message are dense");
-                _log.Append(entry);
-            }
-            else if (output.Membership is { } membership)
-            {
-                AppendOwn(index, EntryKind.Membership, MembershipCodec.Write(membership));
-            }
-            else
-            {
-                AppendOwn(index, EntryKind.NoOp, default);
-            }
+            LogWriter.Append(output, arrived);
         }
     }
 
-    private void AppendOwn(LogIndex index, EntryKind kind, ReadOnlyMemory<byte> payload) => _log.Append(new LogEntry(
-        new LogId(_status.CurrentTerm, index), kind,
-        _clock.Next(_log.LastTimestamp, _turn.UtcUnixMilliseconds, _turn.Now), payload));
-
-    private void Persist(RaftOutput output)
+    // Runs before any message is sent, because the transport must know a new member's address.
+    private void MembershipChanged()
     {
-        if (!output.HasSomethingToPersist)
+        GroupRoles.CheckWitness(_context, IsWitness);
+        _turn.MembersChanged(Id, Raft.Membership);
+        Resources.MembersAre(Raft.Membership);
+        Snapshots.MembersAre(Raft.Membership);
+        _turn.Logger.MembershipIs(Name, _raft.Self.Value, Raft.Membership, Raft.MembershipIndex.Value);
+    }
+
+    private void LeadershipChanged(in RaftStatus before)
+    {
+        Reads.LeaderChanged();
+        Proposals.Forwarder.LeadershipChanged(before);
+        if (before.Role == RaftRole.Leader && !_raft.IsLeader)
         {
-            return;
+            Snapshots.LeadershipLost();
         }
 
-        WalBatch batch = _turn.Batch.Wal;
-        if (output.HardState is { } hardState)
-        {
-            batch.SetHardState(Id, hardState);
-        }
+        GroupRoles.LogChange(_context, before);
+    }
 
-        if (output.SnapshotId != LogId.Zero)
-        {
-            batch.Install(Id, output.SnapshotId, MembershipCodec.Write(_core.MembershipAt(output.SnapshotId.Index)));
-        }
+    private void SnapshotApplied()
+    {
+        _log.RaiseTimestamp(_applier.AppliedTimestamp);
+        Proposals.Pending.PassOver(AppliedId.Index, Raft.Leader);
+        Step(new SnapshotInstalled(AppliedId, _applier.CheckpointMembership));
+    }
 
-        if (output.TruncateFrom > LogIndex.Zero)
-        {
-            batch.Truncate(Id, output.TruncateFrom);
-        }
-
-        int count = 0;
-        if (output.AppendFirst > LogIndex.Zero)
-        {
-            for (LogIndex index = output.AppendFirst; index <= output.AppendLast; index = index.Next())
+    private void Publish()
+    {
+        _board.Write(
+            new StatusBoard.Fields
             {
-                ref readonly LogEntry entry = ref _log.Recent(index);
-                batch.Append(Id, entry);
-                _writingBytes += WalRecord.EntryHeadBytes + entry.Payload.Length;
-                count++;
-            }
-        }
-
-        _turn.Batch.AddSegment(this, output.PersistSequence, count);
+                Raft = Raft,
+                AppliedId = AppliedId,
+                AppliedTimestamp = _applier.AppliedTimestamp,
+                CheckpointId = CheckpointId,
+                LogBytes = _log.Bytes,
+            },
+            Peers);
+        _hasCalls = !(Proposals.IsEmpty && Reads.IsEmpty);
     }
-
-    private void SendAfterPersist(RaftOutput output)
-    {
-        for (int i = 0; i < output.MessagesAfterPersist.Count; i++)
-        {
-            _outlet.Hold(output.MessagesAfterPersist[i], output.PersistSequence);
-        }
-
-        if (output.PersistSequence <= _durableSequence)
-        {
-            _outlet.Release(_durableSequence);
-        }
-    }
-
-    private void Compact()
-    {
-        UpdateLogFull();
-        LogIndex target = _applier.CheckpointId.Index;
-        long keptMax = _turn.IsDiskFull ? 2 * _settings.CheckpointLogBytes : _settings.LogBytesMax / 2;
-        if (!IsWitness && _log.GivableBytes <= keptMax)
-        {
-            // As long as the log is short a member that is behind is spared a snapshot, and one that gets a snapshot
-            // the next.
-            target = LogIndex.Min(target, LogIndex.Min(_status.CompactionFloor, _sender.CompactionLimit));
-        }
-
-        long trailing = Math.Min(_settings.TrailingEntries, _settings.TrailingBytesMax / _log.MeanEntryBytes);
-        target = LogIndex.Min(target + -(_isLogFull ? 0 : trailing), _status.DurableIndex + -1);
-        if (target <= _log.Base.Index || !(_isCompactionDue || _isLogFull || target - _log.Base.Index >= trailing))
-        {
-            return;
-        }
-
-        _isCompactionDue = false;
-        LogId newBase = new(_core.TermAt(target), target);
-        byte[] membership = MembershipCodec.Write(_core.MembershipAt(target));
-        _turn.Batch.Wal.Compact(Id, newBase, membership, _log.FirstNeeded(target.Next()));
-        _log.Compact(newBase);
-        Step(new Compacted(target));
-        _turn.Logger.LogCompacted(Name, target.Value, _log.Bytes);
-    }
-
-    private void Publish() => _board.Write(
-        new StatusBoard.Fields
-        {
-            Raft = _status,
-            AppliedId = _applier.AppliedId,
-            AppliedTimestamp = _applier.AppliedTimestamp,
-            CheckpointId = _applier.CheckpointId,
-            LogBytes = _log.Bytes,
-        },
-        _core.Peers);
 }

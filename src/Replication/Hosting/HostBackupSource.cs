@@ -3,7 +3,7 @@ using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Geo.State;
-using Replication.Groups;
+using Replication.Groups.Applying;
 using Replication.Groups.Shell;
 using Replication.Kv.History;
 using Replication.Primitives;

@@ -1,6 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
-using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Raft.Quorums;
 
 namespace Replication.Kv;

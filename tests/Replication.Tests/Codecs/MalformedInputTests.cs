@@ -1,7 +1,7 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Errors;
-using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
 using Replication.Primitives;

@@ -1,5 +1,5 @@
 using Replication.Errors;
-using Replication.Groups;
+using Replication.Groups.Persistence;
 using Replication.Raft;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;

@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Raft.Primitives;
 

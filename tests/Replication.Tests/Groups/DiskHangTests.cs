@@ -1,5 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Persistence;
 
 namespace Replication.Tests.Groups;
 

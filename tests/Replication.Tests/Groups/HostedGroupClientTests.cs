@@ -1,4 +1,6 @@
 using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Groups.Reads;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Log;

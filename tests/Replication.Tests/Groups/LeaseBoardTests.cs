@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Reads;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 

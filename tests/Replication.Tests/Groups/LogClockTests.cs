@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Persistence;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 

@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Kv.Machine;
 using Replication.Primitives;

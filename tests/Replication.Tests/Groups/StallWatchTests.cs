@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 
 namespace Replication.Tests.Groups;

@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Raft.Primitives;
 

@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;

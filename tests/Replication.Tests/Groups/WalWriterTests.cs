@@ -1,5 +1,6 @@
 using Replication.Errors;
-using Replication.Groups;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

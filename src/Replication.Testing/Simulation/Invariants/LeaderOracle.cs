@@ -53,7 +53,7 @@ internal sealed class LeaderOracle(ClusterOracle oracle, SimulatedCluster cluste
         for (int i = 0; i < peers.Count; i++)
         {
             NodeId peer = peers[i].Peer;
-            if (peers[i].Mode == ProgressMode.Snapshot && !group.IsSendingSnapshotTo(peer)
+            if (peers[i].Mode == ProgressMode.Snapshot && !group.Snapshots.IsSendingTo(peer)
                 && group.Raft.Membership.Find(peer) is not null)
             {
                 oracle.Violate("snapshot-under-way", $"node {node} leads term {group.Raft.CurrentTerm} and lets "

@@ -1,8 +1,9 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Errors;
-using Replication.Groups;
+using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

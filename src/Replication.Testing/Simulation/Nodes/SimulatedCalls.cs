@@ -1,5 +1,6 @@
 using System.Threading.Tasks.Sources;
-using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Groups.Reads;
 using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

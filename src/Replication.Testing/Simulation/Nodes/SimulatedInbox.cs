@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Scheduling;
 
 namespace Replication.Testing.Simulation.Nodes;
 

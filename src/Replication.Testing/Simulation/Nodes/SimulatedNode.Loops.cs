@@ -1,5 +1,6 @@
 using Replication.Errors;
-using Replication.Groups;
+using Replication.Groups.Applying;
+using Replication.Groups.Scheduling;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Probes;
 
@@ -217,7 +218,7 @@ internal sealed partial class SimulatedNode
 
     private static bool HasCheckpoint(InboxItem? items)
     {
-        while (items is not null and not CheckpointItem)
+        while (items is not null and not MachineDiskWork { IsCheckpoint: true })
         {
             items = items.Next;
         }

@@ -1,4 +1,5 @@
-using Replication.Groups;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Testing.Simulation.Nodes;

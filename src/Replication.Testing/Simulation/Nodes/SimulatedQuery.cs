@@ -1,5 +1,6 @@
 using System.Threading.Tasks.Sources;
 using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 
 namespace Replication.Testing.Simulation.Nodes;
@@ -13,9 +14,9 @@ internal sealed class SimulatedQuery<T>(ReplicaGroup group, Func<T> query) : Exe
 
     public override void Deliver(GroupExecutor executor)
     {
-        if (!group.TryDefer(this))
+        if (!group.Snapshots.TryDefer(this))
         {
-            group.Query(Run, Refuse);
+            group.Applying.Query(Run, Refuse);
         }
     }
 

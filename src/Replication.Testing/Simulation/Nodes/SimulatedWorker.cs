@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;

@@ -1,7 +1,7 @@
 using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Geo.State;
-using Replication.Groups;
+using Replication.Groups.Applying;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Log.Machine;

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Replication.Groups.Persistence;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 

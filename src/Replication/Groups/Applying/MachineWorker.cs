@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using Replication.Groups.Scheduling;
 using Replication.StateMachines;
 
 namespace Replication.Groups.Applying;

@@ -1,3 +1,4 @@
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

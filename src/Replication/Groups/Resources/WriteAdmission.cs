@@ -1,4 +1,6 @@
 using Replication.Diagnostics;
+using Replication.Groups.Proposals;
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

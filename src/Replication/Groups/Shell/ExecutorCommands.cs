@@ -1,3 +1,4 @@
+using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Shell;
@@ -15,7 +16,7 @@ internal sealed class CheckpointCommand(ReplicaGroup group) : ExecutorItem
 {
     public override ReplicaGroup? Addressee => group;
 
-    public override void Deliver(GroupExecutor executor) => group.RequestCheckpoint();
+    public override void Deliver(GroupExecutor executor) => group.Checkpoints.Request();
 }
 
 /// <summary>Hands all leadership over.</summary>

@@ -1,3 +1,4 @@
+using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Shell;

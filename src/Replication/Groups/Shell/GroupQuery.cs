@@ -1,3 +1,5 @@
+using Replication.Groups.Scheduling;
+
 namespace Replication.Groups.Shell;
 
 /// <summary>A query that runs on the state machine's worker, between two commands.</summary>
@@ -13,9 +15,9 @@ internal sealed class GroupQuery<T>(ReplicaGroup group, Func<T> query, Cancellat
 
     public override void Deliver(GroupExecutor executor)
     {
-        if (!group.TryDefer(this))
+        if (!group.Snapshots.TryDefer(this))
         {
-            group.Query(Run, Refuse);
+            group.Applying.Query(Run, Refuse);
         }
     }
 

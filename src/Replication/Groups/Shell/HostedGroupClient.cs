@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Diagnostics;
+using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
@@ -114,7 +115,7 @@ internal sealed class HostedGroupClient : GroupClient
     /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
     public void RequestCheckpoint() => _inbox.Post(new CheckpointCommand(_group));
 
-    private Exception? Refusal => _group.Removal is { } removal ? HostErrors.For(removal) : _refusal();
+    private Exception? Refusal => _group.Slot.Removal is { } removal ? HostErrors.For(removal) : _refusal();
 
     // A step for each of many calls would send each its own messages. A large one is worth them.
     private bool IsLone => !_group.HasCalls && !_completions.IsPublishing;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Shell;

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using Replication.Groups.Reads;
 
 namespace Replication.Groups.Shell;
 

@@ -1,4 +1,6 @@
 using Replication.Errors;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;

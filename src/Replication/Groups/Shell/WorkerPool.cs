@@ -1,3 +1,5 @@
+using Replication.Groups.Scheduling;
+
 namespace Replication.Groups.Shell;
 
 /// <summary>Threads for work that may block. Each of its queues runs one item at a time, in order.</summary>

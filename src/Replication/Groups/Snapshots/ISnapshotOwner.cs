@@ -1,3 +1,4 @@
+using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
@@ -17,8 +18,8 @@ internal interface ISnapshotOwner
     /// <summary>Gets whether the state machine has disk work under way: it does one thing at a time.</summary>
     bool IsMachineBusy { get; }
 
-    /// <summary>Gets the serial queue for the group's disk work; null for the one that all groups share.</summary>
-    IInbox? Background => null;
+    /// <summary>Gets the group's slot; null to use the disk queue that all groups share.</summary>
+    GroupSlot? Slot => null;
 
     /// <summary>Continues on the executor once the state machine calls made so far have finished.</summary>
     void AfterMachineCalls(Action then) => then();

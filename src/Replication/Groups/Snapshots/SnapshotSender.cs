@@ -1,4 +1,5 @@
 using Replication.Diagnostics;
+using Replication.Groups.Scheduling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;

@@ -1,5 +1,7 @@
 using System.Numerics;
 using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Groups.Scheduling;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;

@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;

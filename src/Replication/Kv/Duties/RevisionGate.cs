@@ -1,5 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Groups.Scheduling;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Raft.Members;
@@ -76,7 +78,7 @@ internal sealed class RevisionGate(
 
         if (_isHolding && !HoldsWrites(group, turn))
         {
-            group.Executor.MarkReady(group);
+            group.Slot.Wake();
         }
 
         return deadline;
@@ -127,7 +129,7 @@ internal sealed class RevisionGate(
     private bool Agrees(TurnContext turn) => IsWilling && Speaks(turn, environment.Node);
 
     private bool IsNewStoreWaiting(ReplicaGroup group, TurnContext turn) =>
-        machine.LogTime == default && turn.Now < _leadsSince + group.ElectionTimeoutMax && Agrees(turn);
+        machine.LogTime == default && turn.Now < _leadsSince + group.Config.ElectionTimeoutMax && Agrees(turn);
 
     // Returns whether every member has agreed.
     private bool Poll(ReplicaGroup group, TurnContext turn)

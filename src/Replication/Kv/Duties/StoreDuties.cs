@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

@@ -1,6 +1,8 @@
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Groups.Scheduling;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -22,7 +24,7 @@ internal sealed class LogDuties(LogStateMachine machine, Func<int> incarnation, 
     {
         if (_isHolding && !HoldsWrites(group, turn))
         {
-            group.Executor.MarkReady(group);
+            group.Slot.Wake();
         }
 
         if (machine.PublishedHead is not { } head || head.Incarnation >= incarnation()

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Replication.Groups;
+using Replication.Groups.Persistence;
 using Replication.Storage.Wal;
 using Replication.Testing.Disks;
 

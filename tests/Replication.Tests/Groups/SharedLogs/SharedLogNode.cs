@@ -3,6 +3,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Primitives;
 using Replication.Raft;

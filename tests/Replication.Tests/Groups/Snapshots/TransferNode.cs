@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
-using Replication.Groups;
+using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft.Primitives;

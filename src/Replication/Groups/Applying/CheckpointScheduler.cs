@@ -1,0 +1,76 @@
+using Replication.Diagnostics;
+using Replication.Groups.Persistence;
+using Replication.Groups.Scheduling;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+
+namespace Replication.Groups.Applying;
+
+/// <summary>Starts a group's checkpoints: after enough log, to free memory or disk space, or on request.</summary>
+internal sealed class CheckpointScheduler(GroupContext group, GroupApplier applier, LogCompactor compactor)
+{
+    // Under steady writes the regular checkpoints free space, and no extra one is made.
+    private static readonly TimeSpan ReclaimDelay = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(1);
+    private Instant _reclaimAt;
+    private LogIndex _requested;
+
+    /// <summary>Gets when a checkpoint that frees disk space is due.</summary>
+    public Instant Deadline => CanReclaim ? _reclaimAt : Instant.Never;
+
+    // On a full disk any checkpoint helps, because it lets the write-ahead log shrink.
+    private bool CanReclaim =>
+        (applier.Worker.Usage.HasReclaimableSpace
+            || (group.Turn.IsDiskFull && (applier.UnwrittenBytes > 0 || applier.IsLogLargerThanCheckpoint)))
+        && Fits && !applier.IsMachineBusy;
+
+    private bool Fits => applier.Worker.Usage.CheckpointBytes <= group.Turn.CheckpointSpaceBytes;
+
+    /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
+    public void Request()
+    {
+        _requested = applier.AppliedId.Index;
+        group.Slot.Wake();
+    }
+
+    /// <summary>Starts a checkpoint if one is due.</summary>
+    public void Run()
+    {
+        if (!Fits)
+        {
+            // Running out of space would stop the node, and again after each restart. Writes are already rejected.
+            return;
+        }
+
+        TurnContext turn = group.Turn;
+        long logBytes = group.Settings.CheckpointLogBytes;
+        long lateness = applier.CheckpointLateness(logBytes, group.Settings.LogBytesMax / 4);
+        if (lateness >= 0 || (!applier.IsMachineBusy && turn.Memory.MustWrite(applier.UnwrittenBytes)))
+        {
+            _reclaimAt = turn.Now + ReclaimDelay;
+            Start(Math.Max(0, lateness) % logBytes);
+        }
+        else if ((CanReclaim && turn.Now >= _reclaimAt)
+            || (_requested > applier.CheckpointId.Index && !applier.IsMachineBusy))
+        {
+            _reclaimAt = turn.Now + ReclaimInterval;
+            Start(CheckpointPhase.HeadStart(group.Id, group.Raft.Self, logBytes));
+        }
+    }
+
+    private void Start(long nextEarlierBy)
+    {
+        Membership membership = group.Raft.MembershipAt(applier.AppliedId.Index);
+        IBackgroundWork work = applier.CaptureCheckpoint(membership, nextEarlierBy);
+        new MachineDiskWork(group, applier.Worker, isCheckpoint: true, work, Completed).Start();
+    }
+
+    private void Completed()
+    {
+        applier.CheckpointCompleted();
+        compactor.CheckpointCompleted();
+        group.Slot.Wake();
+        group.Turn.Logger.CheckpointDurable(group.Name, applier.CheckpointId.Index.Value);
+    }
+}

@@ -1,0 +1,90 @@
+using Replication.Diagnostics;
+using Replication.Groups.Scheduling;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
+
+namespace Replication.Groups.Proposals;
+
+/// <summary>A payload that somebody wants in the log, and the way to tell how it ended.</summary>
+internal abstract class Proposal : ExecutorItem
+{
+    private ReadOnlyMemory<byte> _payload;
+    private bool _isLent;
+
+    /// <summary>Gets or sets the group.</summary>
+    public ReplicaGroup Group { get; set; } = null!;
+
+    public override ReplicaGroup? Addressee => Group;
+
+    /// <summary>Gets or sets the entry's payload, whose bytes never change: one that is lent is copied first.</summary>
+    public ReadOnlyMemory<byte> Payload
+    {
+        get => _isLent ? Payload = _payload.ToArray() : _payload;
+        set => (_payload, _isLent) = (value, false);
+    }
+
+    /// <summary>Gets the payload without a copy; void once the proposal has ended.</summary>
+    public ReadOnlyMemory<byte> LentPayload => _payload;
+
+    /// <summary>Gets or sets where its entry must be before it is answered, besides on a majority; null for nowhere
+    /// else.</summary>
+    public CopyRule? Acknowledgement { get; set; }
+
+    /// <summary>Gets or sets the W3C <c>traceparent</c> of a sampled caller.</summary>
+    public string? TraceParent { get; set; }
+
+    /// <summary>Gets when the executor received it.</summary>
+    public Instant ArrivedAt { get; protected set; }
+
+    /// <summary>Gets how many callers wait for it.</summary>
+    public virtual int Callers => 1;
+
+    /// <summary>Gets the term that this node must lead in to accept it; zero if any will do and it may be
+    /// forwarded.</summary>
+    public virtual Term RequiredTerm => Term.Zero;
+
+    /// <summary>Gets whether it goes ahead of the waiting proposals.</summary>
+    public virtual bool GoesFirst => false;
+
+    public override void Deliver(GroupExecutor executor)
+    {
+        ArrivedAt = executor.Turn.Now;
+        Group.Proposals.Queue.Enqueue(this);
+    }
+
+    /// <summary>Claims the proposal, from where it can no longer be withdrawn without a trace.</summary>
+    /// <returns>False if its owner has withdrawn it: it is then finished with.</returns>
+    public abstract bool TryTake();
+
+    /// <summary>Says how it ended. The last call on it by the group, unless <see cref="Expire"/> came before.</summary>
+    /// <param name="completion">How.</param>
+    public abstract void Complete(in ProposalCompletion completion);
+
+    /// <summary>Tells the owner early that the outcome is unknown; <see cref="Complete"/> still follows and is then
+    /// unheard.</summary>
+    /// <param name="id">Where it may stand.</param>
+    public abstract void Expire(LogId id);
+
+    /// <summary>Ends a proposal that entered no log, unless its owner has withdrawn it.</summary>
+    public void Reject(RejectReason reason, GroupContext group)
+    {
+        group.Turn.Metrics.Rejected(group.Name, Callers, reason);
+        if (TryTake())
+        {
+            Complete(new ProposalCompletion
+            {
+                Outcome = WriteOutcome.Rejected,
+                Reason = reason,
+                Leader = group.Raft.Status.Leader,
+            });
+        }
+    }
+
+    /// <summary>Records how long each caller has waited.</summary>
+    public virtual void MeasureCommit(Instant now, LogId entry, ReplicationMetrics metrics) =>
+        metrics.Committed(now - ArrivedAt, Group.Name, entry, TraceParent);
+
+    /// <summary>Sets a payload whose memory is used again once the proposal has ended.</summary>
+    protected void Lend(ReadOnlyMemory<byte> payload) => (_payload, _isLent) = (payload, true);
+}

@@ -1,0 +1,122 @@
+using Replication.Primitives;
+using Replication.Raft;
+using Replication.Raft.Messages;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+using Replication.Transport;
+
+namespace Replication.Groups.Proposals;
+
+/// <summary>Sends a follower's proposals to the leader, and screens the ones that other nodes forward here.</summary>
+internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMachine machine)
+{
+    private readonly ForwardedProposals _sent = new(group.Settings.BootId);
+    private readonly SortedDictionary<NodeId, ForwardWindow> _seen = [];
+    private Instant _retryAt;
+
+    /// <summary>Gets the payload bytes that wait for the leader's response.</summary>
+    public long Bytes => _sent.Bytes;
+
+    public bool IsEmpty => _sent.IsEmpty;
+
+    public bool CanForward => !group.Raft.Status.Leader.IsNone && group.Turn.Now >= _retryAt;
+
+    /// <summary>Gets when forwarding resumes after a refusal; never if it is not paused.</summary>
+    public Instant ResumesAt => _retryAt > group.Turn.Now ? _retryAt : Instant.Never;
+
+    /// <summary>Gets when the oldest forwarded proposal times out.</summary>
+    public Instant Deadline =>
+        _sent.Oldest is { } oldest ? oldest.ArrivedAt + group.Settings.WriteTimeout : Instant.Never;
+
+    public void Forward(Proposal proposal)
+    {
+        if (!proposal.TryTake())
+        {
+            return;
+        }
+
+        ref readonly RaftStatus status = ref group.Raft.Status;
+        long requestId = _sent.Add(proposal, status.Leader);
+        bool isTraced = proposal.TraceParent is not null
+            && group.Turn.Transport.ProtocolVersionOf(status.Leader) >= ForwardedProposal.TracedVersion;
+        ForwardedProposal message = new(group.Id, requestId, status.CurrentTerm, proposal.Payload)
+        {
+            Acknowledgement = proposal.Acknowledgement,
+            TraceParent = isTraced ? proposal.TraceParent : null,
+        };
+        group.Turn.Messages.Send(status.Leader, message);
+    }
+
+    /// <summary>Tells whether a forwarded proposal is new and this release can apply it. A command of a newer release
+    /// would stop every node once it is in the log.</summary>
+    public bool TryAccept(NodeId from, ForwardedProposal message)
+    {
+        if (!_seen.TryGetValue(from, out ForwardWindow? window))
+        {
+            window = new ForwardWindow();
+            _seen.Add(from, window);
+        }
+
+        return window.TryAccept(message.RequestId) && (MembershipRequest.IsOne(message.Command.Span)
+            ? MembershipRequest.TryRead(message.Command) is not null
+            : machine.CanApply(message.Command));
+    }
+
+    /// <summary>Handles the leader's response.</summary>
+    /// <returns>The proposal, if it must wait for the next leader.</returns>
+    public Proposal? Receive(NodeId from, ForwardedProposalReply reply)
+    {
+        // Only such a refusal proves that the proposal entered no log, so that it is safe to send again.
+        bool isElsewhere = reply.Result is
+        {
+            Outcome: WriteOutcome.Rejected,
+            Reason: RejectReason.NotLeader or RejectReason.TransferInProgress or RejectReason.Stopping,
+        };
+        if (!isElsewhere)
+        {
+            _sent.Answer(from, reply.RequestId, reply.Result);
+            return null;
+        }
+
+        if (_sent.TakeBack(from, reply.RequestId) is not { } proposal)
+        {
+            return null;
+        }
+
+        if (group.Turn.Now >= proposal.ArrivedAt + group.Settings.LeaderWait)
+        {
+            // The leader's reason would mislead: the caller would think that this node is stopping.
+            proposal.Complete(reply.Result with { Reason = RejectReason.NotLeader });
+            return null;
+        }
+
+        if (from == group.Raft.Status.Leader)
+        {
+            _retryAt = group.Turn.Now + group.Raft.Config.HeartbeatInterval;
+        }
+
+        return proposal;
+    }
+
+    /// <summary>Resumes forwarding, and ends what was sent to a former leader.</summary>
+    public void LeadershipChanged(in RaftStatus before)
+    {
+        ref readonly RaftStatus status = ref group.Raft.Status;
+        _retryAt = default;
+        bool isNewTerm = before.CurrentTerm != status.CurrentTerm;
+        if (isNewTerm || before.Leader != status.Leader)
+        {
+            _sent.LeaderIs(group.Raft.IsLeader || isNewTerm ? NodeId.None : status.Leader);
+        }
+    }
+
+    /// <inheritdoc cref="ForwardedProposals.Observe"/>
+    public void Observe(RaftMessage message) => _sent.Observe(message);
+
+    public void Disconnected(NodeId peer) => _sent.Disconnected(peer);
+
+    public void Expire(Instant arrivedBefore) => _sent.Expire(arrivedBefore);
+
+    /// <summary>Ends everything as indeterminate.</summary>
+    public void Clear() => _sent.Clear();
+}

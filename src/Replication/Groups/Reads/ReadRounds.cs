@@ -1,0 +1,239 @@
+using Replication.Errors;
+using Replication.Groups.Scheduling;
+using Replication.Groups.Shell;
+using Replication.Primitives;
+using Replication.Raft;
+using Replication.Raft.Primitives;
+
+namespace Replication.Groups.Reads;
+
+/// <summary>The linearizable reads of a group: gathered, confirmed together by one round, then held until their index
+/// is applied.</summary>
+/// <remarks>
+/// At most <see cref="RoundsMax"/> rounds are under way; what arrives meanwhile shares the next one (thesis §6.4).
+/// Behind a round of many the next one waits a little for about as many. A round that no leader confirmed is asked
+/// again until each read's time runs out.
+/// </remarks>
+internal sealed class ReadRounds
+{
+    private const int RoundsMax = 2;
+
+    // A round costs the nodes about what ten calls do. Fewer than the least are not worth a wait, and more than the
+    // most would leave processors idle.
+    private const int ExpectedMin = 8;
+    private const int ExpectedMax = 128;
+
+    // Who comes so much later is not one of the last round's callers.
+    private static readonly TimeSpan ExpectedFor = TimeSpan.FromMilliseconds(100);
+
+    private readonly Round[] _asked = new Round[RoundsMax];
+    private readonly Queue<Round> _confirmed = new();
+    private ItemList<ReadRequest> _waiting;
+    private Instant _askAgainAt;
+    private Instant _expiryAt = Instant.Never;
+    private long _lastReadId;
+    private int _expected;
+    private Instant _expectedUntil;
+
+    public bool IsEmpty => _waiting.IsEmpty && _confirmed.Count == 0 && !IsAsking;
+
+    private bool IsAsking => !_asked[0].Reads.IsEmpty || !_asked[1].Reads.IsEmpty;
+
+    /// <summary>Gets when this wants to be looked at again.</summary>
+    public Instant Deadline => CanAsk ? Instant.Min(AskAt, _expiryAt) : _expiryAt;
+
+    private bool CanAsk => !_waiting.IsEmpty && (_asked[0].Reads.IsEmpty || _asked[1].Reads.IsEmpty);
+
+    private Instant AskAt => IsFewOfExpected && GatherEnd > _askAgainAt ? GatherEnd : _askAgainAt;
+
+    private bool IsFewOfExpected =>
+        _expected >= ExpectedMin && _waiting.Count * 8 < _expected * 7 && _waiting.First!.ArrivedAt < _expectedUntil;
+
+    private Instant GatherEnd => _waiting.First!.ArrivedAt + GroupSettings.GatherTime(_expected, firstBytes: 0);
+
+    public void Add(ReadRequest read, TimeSpan timeout)
+    {
+        _waiting.Add(read);
+        _expiryAt = Instant.Min(_expiryAt, read.ArrivedAt + timeout);
+    }
+
+    /// <summary>Confirms the waiting reads for which a lease is enough.</summary>
+    /// <param name="index">The commit index within the lease.</param>
+    public void ConfirmByLease(LogIndex index)
+    {
+        ItemList<ReadRequest> covered = default;
+        ItemList<ReadRequest> others = default;
+        while (!_waiting.IsEmpty)
+        {
+            ReadRequest read = _waiting.RemoveFirst();
+            (read.MayUseLease ? ref covered : ref others).Add(read);
+        }
+
+        _waiting = others;
+        if (!covered.IsEmpty)
+        {
+            _confirmed.Enqueue(new Round { Index = index, Reads = covered, IsByLease = true });
+        }
+    }
+
+    /// <summary>Begins a round for all reads that wait, if one may begin now.</summary>
+    /// <param name="now">The current moment.</param>
+    /// <param name="readId">The number to ask the core with.</param>
+    /// <returns>Whether the core is to be asked.</returns>
+    public bool TryBegin(Instant now, out long readId)
+    {
+        readId = 0;
+        if (!CanAsk || now < AskAt)
+        {
+            return false;
+        }
+
+        ref Round round = ref _asked[0].Reads.IsEmpty ? ref _asked[0] : ref _asked[1];
+        round = new Round { ReadId = ++_lastReadId, Reads = _waiting };
+        _expected = Math.Min(_waiting.Count, ExpectedMax);
+        _expectedUntil = now + ExpectedFor;
+        _waiting = default;
+        readId = round.ReadId;
+        return true;
+    }
+
+    /// <summary>Takes the core's answer.</summary>
+    /// <param name="result">The answer.</param>
+    /// <param name="askAgainAt">When an unconfirmed round may be asked again.</param>
+    public void Answer(in ReadIndexResult result, Instant askAgainAt)
+    {
+        for (int i = 0; i < RoundsMax; i++)
+        {
+            ref Round round = ref _asked[i];
+            if (round.Reads.IsEmpty || round.ReadId != result.ReadId)
+            {
+                continue;
+            }
+
+            if (result.Confirmed)
+            {
+                _confirmed.Enqueue(new Round { Index = result.Index, Reads = round.Reads });
+                _askAgainAt = default;
+            }
+            else
+            {
+                round.Reads.AddAll(ref _waiting);
+                _waiting = round.Reads;
+                _askAgainAt = askAgainAt;
+            }
+
+            round = default;
+        }
+    }
+
+    /// <summary>Another leader is known: an unconfirmed round is no reason to wait any more.</summary>
+    public void LeaderChanged() => _askAgainAt = default;
+
+    /// <summary>Answers the reads whose index is applied.</summary>
+    /// <param name="position">The applied state.</param>
+    public void Applied(in ReadPosition position)
+    {
+        int count = _confirmed.Count;
+        for (int i = 0; i < count; i++)
+        {
+            Round round = _confirmed.Dequeue();
+            if (round.Index > position.AppliedId.Index)
+            {
+                _confirmed.Enqueue(round);
+                continue;
+            }
+
+            while (!round.Reads.IsEmpty)
+            {
+                round.Reads.RemoveFirst().Complete(position with { IsByLease = round.IsByLease });
+            }
+        }
+
+        if (IsEmpty)
+        {
+            _expiryAt = Instant.Never;
+        }
+    }
+
+    /// <summary>Fails the reads whose time has run out.</summary>
+    /// <param name="now">The current moment.</param>
+    /// <param name="timeout">How long a read may wait.</param>
+    /// <param name="group">The group's name.</param>
+    /// <param name="leader">The leader as far as known.</param>
+    public void Expire(Instant now, TimeSpan timeout, string group, NodeId leader)
+    {
+        if (now < _expiryAt)
+        {
+            return;
+        }
+
+        _expiryAt = Instant.Never;
+        Expiry expiry = new(now, timeout, group, leader);
+        Expire(ref _waiting, expiry);
+        Expire(ref _asked[0].Reads, expiry);
+        Expire(ref _asked[1].Reads, expiry);
+        int count = _confirmed.Count;
+        for (int i = 0; i < count; i++)
+        {
+            Round round = _confirmed.Dequeue();
+            Expire(ref round.Reads, expiry);
+            if (!round.Reads.IsEmpty)
+            {
+                _confirmed.Enqueue(round);
+            }
+        }
+    }
+
+    /// <summary>Ends everything with an error.</summary>
+    /// <param name="error">The error.</param>
+    public void Fail(Exception error)
+    {
+        _waiting.AddAll(ref _asked[0].Reads);
+        _waiting.AddAll(ref _asked[1].Reads);
+        while (_confirmed.TryDequeue(out Round round))
+        {
+            _waiting.AddAll(ref round.Reads);
+        }
+
+        while (!_waiting.IsEmpty)
+        {
+            _waiting.RemoveFirst().Fail(error);
+        }
+
+        _expiryAt = Instant.Never;
+    }
+
+    private void Expire(ref ItemList<ReadRequest> reads, in Expiry expiry)
+    {
+        ItemList<ReadRequest> kept = default;
+        while (!reads.IsEmpty)
+        {
+            ReadRequest read = reads.RemoveFirst();
+            Instant deadline = read.ArrivedAt + expiry.Timeout;
+            if (deadline > expiry.Now)
+            {
+                kept.Add(read);
+                _expiryAt = Instant.Min(_expiryAt, deadline);
+                continue;
+            }
+
+            read.Fail(new QuorumUnavailableException(
+                $"Group {expiry.Group}: no leader confirmed a linearizable read within "
+                    + $"{expiry.Timeout.TotalMilliseconds} ms; try again, here or at another node.",
+                RejectReason.NoQuorum,
+                expiry.Leader));
+        }
+
+        reads = kept;
+    }
+
+    private readonly record struct Expiry(Instant Now, TimeSpan Timeout, string Group, NodeId Leader);
+
+    private struct Round
+    {
+        public long ReadId;
+        public LogIndex Index;
+        public bool IsByLease;
+        public ItemList<ReadRequest> Reads;
+    }
+}

@@ -1,0 +1,72 @@
+using Microsoft.Extensions.Logging;
+using Replication.Diagnostics;
+using Replication.Groups.Persistence;
+using Replication.Groups.Proposals;
+using Replication.Groups.Resources;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Groups.Scheduling;
+
+/// <summary>What the groups of one executor share: the moment of the turn, the batch that it fills, and the ways
+/// out.</summary>
+internal sealed class TurnContext
+{
+    /// <summary>Gets the moment of the current turn.</summary>
+    public Instant Now { get; set; }
+
+    /// <summary>Gets the wall clock of the current turn, in milliseconds since 1970-01-01 UTC; for log time
+    /// only.</summary>
+    public long UtcUnixMilliseconds { get; set; }
+
+    /// <summary>Gets or sets the batch that this turn fills.</summary>
+    public PersistBatch Batch { get; set; } = null!;
+
+    /// <summary>Gets or sets whether the disk is below its reserve.</summary>
+    public bool IsDiskFull { get; set; }
+
+    /// <summary>Gets or sets whether the disk is below the floor of its reserve, where deletes stop too.</summary>
+    public bool IsDiskExhausted { get; set; }
+
+    /// <summary>Gets or sets the disk space that a checkpoint may take beyond the unwritten values; negative if even
+    /// those don't fit.</summary>
+    public long CheckpointSpaceBytes { get; set; } = long.MaxValue;
+
+    /// <summary>Gets the memory account that all executors of the node share.</summary>
+    public NodeMemory Memory { get; init; } = new();
+
+    /// <summary>Gets the observations of the disk that all executors of the node share.</summary>
+    public DiskHealth Disk { get; init; } = new();
+
+    /// <summary>Gets where measurements of free space are posted; they must not wait behind a checkpoint.</summary>
+    public IInbox Measurements { get => field ?? Background; init; }
+
+    /// <summary>Gets or sets whether the host is stopping.</summary>
+    public bool IsStopping { get; set; }
+
+    /// <summary>Gets the network.</summary>
+    public required ITransport Transport { get; init; }
+
+    /// <summary>Gets what this turn sends to other nodes.</summary>
+    public TurnMessages Messages => field ??= new TurnMessages(Transport);
+
+    /// <summary>Gets who is told the members of a group at its start and whenever they change.</summary>
+    public required Action<GroupId, Membership> MembersChanged { get; init; }
+
+    /// <summary>Gets where background work is posted.</summary>
+    public required IInbox Background { get; init; }
+
+    /// <summary>Gets the executor's own inbox.</summary>
+    public required IInbox Home { get; init; }
+
+    /// <summary>Gets the measures.</summary>
+    public required ReplicationMetrics Metrics { get; init; }
+
+    /// <summary>Gets where log lines go.</summary>
+    public required ILogger Logger { get; init; }
+
+    /// <summary>Gets what has proposals share entries.</summary>
+    public ProposalMerger Merger { get; } = new();
+}
