@@ -1,9 +1,8 @@
 using System.Globalization;
-using System.Text;
 
 namespace Replication.Simulation.Bugs;
 
-/// <summary>The table of planted bugs as a page.</summary>
+/// <summary>Summarizes the table of planted bugs as a page.</summary>
 internal static class BugPage
 {
     private const string Head =
@@ -12,22 +11,23 @@ internal static class BugPage
 
         This generated report shows which bugs the [simulator](simulation.md) detects. Each file in
         `tests/Replication.Simulation/Bugs/planted` patches one bug into a copy of the sources. The ordinary search,
-        `find --profile mixed`, then runs from seed 1 without knowing about the bug. A row names another profile if
-        the bug needs one. Undetected bugs stay in the table as *not found*.
+        `find --profile mixed`, then runs from seed 1 without knowing about the bug. A patch may name another profile.
 
         ```sh
         dotnet run -c Release --project tests/Replication.Simulation -- bugs --table docs/planted-bugs.jsonl
         ```
 
-        The command regenerates the table. It exits with 0 only if every patch applies, every bug is found, and the
-        unpatched code passes the same seeds. `--missing` resumes an interrupted run, `--only NAME,NAME` updates some
-        rows, and `--list` prints the names. `--seconds` (300) limits a search; `--shrink-runs` (6,000) and
-        `--shrink-seconds` (60) limit shrinking.
+        The command regenerates the table and this page. It exits with 0 only if every patch applies, every bug is
+        found, and the unpatched code passes the same seeds. `--missing` resumes an interrupted run, `--only NAME,NAME`
+        updates some rows, and `--list` prints the names. `--seconds` (300) limits a search; `--shrink-runs` (6,000)
+        and `--shrink-seconds` (60) limit shrinking.
 
-        *Row* refers to the [bugs of other systems](scenarios.md), or is *own*. *Search* is the CPU time until the
-        first failing seed, divided by two threads, without the build. *Shrunk to* is the smallest run found that
-        breaks the same rule.
+        [The table](planted-bugs.jsonl) gives each bug's description, failing seed, broken
+        [rule](simulation-rules.md), smallest failing run, and the commit that was searched. Search time is the CPU
+        time per worker until the first failing seed, without the build.
 
+        | Layer | Found | Distinct rules broken | Median search | Slowest search |
+        | --- | --- | --- | --- | --- |
         """;
 
     /// <summary>Writes the page beside its table.</summary>
@@ -35,60 +35,40 @@ internal static class BugPage
         string path, IReadOnlyDictionary<string, BugRow> rows, IReadOnlyCollection<PlantedBug> planted,
         IReadOnlyCollection<PlantedBug> equivalent)
     {
-        StringBuilder text = new(Head.ReplaceLineEndings("\n"));
-        double[] seconds =
+        List<string> lines =
         [
-            .. planted.Select(bug => rows.GetValueOrDefault(bug.Name)).Where(row => row?.Seed is not null)
-                .Select(row => row!.Seconds).Order(),
+            Head.ReplaceLineEndings("\n"),
+            .. planted.GroupBy(bug => bug.Layer).OrderBy(layer => layer.Key, StringComparer.Ordinal)
+                .Select(layer => Summary(layer.Key, [.. layer], rows)),
+            Summary("all", planted, rows),
         ];
-        double median = seconds.Length == 0 ? 0 : seconds[seconds.Length / 2];
-        text.Append(CultureInfo.InvariantCulture,
-            $"\n{seconds.Length} of {planted.Count} found, the median after {median:0.0} s, ");
-        text.Append(CultureInfo.InvariantCulture,
-            $"the slowest after {(seconds.Length == 0 ? 0 : seconds[^1]):0} s.\n\n");
-        text.Append(CommitsOf([.. planted.Select(bug => rows.GetValueOrDefault(bug.Name)).OfType<BugRow>()]));
-        text.Append("| Bug | Row | Layer | Seed | Runs | Search | Rule that was broken | Shrunk to |\n");
-        text.Append("| --- | --- | --- | --- | --- | --- | --- | --- |\n");
-        foreach (PlantedBug bug in planted)
-        {
-            text.Append(CultureInfo.InvariantCulture, $"| **{bug.Name}**: {bug.Story} | {bug.Rows} | {bug.Layer} ");
-            text.Append(
-                rows.TryGetValue(bug.Name, out BugRow? row) ? EndOf(bug, row) : "| not searched | | | | |\n");
-        }
-
-        text.Append(
-            "\n## Changes without effect\n\nThey were planted as bugs, were not found, and can't be; the files are in "
-            + "`tests/Replication.Simulation/Bugs/equivalent`.\n\n");
-        foreach (PlantedBug change in equivalent)
-        {
-            text.Append(CultureInfo.InvariantCulture, $"- **{change.Name}**: {change.Story} {change.Proof}\n");
-        }
-
-        File.WriteAllText(path, text.ToString());
+        AddList(lines, "Not found", planted.Where(bug => rows.GetValueOrDefault(bug.Name) is { Seed: null }));
+        AddList(lines, "Not searched", planted.Where(bug => !rows.ContainsKey(bug.Name)));
+        AddList(lines, "Patches that cannot have an effect, with their proofs in `Bugs/equivalent`", equivalent);
+        File.WriteAllText(path, string.Join('\n', lines) + "\n");
     }
 
-    private static string CommitsOf(IReadOnlyCollection<BugRow> rows)
+    private static string Summary(
+        string layer, IReadOnlyCollection<PlantedBug> bugs, IReadOnlyDictionary<string, BugRow> rows)
     {
-        string[] commits =
+        BugRow[] found =
         [
-            .. rows.GroupBy(row => (row.Date, row.Commit)).OrderBy(group => group.Key.Date, StringComparer.Ordinal)
-                .Select(group => $"{group.Count()} at {group.Key.Commit} on {group.Key.Date}"),
+            .. bugs.Select(bug => rows.GetValueOrDefault(bug.Name)).OfType<BugRow>()
+                .Where(row => row.Seed is not null).OrderBy(row => row.Seconds),
         ];
-        string list = $"Searched: {string.Join(", ", commits)}.";
-        return commits.Length > 1
-            ? list + " The simulator changed in between: a row of an earlier commit need not come again "
-                + "as it stands.\n\n"
-            : list + "\n\n";
+        int rules = found.DistinctBy(row => row.Rule).Count();
+        string times = found.Length == 0 ? "|" : string.Create(
+            CultureInfo.InvariantCulture, $"{found[found.Length / 2].Seconds:0.0} s | {found[^1].Seconds:0.0} s");
+        return string.Create(
+            CultureInfo.InvariantCulture, $"| {layer} | {found.Length} of {bugs.Count} | {rules} | {times} |");
     }
 
-    private static string EndOf(PlantedBug bug, BugRow row)
+    private static void AddList(List<string> lines, string title, IEnumerable<PlantedBug> bugs)
     {
-        string seed = row.Seed?.ToString(CultureInfo.InvariantCulture) ?? "not found";
-        seed += bug.ProfileName is null ? "" : $" of `{bug.ProfileName}`";
-        return string.Create(CultureInfo.InvariantCulture,
-            $"| {seed} | {row.Runs} | {row.Seconds:0.0} s | {row.Rule} | {SizeOf(row)} |\n");
+        string[] items = [.. bugs.Select(bug => $"- `{bug.Name}`: {bug.Story}")];
+        if (items.Length > 0)
+        {
+            lines.AddRange(["", $"{title}:", "", .. items]);
+        }
     }
-
-    private static string SizeOf(BugRow row) => row.Shrunk is not { } small ? "" : string.Create(
-        CultureInfo.InvariantCulture, $"{small.Nodes} nodes, {small.Faults} faults, {small.Operations} operations");
 }
