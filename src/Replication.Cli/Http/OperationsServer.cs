@@ -12,6 +12,7 @@ using Replication.Access;
 using Replication.Cli.Settings;
 using Replication.Cli.Telemetry;
 using Replication.Grpc;
+using Replication.Grpc.Dashboard;
 using Replication.Hosting;
 
 namespace Replication.Cli.Http;
@@ -62,9 +63,17 @@ internal sealed class OperationsServer : IAsyncDisposable
         }
     }
 
-    public void Attach(ReplicaHost host, GrpcTransport transport) => _nodes = [.. _nodes, (host, transport)];
+    public void Attach(ReplicaHost host, GrpcTransport transport)
+    {
+        _nodes = [.. _nodes, (host, transport)];
+        StartDashboard();
+    }
 
-    public void Attach(GatewayServer gateway) => _gateway = gateway;
+    public void Attach(GatewayServer gateway)
+    {
+        _gateway = gateway;
+        StartDashboard();
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -86,8 +95,30 @@ internal sealed class OperationsServer : IAsyncDisposable
         return context.Response.WriteAsync(isHealthy ? $"{state}\n" : $"not {state}\n", context.RequestAborted);
     }
 
+    // The dashboard records events from the start, not only from its first visit.
+    private void StartDashboard()
+    {
+        if (_app is not null)
+        {
+            OpenDashboard();
+        }
+    }
+
+    private DashboardFeed? OpenDashboard() =>
+        Gateway?.OpenDashboard() ?? (Nodes is [var first, ..] ? first.Transport.OpenDashboard(Transports()) : null);
+
+    // Each enumeration sees the nodes that have been attached by then.
+    private IEnumerable<GrpcTransport> Transports()
+    {
+        foreach ((_, GrpcTransport transport) in Nodes)
+        {
+            yield return transport;
+        }
+    }
+
     private void Map(WebApplication app)
     {
+        DashboardEndpoints.Map(app, "/", OpenDashboard);
         app.MapMethods("/health/live", ReadMethods,
             context => RespondAsync(context, Nodes.All(node => node.Host.Fault is null), "live"));
         app.MapMethods("/health/ready", ReadMethods,

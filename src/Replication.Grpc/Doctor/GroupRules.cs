@@ -71,7 +71,7 @@ internal static class GroupRules
         string[] problems =
         [
             .. from member in voters
-               let problem = group.ProblemOf(member)
+               let problem = @group.ProblemOf(member)
                where problem is not null
                select $"; node {member.NodeId} {problem}",
         ];

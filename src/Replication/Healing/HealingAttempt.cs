@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;

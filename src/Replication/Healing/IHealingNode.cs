@@ -1,5 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Healing;
 using Replication.Primitives;

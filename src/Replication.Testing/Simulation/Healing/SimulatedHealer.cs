@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Healing;
 using Replication.Hosting;

@@ -1,4 +1,4 @@
-using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;

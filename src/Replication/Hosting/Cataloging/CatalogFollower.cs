@@ -1,6 +1,6 @@
 using Replication.Catalog;
 using Replication.Diagnostics;
-using Replication.Groups;
+using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
