@@ -25,6 +25,15 @@ Command federation = new("federation", "Measures a federated reader over remote 
 federation.SetAction(line => FederationBenchmark.RunAsync(TimeSpan.FromSeconds(5) * line.GetValue(percent) / 100));
 Command policy = new("policy", "Measures the throughput that an access policy costs a cluster.") { percent };
 policy.SetAction(line => PolicyBenchmark.RunAsync(TimeSpan.FromSeconds(1) * line.GetValue(percent) / 100));
+Command log = new("log", "Compares the record log with a plain file on the same disk.") { percent };
+log.SetAction(line => LogBenchmark.Run(TimeSpan.FromSeconds(0.5) * line.GetValue(percent) / 100));
+Command web = new("web", "Measures a store inside an ASP.NET Core service with default runtime settings.")
+{
+    new Argument<string>("directory") { Description = "A build of samples/WebService." },
+    percent,
+};
+web.SetAction(line => WebServiceBenchmark.RunAsync(
+    line.GetRequiredValue<string>("directory"), TimeSpan.FromSeconds(8) * line.GetValue(percent) / 100));
 RootCommand command = new("Measures embedded callers, with no client protocol in the way.")
 {
     Symbols.NumberArgument("seconds", "Length of each load (default: 5).", min: 0),
@@ -34,6 +43,8 @@ RootCommand command = new("Measures embedded callers, with no client protocol in
     idle,
     federation,
     policy,
+    log,
+    web,
 };
 command.SetAction(line =>
 {
