@@ -7,7 +7,7 @@ output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
 (($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart snapshot half-hour half-hour-large parts \
-    puts-gets transactions-scans watchers read-levels overwrites geo
+    puts-gets transactions-scans watchers read-levels overwrites geo metrics
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -86,6 +86,7 @@ for name in "$@"; do
         failover-leases) failover --systems replication --lease-duration 250 ;;
         half-hour) load --systems replication --operations put --clients 256 --passes 3 --seconds 600 --warm-up 5 --failovers 20 ;;
         half-hour-large) busy 12 --systems replication --operations put --clients 4x1x64 --put-keys 1000000 --passes 12 --seconds 120 --warm-up 0 --failovers 0 ;;
+        metrics) store --systems replication,replication+metrics --operations put,get --clients 256,4x64 --passes 10 --warm-up 28 ;;
         geo) printed Replication.Load geo ;;
         memory) printed Replication.Embedded memory ;;
         embedded) printed Replication.Embedded ;;

@@ -10,6 +10,9 @@ internal sealed record LoadOptions
     /// <summary>What the name of a system begins with that is a build in another directory.</summary>
     public const string OtherBuild = "replication@";
 
+    /// <summary>The name of this build with <c>--http</c> and a scraper.</summary>
+    public const string WithMetrics = "replication+metrics";
+
     private const string Description = """
         Measures durable puts, gets and failover of three nodes, beside etcd and Redis (from the PATH) and the bound of
         the machine.
@@ -60,8 +63,8 @@ internal sealed record LoadOptions
 
     public static RootCommand Define() => new(Description)
     {
-        Symbols.Text("--systems", "names", "Comma-separated systems. replication@DIRECTORY is another build of KvNode.",
-            "replication,etcd,redis,bound"),
+        Symbols.Text("--systems", "names", "Comma-separated systems. replication@DIRECTORY is another build of KvNode; "
+            + "replication+metrics is this one with its metrics exported and scraped.", "replication,etcd,redis,bound"),
         Symbols.Number("--passes", "Passes, in alternating order. Medians are reported.", 1, 1000, 10),
         Symbols.Text("--operations", "names", "Comma-separated. put; get: linearizable, from the leader (Redis: from "
             + "the master, which promises less); follower-get: linearizable, from a follower; local-get: a follower's "
@@ -127,7 +130,7 @@ internal sealed record LoadOptions
         string[] names = text.Split(',');
         return names.Length > 0
             && names.All(n =>
-                n is "replication" or "etcd" or "redis" or "bound"
+                n is "replication" or WithMetrics or "etcd" or "redis" or "bound"
                     || n.StartsWith(OtherBuild, StringComparison.Ordinal))
             ? names
             : throw new FormatException($"--systems is \"{text}\": replication, etcd, redis and bound are known.");

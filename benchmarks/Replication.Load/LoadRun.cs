@@ -71,6 +71,7 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
             "etcd" => new EtcdSystem(options),
             "redis" => new RedisSystem(options),
             "bound" => new BoundSystem(options),
+            LoadOptions.WithMetrics => new ReplicationSystem(options, build: null, exportsMetrics: true),
             _ => new ReplicationSystem(options,
                 name.StartsWith(LoadOptions.OtherBuild, StringComparison.Ordinal)
                     ? name[LoadOptions.OtherBuild.Length..] : null),

@@ -7,19 +7,23 @@ using Replication.Primitives;
 namespace Replication.Load.Systems;
 
 /// <summary>Three KvNode processes and the remote client.</summary>
-internal sealed class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
+internal sealed class ReplicationSystem(LoadOptions options, string? build, bool exportsMetrics = false)
+    : IElectedSystem
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private readonly MetricsScraper? _scraper = exportsMetrics ? new(nodes: 3) : null;
     private NodeCluster? _cluster;
     private ClusterClient? _client;
     private int _leader;
     private int _killed;
 
-    public string Name => build is null ? "Replication" : $"Replication@{Path.GetFileName(build)}";
+    public string Name => exportsMetrics ? "Replication+metrics"
+        : build is null ? "Replication" : $"Replication@{Path.GetFileName(build)}";
 
     public string Description =>
         $"{(build is null ? "this commit" : "another build")}, options as by default, single calls in unary gRPC over "
             + $"{options.Connections} connection(s), pipelined ones by ReplicationClient"
+            + (exportsMetrics ? $", --http, scraped every {MetricsScraper.Interval.Seconds} s" : "")
             + (options.Groups > 1 ? $", {options.Groups} groups" : "")
             + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "");
 
@@ -42,12 +46,18 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
                 "--log-level", "Information", "--stores", string.Join(',', Stores),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms",
             ],
+            OptionsOf = node => _scraper is null ? [] : ["--http", _scraper.AddressOf(node)],
             Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
             Assembly = build is null ? KvNodeProgram.Assembly : Path.Combine(build, "KvNode.dll"),
         });
         await _cluster.StartAllAsync();
         _client = new ClusterClient(_cluster);
         await _client.WaitForLeaderAsync(Patience);
+        if (_scraper is not null)
+        {
+            await _client.Store.GetAsync(new byte[1]);
+            await _scraper.StartAsync();
+        }
     }
 
     public async Task<IClients> ConnectAsync(Workload load)
@@ -130,6 +140,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
     public async ValueTask DisposeAsync()
     {
         _client?.Dispose();
+        await (_scraper?.DisposeAsync() ?? default);
         if (_cluster is not null)
         {
             await _cluster.DisposeAsync();
