@@ -94,10 +94,10 @@ internal static class ConfigRules
         Demand(config.NodeId.Value > 0, nameof(RaftConfig.NodeId), config.NodeId, "must be positive");
         ArgumentNullException.ThrowIfNull(config.Founders, nameof(RaftConfig.Founders));
         Demand(
-            config.Founders.Members.Count == 0 || config.Founders.IsVoter(config.NodeId),
+            config.Founders.Members.Count == 0 || config.Founders.Find(config.NodeId) is not null,
             nameof(RaftConfig.Founders),
             config.Founders,
-            $"must have node {config.NodeId} among its voters, or be empty on a node that joins");
+            $"must have node {config.NodeId} among its members, or be empty on a node that joins");
         Demand(!config.Founders.IsJoint, nameof(RaftConfig.Founders), config.Founders, "must be one configuration");
     }
 

@@ -4,5 +4,6 @@ namespace Replication.Catalog;
 
 /// <summary>The creation or the removal of a store or log.</summary>
 /// <param name="Group">The group, as each node records it.</param>
-/// <param name="Incarnation">The cluster's incarnation at the time. Its founders are void in any later one.</param>
+/// <param name="Incarnation">The cluster's incarnation at the time. Its founders are void in any later one. It is 0 if
+/// the proposer joined over a transport that does not tell it.</param>
 internal sealed record CatalogChange(GroupRecord Group, int Incarnation);

@@ -12,9 +12,6 @@ namespace Replication.Catalog;
 /// version.</summary>
 internal static class CatalogCodec
 {
-    /// <summary>In a command, stands for the generation that the state machine assigns.</summary>
-    public const int NextGeneration = -1;
-
     private const byte Version = 1;
     private const byte SyncTag = 1;
     private const byte RequestTag = 2;
@@ -110,7 +107,7 @@ internal static class CatalogCodec
             writer.Write(group.Id.Value);
             writer.WriteText(group.Name);
             writer.Write((byte)(group.Kind ?? 0));
-            writer.Write(group.Generation);
+            writer.Write(group.IsFromCatalog);
             WriteFounders(ref writer, group.Founders);
             writer.Write(incarnation);
         }
@@ -131,7 +128,7 @@ internal static class CatalogCodec
             long kind = reader.ReadInRange(0, (long)GroupKind.ReplicatedLog);
             GroupRecord group = new(id, name, kind == 0 ? null : (GroupKind)kind)
             {
-                Generation = (int)reader.ReadInRange(NextGeneration, int.MaxValue),
+                IsFromCatalog = reader.ReadBoolean(),
                 Founders = ReadFounders(ref reader),
             };
             changes[at] = new CatalogChange(group, ReadCount(ref reader));

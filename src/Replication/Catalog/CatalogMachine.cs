@@ -1,4 +1,6 @@
 using System.Buffers;
+using MessagePack;
+using Replication.Errors;
 using Replication.StateMachines;
 
 namespace Replication.Catalog;
@@ -14,6 +16,20 @@ internal sealed class CatalogMachine : IStateMachine
     /// <summary>Gets or sets what is called after each change. It must not block.</summary>
     public Action? Changed { get; set; }
 
+    /// <summary>Tells whether a command may create a group. Others are admitted on a full disk, as they free space.
+    /// </summary>
+    public static bool AddsData(ReadOnlyMemory<byte> command)
+    {
+        try
+        {
+            return CatalogCodec.ReadChanges(command).Any(change => !change.Group.IsRemoved);
+        }
+        catch (Exception e) when (e is NewerFormatException or MessagePackSerializationException)
+        {
+            return true;
+        }
+    }
+
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {
         foreach (CatalogChange change in CatalogCodec.ReadChanges(command.ToArray()))
@@ -27,18 +43,11 @@ internal sealed class CatalogMachine : IStateMachine
     public CatalogVerdict Execute(CatalogChange change)
     {
         CatalogVerdict verdict = _state.Judge(change);
-        if (verdict != CatalogVerdict.Accepted)
+        if (verdict == CatalogVerdict.Accepted)
         {
-            return verdict;
+            _state = _state.With(change);
         }
 
-        // The proposer may have missed a creation and a removal. An adopted group keeps its generation.
-        if (change.Group.Generation == CatalogCodec.NextGeneration)
-        {
-            change = change with { Group = change.Group with { Generation = _state.NextGeneration(change.Group.Name) } };
-        }
-
-        _state = _state.With(change);
         return verdict;
     }
 

@@ -26,7 +26,4 @@ internal static class CatalogMembers
         ];
         return learners.Length > 0 ? [.. present.Members, .. learners] : wanted.Members;
     }
-
-    /// <summary>Gets the members that can found a group. Learners are added afterwards.</summary>
-    public static Membership FoundersOf(Membership members) => new(members.Members.Where(member => member.Votes));
 }

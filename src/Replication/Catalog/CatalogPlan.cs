@@ -34,10 +34,12 @@ internal sealed record CatalogPlan(
             if (!kept.TryGetValue(wanted.Name, out GroupRecord? present))
             {
                 // After a quorum recovery the cluster's only founder is the recovered node.
-                create.Add(createdIn < incarnation ? wanted with { Founders = null } : wanted);
+                bool isOlder = createdIn != IdentityContent.UnknownIncarnation && createdIn < incarnation;
+                create.Add(isOlder ? wanted with { Founders = null } : wanted);
             }
-            else if (present.Id != wanted.Id || present.Kind != wanted.Kind)
+            else if (!present.IsFromCatalog && (present.Id != wanted.Id || present.Kind != wanted.Kind))
             {
+                // Another group of the catalog is no conflict: a node that replays its log sees old states.
                 conflicts.Add(wanted.Name);
             }
         }

@@ -25,12 +25,6 @@ internal sealed record CatalogState
 
     private ImmutableHashSet<GroupId> Created { get; init; } = [];
 
-    private ImmutableDictionary<string, int> Generations { get; init; } =
-        ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
-
-    /// <summary>Gets the generation of the next group with a name.</summary>
-    public int NextGeneration(string name) => Generations.GetValueOrDefault(name) + 1;
-
     /// <summary>Decides whether a change may follow this state.</summary>
     public CatalogVerdict Judge(CatalogChange change)
     {
@@ -58,7 +52,6 @@ internal sealed record CatalogState
                 Changes = Changes.Add(change),
                 Groups = Groups.SetItem(name, change),
                 Created = Created.Add(id),
-                Generations = Generations.SetItem(name, Math.Max(change.Group.Generation, NextGeneration(name))),
             };
     }
 

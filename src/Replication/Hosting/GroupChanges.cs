@@ -202,7 +202,7 @@ internal sealed class GroupChanges
         {
             throw new ArgumentException(
                 $"Group '{known.Name}' already exists"
-                    + (known.Generation > 0 ? " in the cluster's catalog." : " with different initial members."),
+                    + (known.IsFromCatalog ? " in the cluster's catalog." : " with different initial members."),
                 nameof(wanted));
         }
     }

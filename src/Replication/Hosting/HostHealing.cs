@@ -25,7 +25,10 @@ internal sealed class HostHealing(
 
     public NodeId Id => parts.NodeId;
 
-    public IEnumerable<GroupId> Groups => places.Keys;
+    // The catalog's group copies the members of the others, and would undo a change made to it alone.
+    public IEnumerable<GroupId> Groups => parts.Catalog.Replicated is { } catalog && places.Count > 1
+        ? places.Keys.Where(group => group != catalog.Id)
+        : places.Keys;
 
     public ITransport Transport => parts.Transport;
 

@@ -124,7 +124,7 @@ internal sealed class HostParts
     // A node that is not among them waits until a leader takes it in.
     private Membership FoundersOf(GroupRecord group) =>
         group.Founders is not { } founders ? new Membership(Directory.Founders.Select(founder => founder.InGroup()))
-        : founders.IsVoter(NodeId) ? founders
+        : founders.Find(NodeId) is not null ? founders
         : Membership.None;
 
     // The finalizer of SplitMix64: close numbers in, far ones out.

@@ -124,7 +124,10 @@ internal sealed class HostedGroups : IDisposable
         string directory = DirectoryLayout.StateOf(record.Id);
         if (own is not null)
         {
-            SnapshotFileCheckpoints checkpoints = new(own, _definition.Directory.Files, directory);
+            SnapshotFileCheckpoints checkpoints = new(own, _definition.Directory.Files, directory)
+            {
+                DataRule = record.IsCatalog ? CatalogMachine.AddsData : null,
+            };
             return new HostedGroup(record, new SessionedStateMachine(checkpoints)) { Own = own };
         }
 

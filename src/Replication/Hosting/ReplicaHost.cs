@@ -226,8 +226,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal CatalogCalls Catalog => _catalog.Calls;
 
-    /// <summary>Gets the status of the replicated catalog's own group; null if this node has none.</summary>
-    internal GroupStatus? CatalogStatus => _groups.Catalog?.Client.Status;
+    /// <summary>Gets the replicated catalog's own group; null if this node has none.</summary>
+    internal HostedGroup? CatalogGroup => _groups.Catalog;
 
     /// <summary>Adds a backup to a location while the cluster serves.</summary>
     /// <param name="storage">The location.</param>

@@ -13,7 +13,6 @@ public class ConfigTests
     {
         { "NodeId", Config(NodeId.None, [new(One)]) },
         { "Founders", Config(One, [new(new NodeId(2))]) },
-        { "Founders", Config(One, [new(One, Role: MemberRole.Learner), new(new NodeId(2))]) },
         { "HeartbeatInterval", Timing(0, 300, 600) },
         { "ElectionTimeoutMin", Timing(50, 99, 600) },
         { "ElectionTimeoutMax", Timing(50, 300, 300) },

@@ -1,6 +1,7 @@
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Tests.Catalog;
 using Replication.Tests.Hosting;
 using static Replication.Tests.Hosting.HostCluster;
 
@@ -21,11 +22,14 @@ public sealed class SelfHealingTests
         await cluster.LeaderAsync();
         ReplicaHost first = cluster.Hosts.First();
         await first.KeyValueStore(Store).PutAsync("a", "1");
+        await CatalogCluster.CreateAsync(first, "listed");
         ReplicaHost spare = await cluster.StartJoinerAsync(4);
         await AddLearnerAsync(first, 4);
 
         await cluster.StopNodeAsync(cluster.Hosts.Single(host => host.NodeId.Value == 3));
         await UntilAsync(() => spare.Groups.All(group => MembersOf(spare, group) == "(1 2 4)"));
+        Assert.Contains("listed", spare.Groups);
+        await UntilAsync(() => CatalogCluster.MembersOfCatalog(spare) == "(1 2 4)");
 
         // The old voter still believes in the old members.
         ReplicaHost returned = await cluster.StartNodeAsync(3);
@@ -38,6 +42,7 @@ public sealed class SelfHealingTests
         await UntilAsync(async () =>
             (await spare.KeyValueStore(Store).PutAsync(Bytes("b"), Bytes("2"))).Outcome == WriteOutcome.Committed);
         Assert.Equal("1", await spare.KeyValueStore(Store).GetStringAsync("a"));
+        await CatalogCluster.CreateAsync(spare, "later");
     }
 
     [Fact]

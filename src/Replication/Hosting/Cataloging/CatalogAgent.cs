@@ -1,8 +1,6 @@
 using System.Threading.Channels;
-using MessagePack;
 using Replication.Catalog;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
@@ -51,7 +49,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
     /// <summary>Lets the catalog follow a membership change before the caller stops the nodes that it removed. A
     /// failure is logged, and left to the background loop.</summary>
     public Task FollowAsync(CancellationToken token) =>
-        TryAsync("change the catalog's members", _follower.FollowAsync).WaitAsync(token);
+        TryAsync("change the catalog's members", _follower.SettleAsync).WaitAsync(token);
 
     public async ValueTask DisposeAsync()
     {
@@ -70,9 +68,10 @@ internal sealed class CatalogAgent : IAsyncDisposable
             {
                 await HandleAsync(from, CatalogCodec.ReadPacket(message.Packet)).ConfigureAwait(false);
             }
-            catch (Exception e) when (e is ReplicationException or MessagePackSerializationException)
+            catch (Exception e)
             {
-                if (MayWarn())
+                // The top of a background loop, which one bad message must not end.
+                if (!_stopping.IsCancellationRequested && MayWarn())
                 {
                     _host.Logger.CatalogMessageIgnored(from.Value, e.Message);
                 }

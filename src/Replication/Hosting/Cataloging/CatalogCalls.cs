@@ -1,7 +1,6 @@
 using Replication.Catalog;
 using Replication.Errors;
 using Replication.Primitives;
-using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -112,25 +111,25 @@ internal sealed class CatalogCalls(
         {
             // Founding ends the rollback to older releases, so a call that is bound to fail must not cause it.
             await ReadAsync(mayFound: false, token).ConfigureAwait(false);
-            _ = Applied.Groups.ContainsKey(name) ? null : FindAdoptable(name, kind);
+            if (host.Groups.Catalog is null && FindAdoptable(name, kind) is null && approve is not null)
+            {
+                await approve(host.FirstMembers()).ConfigureAwait(false);
+            }
         }
 
-        GroupId proposed = default;
         while (true)
         {
             HostedGroup catalog = (await ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
             if (replica.State.Groups.TryGetValue(name, out CatalogChange? listed))
             {
-                return await OpenAsync(catalog, listed.Group, kind, listed.Group.Id == proposed, token)
-                    .ConfigureAwait(false);
+                return await OpenAsync(listed.Group, kind, token).ConfigureAwait(false);
             }
 
-            await replica.ReconcileAsync(token).ConfigureAwait(false);
+            await replica.ReconcileAsync(name, token).ConfigureAwait(false);
             if (!replica.State.Groups.ContainsKey(name))
             {
                 GroupRecord group = FindAdoptable(name, kind)
                     ?? await NewGroupAsync(catalog, name, kind, approve, token).ConfigureAwait(false);
-                proposed = group.Id;
                 await ProposeAsync(catalog, group, token).ConfigureAwait(false);
             }
         }
@@ -158,16 +157,11 @@ internal sealed class CatalogCalls(
         await follower.FollowAsync(token).ConfigureAwait(false);
         Membership members = new(CatalogContext.MembersOf(catalog).Members);
         await (approve?.Invoke(members) ?? Task.CompletedTask).ConfigureAwait(false);
-        return new GroupRecord(CatalogContext.NewId(), name, kind)
-        {
-            Founders = CatalogMembers.FoundersOf(members),
-            Generation = CatalogCodec.NextGeneration,
-        };
+        return new GroupRecord(CatalogContext.NewId(), name, kind) { Founders = members, IsFromCatalog = true };
     }
 
     // Waits until the group serves on this node.
-    private async Task<StoreInfo> OpenAsync(
-        HostedGroup catalog, GroupRecord listed, GroupKind kind, bool isNew, CancellationToken token)
+    private async Task<StoreInfo> OpenAsync(GroupRecord listed, GroupKind kind, CancellationToken token)
     {
         string name = listed.Name;
         if (listed.Kind != kind)
@@ -175,7 +169,7 @@ internal sealed class CatalogCalls(
             throw Conflict($"'{name}' already exists as a {listed.Kind}. Choose another name, or delete it first.");
         }
 
-        await replica.ReconcileAsync(token).ConfigureAwait(false);
+        await replica.ReconcileAsync(name, token).ConfigureAwait(false);
         if (host.Groups.Find(name) is not { } group || group.Id != listed.Id)
         {
             throw Conflict(replica.State.Removed.Contains(listed.Id)
@@ -187,7 +181,6 @@ internal sealed class CatalogCalls(
         if (CatalogContext.MembersOf(group).Find(host.Self) is not null)
         {
             await WaitForLeaderAsync(group, token).ConfigureAwait(false);
-            await AddLearnersAsync(catalog, group, isNew, token).ConfigureAwait(false);
         }
 
         return InfoOf(listed);
@@ -212,22 +205,6 @@ internal sealed class CatalogCalls(
         }
     }
 
-    private async Task AddLearnersAsync(HostedGroup catalog, HostedGroup group, bool isNew, CancellationToken token)
-    {
-        RaftStatus status = group.Client.Status.Raft;
-        ClusterMember[] learners =
-        [
-            .. CatalogContext.MembersOf(catalog).Members
-                .Where(member => !member.Votes && status.Membership.Find(member.Id) is null)
-                .Select(member => ClusterMember.Of(member)),
-        ];
-        if (isNew && learners.Length > 0 && group.Record.Generation > 0)
-        {
-            await new MembershipSteps(group.Client, host.Self, new() { Learners = learners }, host.Time)
-                .RunAsync(token).ConfigureAwait(false);
-        }
-    }
-
     private async Task<bool> DeleteCheckedAsync(string name, GroupId id, CancellationToken token)
     {
         HostedGroup? catalog = await ReadAsync(mayFound: false, token).ConfigureAwait(false);
@@ -248,7 +225,7 @@ internal sealed class CatalogCalls(
             await ReadAsync(mayFound: false, token).ConfigureAwait(false);
         }
 
-        await replica.ReconcileAsync(token).ConfigureAwait(false);
+        await replica.ReconcileAsync(name, token).ConfigureAwait(false);
         return isDeleted;
     }
 
@@ -260,17 +237,26 @@ internal sealed class CatalogCalls(
             return null;
         }
 
-        RaftStatus status = catalog.Client.Status.Raft;
-        if (status.Membership.Find(host.Self) is not { Role: MemberRole.Voter })
+        // The catalog takes a new voter in shortly after the other groups.
+        long start = host.Time.GetTimestamp();
+        while (!IsVoterOf(catalog) && host.ReferenceGroups() is { Length: > 0 } groups && groups.All(IsVoterOf)
+            && host.Time.GetElapsedTime(start) < host.Definition.Options.ReadTimeout)
+        {
+            await Task.Delay(host.Definition.Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
+        }
+
+        if (!IsVoterOf(catalog))
         {
             throw new QuorumUnavailableException(
                 $"Node {host.Self} is a learner, a witness or not a member. Send catalog requests to a voter.",
-                RejectReason.NotLeader, status.Leader);
+                RejectReason.NotLeader, catalog.Client.Status.Raft.Leader);
         }
 
         await WaitForLeaderAsync(catalog, token).ConfigureAwait(false);
         return catalog;
     }
+
+    private bool IsVoterOf(HostedGroup group) => CatalogContext.MembersOf(group).MayLead(host.Self);
 
     // Returns whether the change was made.
     private async Task<bool> ProposeAsync(HostedGroup catalog, GroupRecord group, CancellationToken token)

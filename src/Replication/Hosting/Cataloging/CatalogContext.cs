@@ -27,14 +27,13 @@ internal sealed record CatalogContext(
     public HostedGroup[] ReferenceGroups()
     {
         HostedGroup[] joined = [.. Groups.All.Where(group => MembersOf(group).Find(Self) is not null)];
-        HostedGroup[] wide = [.. joined.Where(group => group.Record is { Founders: null } or { Generation: > 0 })];
+        HostedGroup[] wide = [.. joined.Where(group => group.Record is { Founders: null } or { IsFromCatalog: true })];
         return wide.Length > 0 ? wide : joined;
     }
 
-    /// <summary>Gets the cluster's founders if this node has no group at all; otherwise nobody.</summary>
-    public Membership MembersWithoutGroups() => Groups.Names.Count == 0 && Groups.Catalog is null
-        ? new Membership(Definition.Directory.Founders.Select(founder => founder.InGroup()))
-        : Membership.None;
+    /// <summary>Gets the members that the catalog would start with; nobody if this node cannot tell yet.</summary>
+    public Membership FirstMembers() =>
+        CatalogMembers.Choose(ReferenceGroups().Select(MembersOf), MembersWithoutGroups());
 
     /// <summary>Gets the members of all groups that this node belongs to, in order.</summary>
     public NodeId[] Nodes() =>
@@ -56,4 +55,9 @@ internal sealed record CatalogContext(
             Definition.Transport.Send(peer, new CatalogMessage(CatalogCodec.WritePacket(packet)));
         }
     }
+
+    /// <summary>Gets the cluster's founders if this node has no group at all; otherwise nobody.</summary>
+    private Membership MembersWithoutGroups() => Groups.Names.Count == 0 && Groups.Catalog is null
+        ? new Membership(Definition.Directory.Founders.Select(founder => founder.InGroup()))
+        : Membership.None;
 }

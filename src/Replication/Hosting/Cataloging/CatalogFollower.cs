@@ -31,6 +31,21 @@ internal sealed class CatalogFollower(CatalogContext host)
         }
     }
 
+    /// <summary>Follows a change that this node has made. If that removed this node from its last group, the others
+    /// change the catalog, and may need this node's vote to do so. It therefore waits for them.</summary>
+    public async Task SettleAsync(CancellationToken token)
+    {
+        long start = host.Time.GetTimestamp();
+        await FollowAsync(token).ConfigureAwait(false);
+        while (IsLeaving() && host.Time.GetElapsedTime(start) < host.Definition.Options.WriteTimeout)
+        {
+            await Task.Delay(Pause, host.Time, token).ConfigureAwait(false);
+        }
+    }
+
+    private bool IsLeaving() => host.Groups.Catalog is { } catalog && host.Groups.Names.Count > 0
+        && CatalogContext.MembersOf(catalog).Find(host.Self) is not null && host.ReferenceGroups().Length == 0;
+
     // Null if there is nothing to do, or nothing that could succeed now.
     private Membership? Wanted(Membership present)
     {

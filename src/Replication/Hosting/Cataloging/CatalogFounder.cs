@@ -95,11 +95,10 @@ internal sealed class CatalogFounder(
 
     private FoundingRound NewRound()
     {
-        Membership members = CatalogMembers.Choose(
-            host.ReferenceGroups().Select(CatalogContext.MembersOf), host.MembersWithoutGroups());
-        return members.Members.Count > 0
-            ? new(Random.Shared.NextInt64(), host.Self, host.Nodes(),
-                GroupRecord.OfCatalog(CatalogContext.NewId(), CatalogMembers.FoundersOf(members)))
+        Membership members = host.FirstMembers();
+        NodeId[] nodes = host.Nodes();
+        return members.Find(host.Self) is not null && nodes.Contains(host.Self)
+            ? new(Random.Shared.NextInt64(), host.Self, nodes, GroupRecord.OfCatalog(CatalogContext.NewId(), members))
             : throw new QuorumUnavailableException(
                 $"Node {host.Self} is not yet a settled member of any group. Retry, or send the request to a member.",
                 RejectReason.NotLeader, NodeId.None);

@@ -87,7 +87,13 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     public bool IsCatchingUp() => Interlocked.Exchange(ref _isCatchingUp, false);
 
     /// <summary>Makes this node's groups match <see cref="State"/>.</summary>
-    public async Task ReconcileAsync(CancellationToken token)
+    public Task ReconcileAsync(CancellationToken token) => ReconcileAsync(_ => true, token);
+
+    /// <summary>Reconciles one name, so that its caller does not get the errors of others.</summary>
+    public Task ReconcileAsync(string name, CancellationToken token) =>
+        ReconcileAsync(group => group.Name == name, token);
+
+    private async Task ReconcileAsync(Func<GroupRecord, bool> isWanted, CancellationToken token)
     {
         await _reconciling.WaitAsync(token).ConfigureAwait(false);
         try
@@ -100,9 +106,9 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
             }
 
             _conflicts = plan.Conflicts;
-            await Task.WhenAll(plan.Remove.Select(group => host.Changes.RemoveAsync(group.Name, group.Id)))
+            await Task.WhenAll(plan.Remove.Where(isWanted).Select(old => host.Changes.RemoveAsync(old.Name, old.Id)))
                 .WaitAsync(token).ConfigureAwait(false);
-            await Task.WhenAll(plan.Create.Select(host.Changes.CreateListedAsync)).WaitAsync(token)
+            await Task.WhenAll(plan.Create.Where(isWanted).Select(host.Changes.CreateListedAsync)).WaitAsync(token)
                 .ConfigureAwait(false);
         }
         finally

@@ -18,9 +18,6 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     private const int RowBytes = 320;
     private const int TimerBytes = 128;
 
-    /// <summary>Reduces an offset to the ids of the first epoch.</summary>
-    public static long WithinEpoch(long id) => id & ((1L << IdBits) - 1);
-
     public LeaseRow? Find(long id) => engine.Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : null;
 
     public long TermOf(long id) => id == 0 ? 0 : Find(id).GetValueOrDefault().Term;

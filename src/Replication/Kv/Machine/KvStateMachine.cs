@@ -134,7 +134,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
         {
             _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers);
-            _revisions?.Head.LastLeaseId = LeaseTable.WithinEpoch(IdBase);
+            _revisions?.Head.LastLeaseId = IdBase;
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;
         }

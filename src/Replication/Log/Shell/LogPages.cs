@@ -55,7 +55,7 @@ internal sealed class LogPages
             throw Replaced(cursor.Position);
         }
 
-        if (MayHavePredecessor && head is null && IsForeign(snapshot, bounds, cursor))
+        if (MayHavePredecessor && IsForeign(snapshot, bounds, cursor))
         {
             throw new KeyValueStoreException(
                 StoreError.SessionLost,

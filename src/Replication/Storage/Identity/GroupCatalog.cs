@@ -9,8 +9,8 @@ namespace Replication.Storage.Identity;
 /// What else the disk holds of a group is written later, and deleted later. The file of a removed group stays, so that
 /// neither an old record of the write-ahead log nor a late message is taken for one of a new group. Little-endian:
 /// identity (8), kind (1; 0 if removed), name and type of state machine (length in 7-bit groups, UTF-8), length of the
-/// founders (4; 0 for those of the cluster), founders. Version 2, for the groups of the replicated catalog, adds the
-/// generation (4) and whether it is the catalog's own group (1). Different files may be written at the same time.
+/// founders (4; 0 for those of the cluster), founders. Version 2, for the groups of the replicated catalog, adds
+/// whether it is the catalog's own group (1). Different files may be written at the same time.
 /// </remarks>
 internal static class GroupCatalog
 {
@@ -31,10 +31,9 @@ internal static class GroupCatalog
         byte[] founders = group.Founders is null ? [] : MembershipCodec.Write(group.Founders);
         writer.Write(founders.Length);
         writer.Write(founders);
-        bool isReplicated = group.IsCatalog || group.Generation > 0;
+        bool isReplicated = group.IsCatalog || group.IsFromCatalog;
         if (isReplicated)
         {
-            writer.Write(group.Generation);
             writer.Write(group.IsCatalog);
         }
 
@@ -86,12 +85,13 @@ internal static class GroupCatalog
         string machine = reader.ReadString();
         byte[] founders = reader.ReadBytes(reader.ReadInt32());
         bool isReplicated = stream.Position < stream.Length;
+        bool isCatalog = isReplicated && reader.ReadBoolean();
         return new GroupRecord(id, name, kind == 0 ? null : (GroupKind)kind)
         {
             StateMachineType = machine,
             Founders = founders.Length == 0 ? null : MembershipCodec.Read(founders),
-            Generation = isReplicated ? reader.ReadInt32() : 0,
-            IsCatalog = isReplicated && reader.ReadBoolean(),
+            IsFromCatalog = isReplicated && !isCatalog,
+            IsCatalog = isCatalog,
         };
     }
 }

@@ -15,9 +15,8 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
     /// <summary>Gets the members that it began with; null if those are the founders of the cluster.</summary>
     public Membership? Founders { get; init; }
 
-    /// <summary>Gets how many groups of this name the replicated catalog has created, with this one; 0 if it did not
-    /// create this one.</summary>
-    public int Generation { get; init; }
+    /// <summary>Gets whether the replicated catalog created it. Its id is then random.</summary>
+    public bool IsFromCatalog { get; init; }
 
     /// <summary>Gets whether this is the Raft group of the replicated catalog. Its name is only for display.</summary>
     public bool IsCatalog { get; init; }
@@ -26,7 +25,9 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
 
     /// <summary>Gets the offset of the group's session and lease ids. Clients address a group by name, so without it
     /// their ids from a deleted group would be valid in its successor.</summary>
-    public long IdBase => (long)Generation << 32;
+    /// <remarks>It is random, because a counter could repeat after a recovery or restore. It stays below bit 43: lease
+    /// ids hold the epoch from bit 44, and a client of two clusters tags session ids from bit 48.</remarks>
+    public long IdBase => IsFromCatalog ? Id.Value & ((1L << 43) - 1) : 0;
 
     public static GroupRecord OfCatalog(GroupId id, Membership founders) =>
         new(id, "(catalog)", GroupKind.StateMachine) { Founders = founders, IsCatalog = true };

@@ -51,6 +51,9 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
         }
     }
 
+    /// <summary>Gets what decides <see cref="AddsData"/>. Without it, every command may add data.</summary>
+    public Func<ReadOnlyMemory<byte>, bool>? DataRule { get; init; }
+
     /// <inheritdoc/>
     public LogId CheckpointId { get; private set; }
 
@@ -59,6 +62,9 @@ internal sealed class SnapshotFileCheckpoints : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public long CheckpointBytes { get; private set; }
+
+    /// <inheritdoc/>
+    public bool AddsData(ReadOnlyMemory<byte> command) => DataRule?.Invoke(command) ?? true;
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
