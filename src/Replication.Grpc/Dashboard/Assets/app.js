@@ -77,7 +77,8 @@ function draw() {
   render(byId('identity'), state &&
     [state.server, state.clusterId && `cluster …${state.clusterId.slice(-8)}`, state.viewer].filter(Boolean).join(' · '));
   render(byId('banner'), failure ? lostBanner() : result?.problems.length > 0 &&
-    html('p', { class: `banner ${result.health}` }, html('b', {}, result.status), result.problems.join(' ')));
+    html('p', { class: `banner ${result.health}` },
+      html('b', {}, result.problems[0]), ' ', result.problems.slice(1).join(' ')));
   if (state) {
     render(byId('summary'), summary(state, result));
     drawTopology();
@@ -89,8 +90,8 @@ function draw() {
 function lostBanner() {
   const name = state?.isGateway ? 'the gateway' : state?.server.toLowerCase();
   return html('p', { class: 'banner critical' },
-    html('b', {}, state ? `Lost contact with ${name}` : 'Not available'),
-    `${failure.reason} `,
+    html('b', {}, state ? `Lost contact with ${name}.` : 'Not available.'),
+    ` ${failure.reason} `,
     state && `This page shows the state at ${clock(state.time)}. `,
     state?.nodes.length > 1 && 'The other nodes may still be running: open one of their dashboards. ',
     'Retrying.');

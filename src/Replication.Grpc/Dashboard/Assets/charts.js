@@ -32,9 +32,10 @@ export function drawChart(target, samples, series, format, pointerX) {
       series.toReversed().map(line => svg('g', { class: line.style }, runsOf(samples, line).map(run => {
         const points = run.map(s => `${x(s.time).toFixed(1)},${y(s[line.key]).toFixed(1)}`).join(' ');
         const base = `V${y(0)} H${x(run[0].time).toFixed(1)} Z`;
+        if (run.length === 1) return svg('circle', { cx: x(run[0].time), cy: y(run[0][line.key]), r: 2.5 });
         return [
           line.filled && svg('path', { class: 'area', d: `M${points} ${base}` }),
-          svg('path', { class: 'line', d: `M${points} h0` }),
+          svg('path', { class: 'line', d: `M${points}` }),
         ];
       }))),
       peak === 0 && svg('text', { x: (left + width) / 2, y: y(max * 0.7), 'text-anchor': 'middle', class: 'empty' },

@@ -8,7 +8,7 @@ const ruler = document.createElement('canvas').getContext('2d');
 const family = getComputedStyle(document.body).fontFamily;
 
 export function drawDiagram(target, { regions, edges, peers }) {
-  const width = target.clientWidth;
+  const width = Math.max(maxBoxWidth, target.clientWidth);
   const leaders = [...new Set(edges.map(edge => edge.from))].sort((a, b) => a - b);
   const rails = 22 + railGap * Math.max(1, leaders.length);
   const layout = inRow(regions, width, rails) ?? inColumn(regions, width, rails);

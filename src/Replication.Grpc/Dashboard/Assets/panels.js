@@ -16,12 +16,13 @@ export function verdict(state) {
   const problems = [
     ...[...Map.groupBy(lost, group => group.status)].map(([status, groups]) =>
       `${status} in ${list(groups.map(group => group.name))}.`),
-    ...state.nodes.filter(isBad).map(node => `Node ${node.id}: ${node.status.toLowerCase()}.`),
+    ...state.nodes.filter(isBad)
+      .map(node => `Node ${node.id} ${node.status === 'Failed' ? 'has failed' : 'is unreachable'}.`),
     !state.nodes.some(isBad) && sentence(withStatus('Degraded'), 'A replica does not respond to the leader of'),
     sentence(withStatus('Lagging'), 'A replica lags in'),
     sentence(withStatus('Joining'), 'This node waits to be added to'),
-    sentence(state.links.filter(isBad), 'Check link'),
-    sentence(state.sources.filter(isBad), 'Check source'),
+    ...byStatus(state.links, 'Link'),
+    ...byStatus(state.sources, 'Source'),
   ].filter(Boolean);
   return lost.length ? { health: 'critical', status: lost[0].status, problems }
     : problems.length ? { health: 'warning', status: 'Degraded', problems }
@@ -48,7 +49,7 @@ export function summary(state, { health, status }) {
 }
 
 export function groupTable(groups, selected, limit) {
-  return table('groups', ['Name', 'Status', 'Leader', 'Replicas', '#Lag', '#~Term', '#~Commit index'], groups, limit,
+  return table('groups', ['Name', 'Status', '~Leader', 'Replicas', '#Lag', '#~Term', '#~Commit index'], groups, limit,
     group => [
       [
         html('button', { type: 'button', class: 'name', 'data-group': group.name,
@@ -121,6 +122,11 @@ function list(names, total = names.length) {
   return shown.join(', ') + (total > shown.length ? ` and ${plural(total - shown.length, 'other')}` : '');
 }
 
-function sentence(items, start) {
-  return items.length > 0 && `${start} ${list([...new Set(items.map(item => item.name))])}.`;
+function sentence(items, start, end = '') {
+  return items.length > 0 && `${start} ${list([...new Set(items.map(item => item.name))])}${end}.`;
+}
+
+function byStatus(items, noun) {
+  return [...Map.groupBy(items.filter(isBad), item => item.status)]
+    .map(([status, same]) => sentence(same, noun, `: ${status.toLowerCase()}`));
 }

@@ -18,14 +18,14 @@ export function clusterModel(state, groups) {
 }
 
 export function gatewayModel(state) {
-  const gateway = { id: 0, title: 'Gateway', health: 'ok', isSelf: true, lines: [host(state.address ?? '')] };
+  const gateway = { id: 0, title: 'Gateway', health: 'ok', lines: [host(state.address ?? '')] };
   const sources = state.sources.map((source, i) => ({
     id: i + 1,
     title: source.name,
     region: 'Sources',
     health: source.health,
     badge: source.status,
-    lines: [`p99 ${duration(source.p99)}`, `${count(source.rate)} requests/s`],
+    lines: [`${count(source.rate)} requests/s`, source.p99 == null ? '' : `p99 ${duration(source.p99)}`],
   }));
   return {
     regions: [{ name: 'This server', boxes: [gateway] }, ...regionsOf(sources)],
@@ -66,7 +66,7 @@ function nodeBox(node, replicas, groupCount) {
 function peerBox(links) {
   const link = worst(links);
   const ofAll = key => links.some(each => each[key] == null) ? null : highest(links.map(each => each[key]));
-  const rpo = ofAll('rpo');
+  const lag = ofAll('lag'), rpo = ofAll('rpo');
   return {
     title: { out: 'Standby cluster', in: 'Primary cluster', both: 'Active peer' }[link.direction] ?? 'Linked cluster',
     direction: link.direction,
@@ -75,6 +75,6 @@ function peerBox(links) {
     lines: [link.peerAddresses.map(host).join(', '), link.peerId ? `Cluster …${link.peerId.slice(-8)}` : ''],
     hint: [...link.peerAddresses, link.error].filter(Boolean).join('\n'),
     name: links.every(each => each.name === link.name) ? link.name : plural(links.length, 'link'),
-    figures: `Lag ${count(ofAll('lag'))} · RPO ${rpo == null ? 'unknown' : duration(rpo)}`,
+    figures: `Lag ${lag == null ? 'unknown' : count(lag)} · RPO ${rpo == null ? 'unknown' : duration(rpo)}`,
   };
 }
