@@ -45,7 +45,8 @@ public sealed class Browser : IAsyncLifetime
         page.Console += (_, message) =>
         {
             // The tests stop servers and send bad tokens.
-            if (message.Type == "error" && !message.Text.StartsWith("Failed to load resource", StringComparison.Ordinal))
+            if (message.Type == "error"
+                && !message.Text.StartsWith("Failed to load resource", StringComparison.Ordinal))
             {
                 problems.Enqueue(message.Text);
             }

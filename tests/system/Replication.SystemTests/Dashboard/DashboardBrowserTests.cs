@@ -15,12 +15,9 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
 {
     private const string Markup = "<img/src=x/onerror=alert(1)><b>";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
-
-    private readonly TemporaryDirectory _directory = new("replication-dashboard");
+    private readonly ToolProcesses _tool = new();
     private readonly IReadOnlyList<int> _ports = FreePorts.Take(6);
     private readonly ConcurrentQueue<string> _problems = new();
-    private readonly ConcurrentQueue<Process> _processes = new();
     private IPage? _page;
 
     private IPage Page => _page!;
@@ -30,14 +27,7 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
     public async Task DisposeAsync()
     {
         await (_page?.CloseAsync() ?? Task.CompletedTask);
-        foreach (Process process in _processes)
-        {
-            process.Kill();
-            await process.WaitForExitAsync();
-            process.Dispose();
-        }
-
-        _directory.Dispose();
+        await _tool.DisposeAsync();
     }
 
     [Fact]
@@ -89,11 +79,12 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
     public async Task A_viewer_signs_in_with_a_token_and_pages_through_the_stores_that_it_may_see()
     {
         string[] visible = [.. Enumerable.Range(0, 14).Select(i => $"store-{i:00}")];
-        Write("policy.yaml",
-            $$"""{version: 1, rules: [{principals: ["*"], stores: [{{string.Join(", ", visible)}}], allow: [read]}]}""");
-        await RunAsync("certs --nodes 1");
-        string token = (await RunAsync("token ann")).Trim();
-        await ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data --http {Http(1)} "
+        _tool.Write("policy.yaml", $$"""
+            {version: 1, rules: [{principals: ["*"], stores: [{{string.Join(", ", visible)}}], allow: [read]}]}
+            """);
+        await _tool.RunAsync("certs --nodes 1");
+        string token = (await _tool.RunAsync("token ann")).Trim();
+        await _tool.ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data --http {Http(1)} "
             + $"--stores {string.Join(',', visible)},payroll --policy policy.yaml --token-keys certs/token.pem "
             + "--token-issuer dev --token-audience replication");
         await OpenAsync(1);
@@ -119,13 +110,13 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
     [Fact]
     public async Task A_gateway_shows_a_source_failing()
     {
-        Write("gateway.yaml", $$"""
+        _tool.Write("gateway.yaml", $$"""
             sources: {eu: {type: cluster, endpoints: ["{{Address(1)}}"], timeout: 2s} }
             mounts: [{prefix: "a", sources: [eu]}]
             """);
         Process[] servers = await Task.WhenAll(
-            ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data"),
-            ServeAsync($"gateway --config gateway.yaml --listen {Address(2)} --http {Http(2)}"));
+            _tool.ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data"),
+            _tool.ServeAsync($"gateway --config gateway.yaml --listen {Address(2)} --http {Http(2)}"));
         await OpenAsync(2);
         using ReplicationClient client = Connect(2);
         ILocator status = Page.Locator("#sources .pill");
@@ -144,7 +135,7 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
 
     private static async Task UntilAsync(ILocator element, Regex text, Func<Task> request)
     {
-        using CancellationTokenSource limit = new(Patience);
+        using CancellationTokenSource limit = new(ToolProcesses.Patience);
         while (await element.InnerTextAsync() is var shown && !text.IsMatch(shown))
         {
             Assert.False(limit.IsCancellationRequested, $"The page shows '{shown}', not '{text}'.");
@@ -156,8 +147,6 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
     private string Address(int node) => $"127.0.0.1:{_ports[node - 1]}";
 
     private string Http(int node) => $"127.0.0.1:{_ports[node + 2]}";
-
-    private void Write(string name, string text) => File.WriteAllText(Path.Combine(_directory.Path, name), text);
 
     private ReplicationClient Connect(int node) =>
         new(new() { Endpoints = { new($"http://{Address(node)}") }, CallTimeout = TimeSpan.FromSeconds(3) });
@@ -184,7 +173,8 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
             if (Environment.GetEnvironmentVariable("SCREENSHOTS") is { Length: > 0 } folder)
             {
                 await Page.EmulateMediaAsync(new() { ColorScheme = colors });
-                await Page.ScreenshotAsync(new() { Path = Path.Combine(folder, $"{name}-{width}.png"), FullPage = true });
+                await Page.ScreenshotAsync(
+                    new() { Path = Path.Combine(folder, $"{name}-{width}.png"), FullPage = true });
             }
         }
     }
@@ -196,44 +186,9 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
         return Task.WhenAll(Enumerable.Range(1, 3).Select(async node =>
         {
             string identity = $"--node-id {node} --cluster-id {cluster} --data-directory node{node}";
-            await RunAsync($"init {identity} --member {members}");
-            return await ServeAsync($"run {identity} --stores kv,{Markup} --http {Http(node)} --timing wan "
-                + "--log-busy-polling false --exit-with-input true");
+            await _tool.RunAsync($"init {identity} --member {members}");
+            return await _tool.ServeAsync(
+                $"run {identity} --stores kv,{Markup} --http {Http(node)} --timing wan --exit-with-input true");
         }));
-    }
-
-    private Process Start(string arguments)
-    {
-        ProcessStartInfo start = KvNodeProgram.Prepare(
-            arguments.Split(' '), assembly: Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
-        start.WorkingDirectory = _directory.Path;
-        Process process = Process.Start(start)!;
-        _processes.Enqueue(process);
-        return process;
-    }
-
-    private async Task<string> RunAsync(string arguments)
-    {
-        Process process = Start(arguments);
-        string[] text = await Task.WhenAll(
-            process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync()).WaitAsync(Patience);
-        await process.WaitForExitAsync();
-        Assert.True(process.ExitCode == 0, $"{arguments}: {text[1]}");
-        return text[0];
-    }
-
-    private async Task<Process> ServeAsync(string arguments)
-    {
-        Process process = Start(arguments);
-        Task<string> errors = process.StandardError.ReadToEndAsync();
-        while (await process.StandardOutput.ReadLineAsync().WaitAsync(Patience) is { } line)
-        {
-            if (line.Contains("\"ready\"", StringComparison.Ordinal))
-            {
-                return process;
-            }
-        }
-
-        throw new InvalidOperationException($"{arguments}: {await errors}");
     }
 }
