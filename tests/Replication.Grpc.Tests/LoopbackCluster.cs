@@ -4,6 +4,7 @@ using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
+using Replication.Transport;
 
 namespace Replication.Grpc.Tests;
 
@@ -20,6 +21,8 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
 
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
 
+    public Func<ITransport, ITransport> Decorate { get; init; } = transport => transport;
+
     public Guid ClusterId { get; init; } = MemoryJudge.Cluster;
 
     public TimeProvider? TransportTime { get; init; }
@@ -27,6 +30,13 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
     public Dictionary<int, GrpcTransport> Transports { get; } = [];
 
     public ReplicaHost this[int node] => _hosts[node];
+
+    /// <summary>Makes node 1 win the elections, and keep the lead on a busy machine.</summary>
+    public static void PreferFirstNode(ReplicaHostDefinition node)
+    {
+        node.Options.ElectionTimeoutMin = TimeSpan.FromSeconds(node.Options.NodeId.Value == 1 ? 1 : 30);
+        node.Options.ElectionTimeoutMax = node.Options.ElectionTimeoutMin * 1.2;
+    }
 
     public static async Task UntilAsync(Func<Task<bool>> condition)
     {
@@ -61,7 +71,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
                 Options = new() { ClusterId = ClusterId, NodeId = self.NodeId },
                 Directory = directory,
                 Records = new SegmentRecordLogFactory(),
-                Transport = transport,
+                Transport = Decorate(transport),
                 KeyValueStores = { Store },
             };
             Define(definition);
