@@ -155,6 +155,7 @@ public sealed class PeerMessageCodecTests
         else if (expected is ForwardedProposal proposal)
         {
             Assert.Equal(proposal.RequestId, ((ForwardedProposal)actual).RequestId);
+            Assert.Equal(proposal.TraceParent, ((ForwardedProposal)actual).TraceParent);
             Assert.Equal(proposal.Term, ((ForwardedProposal)actual).Term);
             Assert.Equal(proposal.Command.ToArray(), ((ForwardedProposal)actual).Command.ToArray());
         }

@@ -55,6 +55,10 @@ internal static class PeerMessageSamples
         {
             Acknowledgement = new CopyRule(2, 3, ["north", "south"]),
         });
+        yield return ("forwarded-proposal-traced", new ForwardedProposal(Group, 79, new Term(6), new byte[] { 9 })
+        {
+            TraceParent = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01",
+        });
         yield return ("forwarded-proposal-reply-committed", new ForwardedProposalReply(Group, 77, new ProposalCompletion
         {
             Outcome = WriteOutcome.Committed,
