@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -308,8 +309,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
     }
 
     /// <summary>
-    /// Closes every connection, after <see cref="GrpcTransportOptions.StopGrace"/> at the latest. What waits for peers
-    /// is dropped.
+    /// Closes every connection, after <see cref="GrpcTransportOptions.StopGrace"/> at the latest. Peers and clients
+    /// get that time to read their last responses. Entries that wait for peers are dropped.
     /// </summary>
     /// <returns>Completes when the port is free.</returns>
     public ValueTask DisposeAsync() => new(_closed.Value);
@@ -333,6 +334,10 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
         _requests.Dispose();
         _linkRoutes.Dispose();
         _peerChannels.Dispose();
+
+        // Peers and clients share the grace period.
+        long start = Stopwatch.GetTimestamp();
+        await _links.FlushAsync(_options.StopGrace / 2).ConfigureAwait(false);
         await _links.DisposeAsync().ConfigureAwait(false);
         if (_certificateMonitor is not null)
         {
@@ -341,6 +346,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
 
         if (_listener is not null)
         {
+            TimeSpan left = _options.StopGrace - Stopwatch.GetElapsedTime(start);
+            await _listener.StopAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero).ConfigureAwait(false);
             await _listener.DisposeAsync().ConfigureAwait(false);
         }
 

@@ -59,6 +59,7 @@ internal sealed class CallAttempt
         Status status = (error as RpcException)?.Status ?? new Status(StatusCode.Unavailable, error.Message, error);
         Exception? cause = status.DebugException?.GetBaseException();
         isUnsent |= cause is HttpProtocolException { ErrorCode: RefusedStream }
+                or HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
             || (status.DebugException as HttpRequestException)?.HttpRequestError is HttpRequestError.ConnectionError
                 or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;
         if (hasTimedOut || status.StatusCode == StatusCode.DeadlineExceeded)

@@ -75,6 +75,7 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             InitialHttp2StreamWindowSize = options.StreamWindowBytes,
             ConnectCallback = ConnectAsync,
+            PlaintextStreamFilter = static (context, _) => new(new GreetingStream(context.PlaintextStream)),
         };
         return new HttpMessageInvoker(handler, disposeHandler: true);
     }

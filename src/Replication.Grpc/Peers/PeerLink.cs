@@ -16,6 +16,7 @@ internal sealed class PeerLink : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly ReconnectDelay _delay;
     private Task _running = Task.CompletedTask;
+    private volatile Task _control = Task.CompletedTask;
     private volatile TaskCompletionSource _up = NewSignal();
     private volatile bool _isUp;
     private volatile bool _isRetired;
@@ -110,6 +111,17 @@ internal sealed class PeerLink : IAsyncDisposable
         await DisposeAsync().ConfigureAwait(false);
     }
 
+    /// <summary>Sends the small messages that wait, such as responses to forwarded writes, and takes no more.</summary>
+    /// <remarks>The peer gives those writes up when any connection with this node closes, so this one goes first.
+    /// </remarks>
+    /// <returns>Completes when the peer has read them, or the connection has broken.</returns>
+    public Task FlushAsync()
+    {
+        _isRetired = true;
+        Control.Complete();
+        return _control;
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync().ConfigureAwait(false);
@@ -158,6 +170,7 @@ internal sealed class PeerLink : IAsyncDisposable
             await PeerConnection.DialAsync(settings, PeerStream.Bulk, Bulk, _judge, stopping).ConfigureAwait(false);
         using CancellationTokenSource connected = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         Task[] ends = [RunAsync(control, connected.Token), RunAsync(bulk, connected.Token)];
+        _control = ends[0];
         try
         {
             Connected(settings.Address, control.Version);

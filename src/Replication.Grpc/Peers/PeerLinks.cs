@@ -131,6 +131,18 @@ internal sealed class PeerLinks(Func<NodeId, Uri, PeerLink> create, ILogger logg
         }
     }
 
+    /// <summary>Prepares the disposal: waits until the peers have read the small messages that were sent.</summary>
+    public async Task FlushAsync(TimeSpan limit)
+    {
+        lock (_gate)
+        {
+            _isRunning = false;
+        }
+
+        await Task.WhenAll(_links.Values.Select(link => link.FlushAsync())).WaitAsync(limit)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     /// <summary>Ends all links; what waits is dropped. To be called once.</summary>
     public async ValueTask DisposeAsync()
     {

@@ -65,11 +65,23 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
     private static bool IsCompressed(ServerCallContext context) =>
         context.GetHttpContext().Request.Headers.GrpcEncoding == BoundedGzip.Name;
 
-    private static void Admit(ServerCallContext context)
+    private void Admit(ServerCallContext context)
     {
         // A liveness probe that fails at the connection limit would get the node killed.
-        if (context.GetHttpContext().Features.Get<ConnectionLimiter.Slot>() is { } slot
-            && !context.Method.StartsWith("/grpc.health.", StringComparison.Ordinal) && !slot.TryAdmitClient())
+        if (context.Method.StartsWith("/grpc.health.", StringComparison.Ordinal))
+        {
+            return;
+        }
+
+        // A handler would only be cancelled, which does not tell the client that a retry is safe.
+        if (stopping.IsCancellationRequested)
+        {
+            throw ErrorDetails.ToException(
+                new ReplicationError { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Stopping },
+                "The server is stopping.");
+        }
+
+        if (context.GetHttpContext().Features.Get<ConnectionLimiter.Slot>() is { } slot && !slot.TryAdmitClient())
         {
             throw ErrorDetails.ToException(
                 new ReplicationError { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Overloaded },

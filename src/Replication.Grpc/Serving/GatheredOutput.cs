@@ -34,6 +34,9 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
     /// <summary>Gets a token that fires when the client is gone or the server stops.</summary>
     public CancellationToken Ended { get; }
 
+    /// <summary>Gets whether anything was sent to the client.</summary>
+    public bool HasSent { get; private set; }
+
     /// <summary>Gets how many calls of this client are under way.</summary>
     public int Calls => Volatile.Read(ref _calls);
 
@@ -99,6 +102,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
                     _socket.Write(part.Span);
                 }
 
+                HasSent |= !ready.Buffer.IsEmpty;
                 answers.AdvanceTo(ready.Buffer.End);
                 FlushResult flushed = await _socket.FlushAsync().ConfigureAwait(false);
                 isOpen = !ready.IsCompleted && !flushed.IsCompleted;

@@ -68,6 +68,8 @@ internal sealed class GrpcListener : IAsyncDisposable
                 }
 
                 listen.Use(next => connection =>
+                    LingeringClose.RunAsync(connection, next, stopGrace / 2, _stopping.Token));
+                listen.Use(next => connection =>
                     GatheredOutput.RunAsync(connection, next, _memory!, _stopping.Token));
             });
         });

@@ -357,43 +357,40 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         }
     }
 
-    // While another node takes the lead writes wait here, and then go through this node, whose answers say who leads
-    // now: callers move on without a refusal.
-    private async Task GiveLeadershipAwayAsync()
+    private async Task DrainAsync()
+    {
+        Instant deadline = _clock.Now + DrainTime;
+
+        // Writes wait during the transfer and are then forwarded. The responses name the new leader, so callers move on
+        // without a refusal. If the chosen successor is gone, the others elect a leader without this node.
+        await StepDownAsync(() => new HandOverCommand(), executor => executor.HandedOver, HandOverTime)
+            .ConfigureAwait(false);
+        if (!await StepDownAsync(() => new StopCommand(), executor => executor.Drained, _clock.Until(deadline))
+            .ConfigureAwait(false))
+        {
+            _logger.StopCutShort(_parts.NodeId.Value);
+        }
+    }
+
+    /// <summary>Runs a phase of the stop. If a group changes its leader in it, this node keeps running for a moment,
+    /// to vote and to respond to followers that still forward writes here.</summary>
+    /// <returns>False if the phase timed out.</returns>
+    private async Task<bool> StepDownAsync(Func<ExecutorItem> command, Func<ExecutorLoop, Task> done, TimeSpan limit)
     {
         GroupPlace[] led = [.. _places.Values.Where(place => place.Group.Status.Raft.Role == RaftRole.Leader)];
         foreach (ExecutorLoop executor in _executors)
         {
-            executor.Inbox.Post(new HandOverCommand());
+            executor.Inbox.Post(command());
         }
 
-        // Who was asked may be gone: the others find a leader without this node's help.
-        await Task.WhenAll(_executors.Select(executor => executor.HandedOver))
-            .WaitAsync(HandOverTime, _parts.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Task phase = Task.WhenAll(_executors.Select(done));
+        await phase.WaitAsync(limit, _parts.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (led.Any(place => place.Group.Status.Raft.Role != RaftRole.Leader))
         {
             await Task.Delay(FarewellTime, _parts.TimeProvider).ConfigureAwait(false);
         }
-    }
 
-    private async Task DrainAsync()
-    {
-        Instant deadline = _clock.Now + DrainTime;
-        await GiveLeadershipAwayAsync().ConfigureAwait(false);
-        foreach (ExecutorLoop executor in _executors)
-        {
-            executor.Inbox.Post(new StopCommand());
-        }
-
-        try
-        {
-            await Task.WhenAll(_executors.Select(executor => executor.Drained))
-                .WaitAsync(_clock.Until(deadline), _parts.TimeProvider).ConfigureAwait(false);
-        }
-        catch (TimeoutException)
-        {
-            _logger.StopCutShort(_parts.NodeId.Value);
-        }
+        return phase.IsCompleted;
     }
 
     private ExecutorLoop[] CreateExecutors()

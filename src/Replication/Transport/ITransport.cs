@@ -48,6 +48,13 @@ public interface ITransport : IAsyncDisposable
     /// <returns>The version from <see cref="PeerHandshake.Judge"/>; 1 if it is not known.</returns>
     /// <remarks>Called on executors; never blocks or throws.</remarks>
     int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.Version;
+
+    /// <summary>Gets whether messages to a peer can leave. While they cannot, the host holds back writes that it would
+    /// forward to that peer.</summary>
+    /// <param name="peer">The peer.</param>
+    /// <returns>True if it is not known.</returns>
+    /// <remarks>Called on executors; never blocks or throws.</remarks>
+    bool IsConnectedTo(NodeId peer) => true;
 }
 
 /// <summary>Receives what arrives over a transport. Called on transport threads, concurrently; must not

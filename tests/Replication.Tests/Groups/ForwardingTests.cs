@@ -2,6 +2,7 @@ using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Primitives;
+using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
@@ -85,6 +86,54 @@ public sealed class ForwardingTests
         Assert.NotEqual(leader.Id, leader.Group.Raft.Leader);
         Assert.All(proposals, proposal => Assert.Equal(WriteOutcome.Committed, proposal.Result?.Outcome));
         Assert.Equal(proposals.Count, leader.Machine.Commands.Count);
+    }
+
+    [Fact]
+    public void It_outlasts_a_transfer_whose_vote_request_this_node_missed()
+    {
+        SteppedCluster cluster = new();
+        SteppedNode leader = cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        SteppedNode follower = cluster.Follower;
+        SteppedNode successor = cluster.Nodes.Single(node => node != leader && node != follower);
+        cluster.Loses = (from, to, message) =>
+        {
+            if (message is ForwardedProposalReply)
+            {
+                cluster.Deliver(from, to, message, TimeSpan.FromMilliseconds(100));
+                return true;
+            }
+
+            return to == follower.Id && message is RaftPeerMessage { Message: RequestVote };
+        };
+
+        TestProposal proposal = follower.Propose("a");
+        cluster.RunFor(0.01);
+        leader.Post(new TransferCommand(leader.Group, successor.Id));
+        Assert.True(cluster.RunUntil(() => proposal.Result is not null));
+
+        Assert.Equal(successor.Id, follower.Group.Raft.Leader);
+        Assert.True(proposal.IsCommitted);
+    }
+
+    [Theory]
+    [InlineData(0.2, WriteOutcome.Committed)]
+    [InlineData(2, WriteOutcome.Rejected)]
+    public void It_waits_for_a_connection_to_the_leader(double seconds, WriteOutcome expected)
+    {
+        SteppedCluster cluster = new();
+        cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        SteppedNode follower = cluster.Follower;
+        cluster.Loses = (_, _, message) => follower.IsDialing && message is ForwardedProposal;
+        follower.IsDialing = true;
+
+        TestProposal proposal = follower.Propose("a");
+        cluster.RunFor(seconds);
+        follower.IsDialing = false;
+        cluster.RunFor(0.02);
+
+        Assert.Equal(expected, proposal.Result?.Outcome);
     }
 
     [Fact]

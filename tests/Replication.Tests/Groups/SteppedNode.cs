@@ -63,6 +63,9 @@ internal sealed class SteppedNode : ITransport
     /// <summary>Gets or sets whether background work, checkpoints above all, makes no progress.</summary>
     public bool IsBackgroundStalled { get; set; }
 
+    /// <summary>Gets or sets whether the transport reports that it has no connections.</summary>
+    public bool IsDialing { get; set; }
+
     /// <summary>Gets or sets how long the disk takes for a flush.</summary>
     public TimeSpan FlushTime { get; set; } = TimeSpan.FromMilliseconds(1);
 
@@ -176,6 +179,8 @@ internal sealed class SteppedNode : ITransport
     public void Lose(NodeId peer) => _inbox.Post(new PeerLoss(peer, hasClosed: false));
 
     public void Send(NodeId receiver, PeerMessage message) => _cluster.Send(Id, receiver, message);
+
+    public bool IsConnectedTo(NodeId peer) => !IsDialing;
 
     // Nodes are found by their numbers here.
     public void SetMembers(IReadOnlyList<ClusterMember> members)

@@ -1,5 +1,4 @@
 using Replication.Primitives;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 
 namespace Replication.Groups.Proposals;
@@ -79,16 +78,9 @@ internal sealed class ForwardedProposals
         return proposal;
     }
 
-    /// <summary>Notices a leadership transfer. The former leader is then alive and will respond, so its proposals
-    /// outlast the term. A broken connection or the write timeout still ends them.</summary>
-    /// <param name="message">A message that the core is about to receive.</param>
-    public void Observe(RaftMessage message)
-    {
-        if (_count > 0 && message is TimeoutNow or RequestVote { IsLeadershipTransfer: true })
-        {
-            _transferredBefore = _firstId + _count;
-        }
-    }
+    /// <summary>Lets the proposals sent so far outlast the term, because their leader is alive and will respond. A
+    /// broken connection or the write timeout still ends them.</summary>
+    public void LeadershipIsTransferred() => _transferredBefore = _firstId + _count;
 
     /// <summary>Ends what was sent to a node other than the one that leads now, unless that node transferred its
     /// leadership: whether it arrived there is not known.</summary>

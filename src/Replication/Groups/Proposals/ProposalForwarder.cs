@@ -19,7 +19,9 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
 
     public bool IsEmpty => _sent.IsEmpty;
 
-    public bool CanForward => !group.Raft.Status.Leader.IsNone && group.Turn.Now >= _retryAt;
+    /// <summary>Gets whether a leader is known and messages to it can leave.</summary>
+    public bool ReachesLeader =>
+        group.Raft.Status.Leader is { IsNone: false } leader && group.Turn.Transport.IsConnectedTo(leader);
 
     /// <summary>Gets when forwarding resumes after a refusal; never if it is not paused.</summary>
     public Instant ResumesAt => _retryAt > group.Turn.Now ? _retryAt : Instant.Never;
@@ -27,6 +29,24 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
     /// <summary>Gets when the oldest forwarded proposal times out.</summary>
     public Instant Deadline =>
         _sent.Oldest is { } oldest ? oldest.ArrivedAt + group.Settings.WriteTimeout : Instant.Never;
+
+    /// <summary>Tells whether a proposal may be forwarded now. Without a connection it must wait: the transport
+    /// would drop it, and its outcome would be unknown.</summary>
+    public bool CheckRoute()
+    {
+        if (group.Raft.Status.Leader.IsNone || group.Turn.Now < _retryAt)
+        {
+            return false;
+        }
+
+        if (ReachesLeader)
+        {
+            return true;
+        }
+
+        _retryAt = group.Turn.Now + (group.Raft.Config.HeartbeatInterval / 10);
+        return false;
+    }
 
     public void Forward(Proposal proposal)
     {
@@ -110,8 +130,17 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
         }
     }
 
-    /// <inheritdoc cref="ForwardedProposals.Observe"/>
-    public void Observe(RaftMessage message) => _sent.Observe(message);
+    /// <summary>Notices a leadership transfer in a message that the core is about to receive.</summary>
+    public void Observe(RaftMessage message)
+    {
+        // A new leader's entries use another connection than its vote request, and may overtake it. After a real
+        // failure, this node would have voted or timed out first.
+        if (!_sent.IsEmpty && (message is TimeoutNow or RequestVote { IsLeadershipTransfer: true }
+            || (message is AppendEntries or Heartbeat && message.Term > group.Raft.Status.CurrentTerm)))
+        {
+            _sent.LeadershipIsTransferred();
+        }
+    }
 
     public void Disconnected(NodeId peer) => _sent.Disconnected(peer);
 

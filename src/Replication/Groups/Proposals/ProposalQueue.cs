@@ -22,7 +22,7 @@ internal sealed class ProposalQueue(
 
     private long InFlightBytes => pending.Bytes + forwarder.Bytes;
 
-    private bool HasNoLeader => !group.Raft.IsLeader && group.Raft.Status.Leader.IsNone;
+    private bool HasNoLeader => !group.Raft.IsLeader && !forwarder.ReachesLeader;
 
     // A proposal waits longer for room than for a leader.
     private TimeSpan WaitMax => HasNoLeader && group.Settings.LeaderWait < group.Settings.WriteTimeout
@@ -92,7 +92,7 @@ internal sealed class ProposalQueue(
                     return input;
                 }
             }
-            else if (!raft.IsLeader && forwarder.CanForward)
+            else if (!raft.IsLeader && forwarder.CheckRoute())
             {
                 forwarder.Forward(_waiting.RemoveFirst());
             }
