@@ -20,6 +20,7 @@ public sealed class RollingRestart : IAsyncDisposable
     private readonly long[] _completed;
     private readonly Task _writing;
     private TimeSpan _slowest;
+    private volatile bool _isNodeDown;
 
     /// <summary>Starts the writers.</summary>
     /// <param name="cluster">The running nodes.</param>
@@ -30,6 +31,9 @@ public sealed class RollingRestart : IAsyncDisposable
         (_cluster, _observer, _completed) = (cluster, new ClusterClient(cluster), new long[writers.Count]);
         _writing = Task.WhenAll(writers.Select((writer, index) => WriteAsync(writer.Store, writer.ValueBytes, index)));
     }
+
+    /// <summary>Gets the pause between writes while a node is down. It limits the backlog of a slow start.</summary>
+    public TimeSpan DowntimePause { get; init; }
 
     /// <summary>Gets the outcome of each write that did not commit.</summary>
     public IReadOnlyCollection<string> Failures => _failures;
@@ -53,7 +57,9 @@ public sealed class RollingRestart : IAsyncDisposable
         }
 
         TimeSpan stopping = await TakeSlowestAsync().ConfigureAwait(false);
+        _isNodeDown = true;
         await _cluster.StartAsync(node).ConfigureAwait(false);
+        _isNodeDown = false;
         await CatchUpAsync(node).ConfigureAwait(false);
         await Task.Delay(settleTime).ConfigureAwait(false);
         return new NodeRestart(node, wasLeader, stopping, await TakeSlowestAsync().ConfigureAwait(false));
@@ -109,13 +115,20 @@ public sealed class RollingRestart : IAsyncDisposable
             TimeSpan took = Stopwatch.GetElapsedTime(began);
             if (result.Outcome != WriteOutcome.Committed)
             {
-                _failures.Enqueue($"Writer {writer}: {result.Outcome}, {result.Reason}, {took}");
+                _failures.Enqueue(
+                    $"{DateTime.UtcNow:O} writer {writer}: {result.Outcome} ({result.Reason}) from node {result.Node} "
+                    + $"after {took}");
             }
 
             lock (_lock)
             {
                 _slowest = took > _slowest ? took : _slowest;
                 _completed[writer]++;
+            }
+
+            if (_isNodeDown)
+            {
+                await Task.Delay(DowntimePause).ConfigureAwait(false);
             }
         }
     }

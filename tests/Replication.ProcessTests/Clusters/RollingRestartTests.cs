@@ -13,20 +13,23 @@ public sealed class RollingRestartTests
     [Fact]
     public async Task A_rolling_restart_fails_no_write()
     {
-        // Long election timeouts keep a busy machine from causing elections, which may fail writes.
-        await using TestCluster cluster =
-            await TestCluster.StartAsync("--election-timeout-min", "2s", "--election-timeout-max", "3s");
-        using ReplicationClient first = PinnedTo(cluster, 1, 2);
-        using ReplicationClient second = PinnedTo(cluster, 2, 3);
-        using ReplicationClient third = PinnedTo(cluster, 3, 1);
-        RemoteKeyValueStore[] stores =
-        [
-            cluster.Store, first.KeyValueStore(ClusterClient.Group), second.KeyValueStore(ClusterClient.Group),
-            third.KeyValueStore(ClusterClient.Group),
-        ];
+        // On a busy machine the default timeouts would cause elections and cut slow clients off, which may fail writes.
+        await using TestCluster cluster = await TestCluster.StartAsync(
+            "--election-timeout-min", "2s", "--election-timeout-max", "3s", "--stop-grace", "10s");
+        using ReplicationClient roaming = Connect(cluster, discovers: true, 1, 2, 3);
+
+        // One of these clients cannot reach the leader, so a follower forwards its writes.
+        using ReplicationClient first = Connect(cluster, discovers: false, 1, 2);
+        using ReplicationClient second = Connect(cluster, discovers: false, 2, 3);
+        using ReplicationClient third = Connect(cluster, discovers: false, 3, 1);
+        IEnumerable<RemoteKeyValueStore> stores =
+            new[] { roaming, first, second, third }.Select(client => client.KeyValueStore(ClusterClient.Group));
         await using RollingRestart load = new(
             cluster.Nodes,
-            [.. stores.SelectMany(store => new[] { (store, 16), (store, 16), (store, LargeValueBytes) })]);
+            [.. stores.SelectMany(store => new[] { (store, 16), (store, 16), (store, LargeValueBytes) })])
+        {
+            DowntimePause = TimeSpan.FromMilliseconds(100),
+        };
 
         List<NodeRestart> restarts = [];
         foreach (int node in cluster.Nodes.NodeIds)
@@ -35,14 +38,20 @@ public sealed class RollingRestartTests
         }
 
         Assert.Contains(restarts, restart => restart.WasLeader);
-        Assert.True(load.Failures.Count == 0, string.Join('\n', load.Failures));
+        if (load.Failures.Count > 0)
+        {
+            Assert.Fail(string.Join('\n', load.Failures.Concat(
+                cluster.Nodes.NodeIds.SelectMany(node => File.ReadLines(cluster.Nodes.LogFile(node))))));
+        }
     }
 
-    // One of these clients cannot reach the leader, so a follower forwards its writes.
-    private static ReplicationClient PinnedTo(TestCluster cluster, int node, int fallback) =>
-        new(new ReplicationClientOptions
+    private static ReplicationClient Connect(TestCluster cluster, bool discovers, params int[] nodes)
+    {
+        ReplicationClientOptions options = new()
         {
-            Endpoints = { cluster.Nodes.Addresses[node], cluster.Nodes.Addresses[fallback] },
-            DiscoverMembers = false,
-        });
+            DiscoverMembers = discovers, CallTimeout = TestCluster.Patience, AttemptTimeout = TestCluster.Patience,
+        };
+        Array.ForEach(nodes, node => options.Endpoints.Add(cluster.Nodes.Addresses[node]));
+        return new ReplicationClient(options);
+    }
 }
