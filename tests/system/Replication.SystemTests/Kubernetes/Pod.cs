@@ -13,15 +13,17 @@ internal sealed class Pod(string name, IContainer container, YamlNode template, 
 
     public override string ToString() => $"{name} at {address}";
 
-    /// <summary>Makes the request of a probe in the manifest. Returns null if nothing listens.</summary>
-    public async Task<HttpStatusCode?> ProbeAsync(string probe)
+    /// <summary>Makes the request of a probe in the manifest.</summary>
+    public Task<HttpStatusCode?> ProbeAsync(string probe) =>
+        GetAsync(template.Text($"{probe}.httpGet.port")!, template.Text($"{probe}.httpGet.path")!);
+
+    /// <summary>Makes a request to a named port. Returns null if nothing listens.</summary>
+    public async Task<HttpStatusCode?> GetAsync(string portName, string path)
     {
-        string port = template.Items("ports")
-            .Single(each => each.Text("name") == template.Text($"{probe}.httpGet.port")).Text("containerPort")!;
+        string port = template.Items("ports").Single(each => each.Text("name") == portName).Text("containerPort")!;
         try
         {
-            using HttpResponseMessage response =
-                await Http.GetAsync(new Uri($"http://{address}:{port}{template.Text($"{probe}.httpGet.path")}"));
+            using HttpResponseMessage response = await Http.GetAsync(new Uri($"http://{address}:{port}{path}"));
             return response.StatusCode;
         }
         catch (HttpRequestException)

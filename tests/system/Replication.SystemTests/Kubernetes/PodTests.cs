@@ -48,6 +48,12 @@ public sealed class PodTests(ITestOutputHelper output)
         Assert.Contains("Founded the cluster", await job.LogAsync(), StringComparison.Ordinal);
         await Task.WhenAll(nodes.Select(node => node.UntilReadyAsync()));
         (await nodes[0].ExecAsync("put", "greeting", "first-value", Patience)).AssertSuccess();
+
+        // A busy machine may cause findings, so the exit code is not checked.
+        ToolResult doctor = await nodes[0].ExecAsync("doctor", "--sample=1s", Patience);
+        Assert.True(doctor.Output.Contains("Checked 3 nodes", StringComparison.Ordinal), $"{doctor}");
+        Assert.Equal(HttpStatusCode.OK, await nodes[0].GetAsync("http", "/dashboard/state"));
+        Assert.Equal(HttpStatusCode.OK, await nodes[0].GetAsync("http", "/metrics"));
         return nodes;
     }
 
