@@ -52,6 +52,11 @@ internal sealed class ClientContext : IDisposable
 
     public SessionToken Session => Arguments.GetValue(StoreOptions.Session) ?? SessionToken.Empty;
 
+    /// <summary>Gets what to add to the error of a failed connection; empty if the client uses TLS.</summary>
+    public string TlsHint => EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp)
+        ? " If the nodes use TLS, add --authority."
+        : "";
+
     /// <summary>Gets or sets the exit code of a command that ends without an error message.</summary>
     public ExitCode ExitCode { get; set; }
 
@@ -140,10 +145,8 @@ internal sealed class ClientContext : IDisposable
         }
         catch (ReplicationException e) when (e is not AccessDeniedException)
         {
-            string hint = EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp)
-                ? " If the nodes use TLS, add --authority." : "";
             throw new ReplicationException(
-                $"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {e.Message}{hint}", e);
+                $"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {e.Message}{TlsHint}", e);
         }
     }
 

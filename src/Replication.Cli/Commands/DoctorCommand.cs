@@ -1,7 +1,10 @@
 using System.CommandLine;
 using System.Text.Json;
+using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Errors;
+using Replication.Grpc;
 using Replication.Grpc.Doctor;
 
 namespace Replication.Cli.Commands;
@@ -10,6 +13,8 @@ namespace Replication.Cli.Commands;
 internal static class DoctorCommand
 {
     private const int MaxListedGroups = 8;
+
+    private static readonly TimeSpan MaxConnectTimeout = TimeSpan.FromSeconds(60);
 
     private static readonly Option<TimeSpan?> Sample = Duration(
         "--sample", "how long to watch for lag and growth (5s)", TimeSpan.FromSeconds(1), TimeSpan.FromHours(1));
@@ -42,9 +47,7 @@ internal static class DoctorCommand
             Horizon = context.Arguments.GetValue(Horizon) ?? options.Horizon,
             ComparesData = !context.Arguments.GetValue(SkipData),
         };
-        Diagnosis diagnosis = await Terminal.WithProgressAsync(
-            "Checking the cluster",
-            new Examination(context.Client.CreateSurvey(), options, TimeProvider.System).RunAsync());
+        Diagnosis diagnosis = await ExamineAsync(context, options);
         if (context.IsJson)
         {
             WriteJson(diagnosis);
@@ -57,6 +60,23 @@ internal static class DoctorCommand
         context.ExitCode = diagnosis.Findings.Count > 0 ? ExitCode.ProblemsFound
             : diagnosis.IsComplete ? ExitCode.Stopped
             : ExitCode.CheckIncomplete;
+    }
+
+    private static async Task<Diagnosis> ExamineAsync(ClientContext context, DoctorOptions options)
+    {
+        // Other commands turn to the next node if one is slow to connect. The doctor would report it as unreachable.
+        ReplicationClientOptions patient = ClientContext.OptionsOf(context.Settings, context.Timeout);
+        patient.ConnectTimeout = context.Timeout < MaxConnectTimeout ? context.Timeout : MaxConnectTimeout;
+        using ReplicationClient client = Tls.Create(() => new ReplicationClient(patient));
+        try
+        {
+            Examination examination = new(client.CreateSurvey(), options, TimeProvider.System);
+            return await Terminal.WithProgressAsync("Checking the cluster", examination.RunAsync());
+        }
+        catch (ReplicationException e) when (e is not AccessDeniedException)
+        {
+            throw new ReplicationException(e.Message + context.TlsHint, e);
+        }
     }
 
     private static void WriteText(Diagnosis diagnosis)

@@ -1,26 +1,32 @@
 using Google.Protobuf;
 using Replication.Grpc.Api.V1;
+using Replication.Storage.Engine.Snapshots;
 using static Replication.Grpc.Api.V1.HashDataResponse.Types;
 
 namespace Replication.Grpc.Doctor;
 
 /// <summary>Compares the replicas of a group page by page. All replicas hash a page at the same log position, and each
 /// page has its own position, so no node keeps an old state for long.</summary>
-internal static class DataComparer
+internal sealed class DataComparer(string group, TimeProvider time)
 {
     private const int MaxAttempts = 5;
 
     // Each of these attempts waits for the pin's whole timeout.
     private const int MaxAttemptsBehind = 2;
 
+    private static readonly TimeSpan QuickPage = TimeSpan.FromMilliseconds(500);
+
+    // A page must be hashed within the pin's lifetime, even if each value takes a read from a slow disk.
+    private int _pageKeys = 1024;
+
     /// <summary>Compares all pages. A replica that fails, or differs from the majority, takes no further part.
     /// </summary>
-    public static async Task<DataComparison> CompareAsync(string group, IReadOnlyList<ReplicaHasher> replicas)
+    public async Task<DataComparison> CompareAsync(IReadOnlyList<ReplicaHasher> replicas)
     {
         List<ReplicaHasher> active = [.. replicas];
         List<PageMismatch> mismatches = [];
         (ByteString from, long keys, bool isComplete) = (ByteString.Empty, 0, false);
-        while (!isComplete && await HashPageAsync(group, from, active).ConfigureAwait(false) is var (position, pages))
+        while (!isComplete && await HashPageAsync(from, active).ConfigureAwait(false) is var (position, pages))
         {
             PageVariant[] variants =
             [
@@ -39,14 +45,16 @@ internal static class DataComparer
         }
 
         int[] equal = isComplete ? [.. active.Select(replica => replica.Node)] : [];
-        HashSet<int> decided = [.. equal, .. mismatches.SelectMany(mismatch => mismatch.Suspects)];
-        return new(group, equal, keys, mismatches, replicas.Where(replica => !decided.Contains(replica.Node))
+        Dictionary<int, string> damaged =
+            replicas.Where(replica => replica.IsDamaged).ToDictionary(replica => replica.Node, r => r.Failure!);
+        HashSet<int> decided = [.. equal, .. damaged.Keys, .. mismatches.SelectMany(mismatch => mismatch.Suspects)];
+        return new(group, equal, keys, mismatches, damaged, replicas.Where(replica => !decided.Contains(replica.Node))
             .ToDictionary(replica => replica.Node, replica => replica.Failure ?? "No other replica was available."));
     }
 
     // Returns null once fewer than two replicas are left.
-    private static async Task<(DataPosition, (int Node, HashDataResponse Response)[])?> HashPageAsync(
-        string group, ByteString from, List<ReplicaHasher> active)
+    private async Task<(DataPosition, (int Node, HashDataResponse Response)[])?> HashPageAsync(
+        ByteString from, List<ReplicaHasher> active)
     {
         for (int attempt = 1; active.Count > 1; attempt++)
         {
@@ -58,8 +66,12 @@ internal static class DataComparer
 
             // No replica was past the latest pin when it took its own, so each can still read that state.
             DataPosition position = pins.Select(pin => pin.Response.Position).MaxBy(pinned => pinned.LogTime)!;
-            var pages = await AskAsync(active, new() { Group = group, From = from, Position = position })
-                .ConfigureAwait(false);
+            long start = time.GetTimestamp();
+            HashDataRequest request = new() { Group = group, From = from, Position = position, MaxKeys = _pageKeys };
+            var pages = await AskAsync(active, request).ConfigureAwait(false);
+            _pageKeys = pages.Any(page => page.Response.Outcome == Outcome.Expired) ? Math.Max(1, _pageKeys / 4)
+                : time.GetElapsedTime(start) < QuickPage ? Math.Min(DataPin.MaxPageKeys, 2 * _pageKeys)
+                : _pageKeys;
             foreach ((int node, HashDataResponse page) in pages)
             {
                 active.Find(replica => replica.Node == node)!.Failure = page.Outcome switch
@@ -99,10 +111,11 @@ internal static class DataComparer
 /// <param name="Equal">The nodes that agree on every page: none, or at least two.</param>
 /// <param name="Keys">How many keys were compared.</param>
 /// <param name="Mismatches">The first page on which each of the other replicas differs.</param>
+/// <param name="Damaged">The error of each node that cannot read its own data.</param>
 /// <param name="Failures">Why nodes could not be compared.</param>
 internal sealed record DataComparison(
     string Group, IReadOnlyList<int> Equal, long Keys, IReadOnlyList<PageMismatch> Mismatches,
-    IReadOnlyDictionary<int, string> Failures);
+    IReadOnlyDictionary<int, string> Damaged, IReadOnlyDictionary<int, string> Failures);
 
 /// <summary>A page on which replicas differ. The most common variant is first.</summary>
 internal sealed record PageMismatch(DataPosition Position, ByteString From, IReadOnlyList<PageVariant> Variants)

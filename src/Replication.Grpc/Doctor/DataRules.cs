@@ -9,7 +9,8 @@ internal static class DataRules
     private const int ShownHashBytes = 4;
 
     public static IEnumerable<Finding> Check(DataComparison comparison) =>
-        comparison.Mismatches.Select(mismatch => Describe(mismatch) with { Groups = [comparison.Group] });
+        comparison.Mismatches.Select(Describe).Concat(comparison.Damaged.Select(node => Damage(node.Key, node.Value)))
+            .Select(finding => finding with { Groups = [comparison.Group] });
 
     public static IEnumerable<SkippedCheck> Skipped(DataComparison comparison) =>
         comparison.Failures.GroupBy(failure => failure.Value, failure => failure.Key).Select(
@@ -18,6 +19,15 @@ internal static class DataRules
                 Nodes = [.. nodes.Order()],
                 Groups = [comparison.Group],
             });
+
+    private static Finding Damage(int node, string error) => new(
+        FindingKind.DamagedData, Severity.Critical, $"Node {node} cannot read a value back from its disk: {error}",
+        Replace([node]))
+    { Nodes = [node] };
+
+    private static string Replace(int[] nodes) =>
+        $"Stop {Amounts.Nodes(nodes)}, keep the data directory for analysis, and add an empty replacement with "
+        + "'replication members'. Check the machine's memory and disk.";
 
     private static Finding Describe(PageMismatch mismatch)
     {
@@ -32,8 +42,7 @@ internal static class DataRules
             $"At {(revision > 0 ? $"revision {revision} (entry {index})" : $"entry {index}")}, the replicas differ in "
                 + $"{DisplayText.Of(range)}. The hash is {string.Join("; ", hashes)}.",
             mismatch.HasMajority
-                ? $"Stop {Amounts.Nodes(suspects)}, keep the data directory for analysis, and add an empty "
-                    + "replacement with 'replication members'. Check the machine's memory and disk."
+                ? Replace(suspects)
                 : "No majority agrees. Stop writes, copy every data directory, and compare the replicas with a backup "
                     + "before you replace any.")
         { Nodes = suspects };

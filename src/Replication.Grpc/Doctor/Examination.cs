@@ -54,7 +54,6 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
     {
         null or { Report: null } => "The node sent no report.",
         { State: NodeState.Legacy } => "Release 0.1 cannot hash its data.",
-        { Report.Fault.Length: > 0 } => "The node is faulted.",
         _ => group.LagOf(member) is null ? null : "The replica is behind.",
     };
 
@@ -67,6 +66,11 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
     private async Task<Survey> SurveyAsync(CancellationToken cancellationToken)
     {
         Survey survey = await cluster.RunAsync(options.Timeout, cancellationToken).ConfigureAwait(false);
+
+        // A faulted node is about to close its port.
+        survey = new([.. survey.Nodes.Select(node => node.Report is { Fault.Length: > 0 } report
+            ? node with { State = NodeState.Unreachable, Report = null, Error = report.Fault }
+            : node)]);
         return survey.Nodes.Any(node => node.Report is not null) ? survey
             : survey.Nodes.FirstOrDefault(node => node.State == NodeState.Denied) is { } denied
                 ? throw new AccessDeniedException(denied.Error!)
@@ -95,7 +99,8 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
                 }
             }
 
-            DataComparison result = await DataComparer.CompareAsync(group.Name, replicas).ConfigureAwait(false);
+            DataComparer comparer = new(group.Name, time);
+            DataComparison result = await comparer.CompareAsync(replicas).ConfigureAwait(false);
             return result with { Failures = failures.Concat(result.Failures).ToDictionary() };
         }
         finally

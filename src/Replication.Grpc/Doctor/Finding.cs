@@ -18,9 +18,9 @@ internal sealed record Finding(FindingKind Kind, Severity Severity, string Evide
 internal enum FindingKind
 {
     DataMismatch,
+    DamagedData,
     NoLeader,
     UnreachableNode,
-    FaultedNode,
     NoFaultTolerance,
     SlowDisk,
     LaggingReplica,

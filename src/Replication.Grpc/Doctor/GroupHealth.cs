@@ -25,7 +25,7 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
 
     /// <summary>Tells whether a member responds to the survey but has no contact with the group's leader.</summary>
     public bool IsCutOff(int node) =>
-        KnowsLeader(view) && KnowsLeader(_earlier) && after.Find(node)?.Report is { Fault: "" }
+        KnowsLeader(view) && KnowsLeader(_earlier) && after.Find(node)?.Report is not null
         && IsApart(before, _earlier!, node) && IsApart(after, view, node);
 
     /// <summary>Finds how far a member is from an entry that was already committed in the first survey. That does not
@@ -34,7 +34,7 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     public (long Reached, long Committed, TimeSpan Age)? LagOf(Member member)
     {
         if (_earlier is null || !Survey.MembersOf(_earlier).Any(known => known.NodeId == member.NodeId)
-            || after.Find(member.NodeId) is not { Report.Fault: "" } node || node.Group(Name) is not { } replica)
+            || after.Find(member.NodeId) is not { } node || node.Group(Name) is not { } replica)
         {
             return null;
         }
@@ -53,7 +53,6 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     {
         null or { Report: null, State: NodeState.Unreachable } => IsHeard(member.NodeId) ? null : "is unreachable",
         { Report: null } => PeerOf(view, member.NodeId) is { IsActive: false } ? "is cut off" : null,
-        { Report.Fault.Length: > 0 } => "is faulted",
         { Report: var report } when NodeRules.IsDiskHanging(report) => "has a hanging disk",
         _ => IsCutOff(member.NodeId) ? "is cut off" : LagOf(member) is not null ? "is behind" : null,
     };

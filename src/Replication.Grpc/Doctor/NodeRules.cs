@@ -9,8 +9,8 @@ namespace Replication.Grpc.Doctor;
 /// </summary>
 internal static class NodeRules
 {
-    // One slow flush on an idle node is not a slow disk.
-    private const int MinFlushes = 3;
+    // One slow moment of an otherwise idle node, such as its start, is not a slow disk.
+    private const int MinFlushSeconds = 3;
 
     private static readonly TimeSpan SlowFlush = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan HangingFlush = TimeSpan.FromSeconds(2);
@@ -47,14 +47,8 @@ internal static class NodeRules
                     + $"{(isHeard ? ", although its peers hear from it" : "")}: {node.Error}",
                 isHeard
                     ? "Check the node's advertised address, and the network and TLS settings of this machine."
-                    : "Start the node, or check its address and the network. If it is lost for good, replace it with "
-                        + "'replication members'.");
-        }
-        else if (node.Report is { Fault.Length: > 0 })
-        {
-            yield return new(
-                FindingKind.FaultedNode, Severity.Critical, $"Node {node.Id} has stopped serving: {node.Report.Fault}",
-                "Fix the cause and restart the node. If its data is damaged, replace it with 'replication members'.");
+                    : "Start the node, or check its log, its address and the network. If it is lost for good, replace "
+                        + "it with 'replication members'.");
         }
     }
 
@@ -62,7 +56,7 @@ internal static class NodeRules
     {
         const string Remedy = "Check the volume for errors, throttling and other users, or move the data directory "
             + "to a faster one. Meanwhile keep leaders off the node with 'replication transfer-leader'.";
-        if (node.Report is not { Flushes: { } flushes, Fault: "" })
+        if (node.Report is not { Flushes: { } flushes })
         {
             yield break;
         }
@@ -76,7 +70,7 @@ internal static class NodeRules
                     + $"{Amounts.Of(TimeSpan.FromMicroseconds(flushes.StalledUs))}.",
                 Remedy);
         }
-        else if (flushes.Count >= MinFlushes && typical >= SlowFlush)
+        else if (flushes.Seconds >= MinFlushSeconds && typical >= SlowFlush)
         {
             yield return new(
                 FindingKind.SlowDisk, Severity.Warning,

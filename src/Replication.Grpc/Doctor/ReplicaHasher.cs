@@ -25,6 +25,9 @@ internal sealed class ReplicaHasher : IAsyncDisposable
     /// <summary>Gets or sets why the replica takes no further part.</summary>
     public string? Failure { get; set; }
 
+    /// <summary>Gets whether the failure is that the node cannot read its own data.</summary>
+    public bool IsDamaged { get; private set; }
+
     /// <returns>Null if the call failed.</returns>
     public async Task<HashDataResponse?> AskAsync(HashDataRequest request)
     {
@@ -45,6 +48,7 @@ internal sealed class ReplicaHasher : IAsyncDisposable
         catch (Exception e) when (e is RpcException or OperationCanceledException)
         {
             _caller.ThrowIfCancellationRequested();
+            IsDamaged = e is RpcException { StatusCode: StatusCode.DataLoss };
             Failure = e is RpcException failure && !_end.IsCancellationRequested
                 ? failure.Status.Detail
                 : $"The node did not respond within {Amounts.Of(_timeout)}.";

@@ -52,20 +52,27 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
                     + $"({OperatorCertificate.NameOf(reporter.ClusterId)})."));
         }
 
+        bool isCounted = false;
         try
         {
-            if (Interlocked.Increment(ref _checks) > MaxChecks)
-            {
-                throw new RpcException(new Status(
-                    StatusCode.ResourceExhausted, $"This node already runs {MaxChecks} data checks. Retry later."));
-            }
-
-            using HashSession session = new(group => EngineOf(group, context), time);
+            using HashSession session = new(Admit, time);
             await session.ServeAsync(requestStream, responseStream, context.WorkToken()).ConfigureAwait(false);
         }
         finally
         {
-            Interlocked.Decrement(ref _checks);
+            Interlocked.Add(ref _checks, isCounted ? -1 : 0);
+        }
+
+        // A stream counts from its first authorized request, so that a caller without the rights cannot block checks.
+        IKeyValueEngine Admit(string group)
+        {
+            IKeyValueEngine engine = EngineOf(group, context);
+            bool isFirst = !isCounted;
+            isCounted = true;
+            return isFirst && Interlocked.Increment(ref _checks) > MaxChecks
+                ? throw new RpcException(new Status(
+                    StatusCode.ResourceExhausted, $"This node already runs {MaxChecks} data checks. Retry later."))
+                : engine;
         }
     }
 

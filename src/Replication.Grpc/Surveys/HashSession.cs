@@ -60,10 +60,13 @@ internal sealed class HashSession(Func<string, IKeyValueEngine> engineOf, TimePr
         {
             throw new RpcException(new Status(StatusCode.DeadlineExceeded, $"The check was idle for {IdleTimeout}."));
         }
-        catch (Exception e) when (e is ReplicationException or ObjectDisposedException)
+        catch (ReplicationException e) when (e is StorageCorruptedException or StorageFailedException)
         {
-            throw new RpcException(
-                new Status(e is StorageCorruptedException ? StatusCode.DataLoss : StatusCode.Unavailable, e.Message));
+            throw new RpcException(new Status(StatusCode.DataLoss, e.Message));
+        }
+        catch (ObjectDisposedException)
+        {
+            throw new RpcException(new Status(StatusCode.Unavailable, "The group was removed, or the node stopped."));
         }
     }
 
@@ -109,8 +112,10 @@ internal sealed class HashSession(Func<string, IKeyValueEngine> engineOf, TimePr
                 await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
             }
 
-            PageHash? page = await BlockingStream
-                .RunAsync(() => pin.Hash(target, request.From.Memory, cancellationToken)).ConfigureAwait(false);
+            int maxKeys = request.MaxKeys is > 0 and < DataPin.MaxPageKeys ? request.MaxKeys : DataPin.MaxPageKeys;
+            PageHash? page = await BlockingStream.RunAsync(() => pin.Hash(
+                target, request.From.Memory, maxKeys, () => IsPinOver || cancellationToken.IsCancellationRequested))
+                .ConfigureAwait(false);
             return page is null ? new() { Outcome = Outcome.Expired } : new()
             {
                 Outcome = Outcome.Hashed,

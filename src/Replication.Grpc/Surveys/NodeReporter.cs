@@ -51,6 +51,7 @@ internal sealed class NodeReporter(
             Flushes = new()
             {
                 Count = vitals.Flushes.Count,
+                Seconds = vitals.Flushes.Seconds,
                 TypicalUs = (long)vitals.Flushes.Typical.TotalMicroseconds,
                 MaxUs = (long)vitals.Flushes.Max.TotalMicroseconds,
                 StalledUs = (long)vitals.Flushes.Stalled.TotalMicroseconds,

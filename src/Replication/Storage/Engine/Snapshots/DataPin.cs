@@ -29,8 +29,12 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
     }
 
     /// <summary>Hashes one page of keys as of a log time. It may read the disk.</summary>
-    /// <returns>Null if that state is not available, or if the pin came to hold too much.</returns>
-    public PageHash? Hash(HybridTimestamp time, ReadOnlyMemory<byte> from, CancellationToken cancellationToken)
+    /// <param name="time">The log time.</param>
+    /// <param name="from">The first key.</param>
+    /// <param name="maxKeys">The most keys of the page.</param>
+    /// <param name="mustStop">Asked for each key.</param>
+    /// <returns>Null if that state is not available, or if it had to stop.</returns>
+    public PageHash? Hash(HybridTimestamp time, ReadOnlyMemory<byte> from, int maxKeys, Func<bool> mustStop)
     {
         using IKeyValueSnapshot? later = engine is CopyOnWriteEngine own ? own.CaptureSince((EngineSnapshot)Start, time)
             : time == Start.Timestamp ? null : engine.CaptureSnapshotAt(time);
@@ -43,13 +47,12 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
         (int keys, long bytes) = (0, 0);
         foreach (KeyValueRecord record in state.Scan(from, default))
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            if (HoldsTooMuch)
+            if (mustStop())
             {
                 return null;
             }
 
-            if (keys == MaxPageKeys || bytes >= MaxPageBytes)
+            if (keys == maxKeys || bytes >= MaxPageBytes)
             {
                 return new(hash.GetHashAndReset(), keys, record.Key);
             }
