@@ -27,6 +27,10 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
 
     public TimeProvider? TransportTime { get; init; }
 
+    public Func<int, TimeProvider> HostTimeOf { get; init; } = _ => TimeProvider.System;
+
+    public Func<int, IFileSystem> DiskOf { get; init; } = _ => new InMemoryFileSystem();
+
     public Dictionary<int, GrpcTransport> Transports { get; } = [];
 
     public ReplicaHost this[int node] => _hosts[node];
@@ -52,7 +56,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
         foreach (int node in nodes)
         {
             ClusterMember self = members[node - 1];
-            if (_disks.TryAdd(node, new InMemoryFileSystem()))
+            if (_disks.TryAdd(node, DiskOf(node)))
             {
                 DataDirectory.Initialize(_disks[node], ClusterId, self.NodeId, members, Guid.NewGuid());
             }
@@ -72,6 +76,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
                 Directory = directory,
                 Records = new SegmentRecordLogFactory(),
                 Transport = Decorate(transport),
+                TimeProvider = HostTimeOf(node),
                 KeyValueStores = { Store },
             };
             Define(definition);

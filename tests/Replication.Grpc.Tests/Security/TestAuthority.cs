@@ -28,6 +28,9 @@ internal sealed class TestAuthority : IDisposable
     /// <summary>Gets further extensions for the certificates that it issues.</summary>
     public List<X509Extension> Extensions { get; } = [];
 
+    /// <summary>Gets or sets how long the certificates that it issues remain valid.</summary>
+    public TimeSpan Validity { get; set; } = TimeSpan.FromDays(20);
+
     public static string NodeUri(Guid cluster, int node) => $"replication://{cluster:D}/node/{node}";
 
     public X509Certificate2 IssueNode(Guid cluster, int node, bool isExpired = false) =>
@@ -53,7 +56,7 @@ internal sealed class TestAuthority : IDisposable
 
         request.CertificateExtensions.Add(names.Build());
         Extensions.ForEach(request.CertificateExtensions.Add);
-        DateTimeOffset end = DateTimeOffset.UtcNow.AddDays(isExpired ? -1 : 20);
+        DateTimeOffset end = DateTimeOffset.UtcNow + (isExpired ? TimeSpan.FromDays(-1) : Validity);
         byte[] serial = RandomNumberGenerator.GetBytes(8);
         using X509Certificate2 issued = request.Create(_root, DateTimeOffset.UtcNow.AddDays(-20), end, serial);
         using X509Certificate2 withKey = issued.CopyWithPrivateKey(key);

@@ -59,6 +59,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
 
         // Both running nodes are old, so an old leader sends the snapshot to the new build.
         await RestartAsync(first, Current, needsSnapshot: true);
+        await AssertDoctorFindsMixedVersionsAsync(upgraded: first);
 
         // With one node down, every commit needs both versions.
         await StopAsync(second);
@@ -122,6 +123,19 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
         Uri target = standby.Nodes.Addresses[await standby.LeaderAsync()];
         using ReplicationClient client = new(new() { Endpoints = { target } });
         await client.Links(ClusterClient.Group).CreateAsync(new("dr", new([source])));
+    }
+
+    private async Task AssertDoctorFindsMixedVersionsAsync(int upgraded)
+    {
+        int[] old = [.. _cluster.Nodes.NodeIds.Where(id => id != upgraded)];
+        ProgramResult result = await KvNodeProgram.RunAsync(
+            ["doctor", "--sample", "1s", "--timeout", "60s", "--endpoints", _cluster.Nodes.Addresses[old[0]].Authority],
+            LoadedCluster.Patience, Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
+
+        Assert.True(result.ExitCode == 16, $"{result}");
+        Assert.Matches(
+            $@"mixed-versions\s+Evidence: The nodes run 0\.1 .* on nodes {old[0]}, {old[1]}; .* on node {upgraded}\.",
+            result.Output);
     }
 
     private async Task AssertRevisionsWaitForAsync(int node, int asked)

@@ -1,0 +1,140 @@
+using Replication.Errors;
+using Replication.Grpc.Doctor;
+using Replication.Grpc.Tests.Peers;
+using Replication.Grpc.Tests.Remote;
+using Replication.Grpc.Tests.Stores;
+using Replication.Raft.Quorums;
+using Replication.Storage.Identity;
+using Replication.Testing.Files;
+using static Replication.Grpc.Doctor.FindingKind;
+using static Replication.Grpc.Doctor.Severity;
+
+namespace Replication.Grpc.Tests.Doctor;
+
+public sealed class AvailabilityFindingTests : DoctorTest
+{
+    [Fact]
+    public async Task Each_lost_node_is_reported_with_what_it_costs_and_the_findings_end_with_their_cause()
+    {
+        await StartAsync();
+        await Client.ExpectHealthyAsync();
+
+        await Cluster[3].DisposeAsync();
+        Diagnosis one = await Client.ExpectAsync(
+            [UnreachableNode, NoFaultTolerance],
+            d => d.Has(UnreachableNode, Critical, 3) && d.Has(NoFaultTolerance, Warning));
+        Assert.Equal(
+            "Writes stop if one of nodes 1, 2 fails. Working voters: 2 of 3; node 3 is unreachable.",
+            one.Only(NoFaultTolerance).Evidence);
+        Assert.Equal([3], Assert.Single(one.Skipped).Nodes);
+        Assert.Equal([1, 2], Assert.Single(one.Comparisons).Equal);
+
+        await Cluster[2].DisposeAsync();
+        Diagnosis two = await Client.ExpectAsync([NoLeader, UnreachableNode]);
+        Assert.Equal([2, 3], two.Findings.SelectMany(finding => finding.Nodes));
+        Assert.Contains("Working voters: 1 of 3", two.Only(NoLeader).Evidence, StringComparison.Ordinal);
+        Assert.Empty(Assert.Single(two.Comparisons).Equal);
+
+        await Cluster[1].DisposeAsync();
+        ReplicationException error = await Assert.ThrowsAsync<ReplicationException>(() => Client.ExamineAsync());
+        Assert.StartsWith("Cannot reach", error.Message, StringComparison.Ordinal);
+
+        await Cluster.StartAsync(1, 2, 3);
+        await Client.ExpectHealthyAsync();
+    }
+
+    [Fact]
+    public async Task A_node_that_only_its_peers_cannot_reach_is_cut_off_and_falls_behind()
+    {
+        TcpRelay[] relays = [.. Members.Select(member => new TcpRelay(member.Address.Port))];
+        Configure = (node, options) => Array.ForEach(
+            node == 3 ? [1, 2] : [3], (int peer) => options.PeerAddresses[new(peer)] = relays[peer - 1].Address);
+        await StartAsync();
+        await Client.ExpectHealthyAsync();
+
+        Array.ForEach(relays, relay => relay.IsFrozen = true);
+        await Store.FillAsync("missed");
+
+        Diagnosis diagnosis = await Client.ExpectAsync(
+            [UnreachableNode, NoFaultTolerance, LaggingReplica],
+            d => d.Has(UnreachableNode, Critical, 3) && d.Has(LaggingReplica, Warning, 3));
+        Assert.Contains(
+            "no contact with the leader", diagnosis.Only(UnreachableNode).Evidence, StringComparison.Ordinal);
+        await Task.WhenAll(relays.Select(relay => relay.DisposeAsync().AsTask()));
+    }
+
+    [Fact]
+    public async Task A_node_that_only_the_doctor_cannot_reach_costs_no_tolerance()
+    {
+        Configure = (_, options) => options.AdvertisedAddresses[new(3)] = Members[1].Address;
+        await StartAsync();
+
+        Diagnosis diagnosis = await Client.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Warning, 3));
+
+        Assert.EndsWith("leads to node 2.", diagnosis.Only(UnreachableNode).Evidence, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Endpoints_of_two_clusters_are_refused()
+    {
+        ClusterMember[] strangers = TestNode.Members(1);
+        await using LoopbackCluster other = new(strangers) { ClusterId = Guid.NewGuid() };
+        await other.StartAsync(1);
+        ClientOptions.Endpoints.Add(strangers[0].Address);
+        await StartAsync();
+
+        ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(() => Client.ExamineAsync());
+
+        Assert.Contains("belong to different clusters", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_commit_rule_that_needs_every_node_leaves_no_tolerance()
+    {
+        Define = definition => definition.Options.CommitRule = CopyRule.Parse("copies=3");
+        await StartAsync();
+
+        Diagnosis diagnosis = await Client.ExpectAsync(
+            [NoFaultTolerance], d => d.Has(NoFaultTolerance, Warning) && d.IsComplete);
+        Assert.Equal(
+            "Writes stop if one of nodes 1, 2, 3 fails. Working voters: 3 of 3. The commit rule is 'copies=3'.",
+            diagnosis.Only(NoFaultTolerance).Evidence);
+
+        await Cluster[3].DisposeAsync();
+        await Client.ExpectAsync([UnreachableNode, NoFaultTolerance], d => d.Has(NoFaultTolerance, Critical));
+    }
+
+    [Fact]
+    public async Task A_replica_that_waits_for_a_snapshot_lags()
+    {
+        Define = definition =>
+        {
+            (definition.Options.CheckpointLogBytes, definition.Options.LogBytesMax) = (64 << 10, 1 << 20);
+            definition.Options.SnapshotBytesPerSecondMax = 64 << 10;
+        };
+        await StartAsync();
+        for (int i = 0; i < 16; i++)
+        {
+            await Store.FillAsync($"big{i}", 256 << 10);
+        }
+
+        await RestartBehindTheLogAsync(() => Store.FillAsync("big", 256 << 10), "kv");
+
+        Diagnosis diagnosis = await Client.ExpectAsync(
+            [LaggingReplica, NoFaultTolerance],
+            d => d.Has(LaggingReplica, Warning, 3)
+                && d.Only(LaggingReplica).Evidence.EndsWith("needs a snapshot.", StringComparison.Ordinal));
+        Assert.EndsWith("The replica is behind.", Assert.Single(diagnosis.Skipped).Reason, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_node_that_stopped_after_a_failed_flush_is_unreachable()
+    {
+        await StartAsync();
+
+        FaultsOf(3).FailOn(call => call.Operation == FileOperation.Sync, 0, DiskError.InputOutput);
+        await Store.FillAsync("k");
+
+        await Client.ExpectAsync([UnreachableNode, NoFaultTolerance], d => d.Has(UnreachableNode, Critical, 3));
+    }
+}

@@ -1,0 +1,121 @@
+using System.Text.Json.Nodes;
+using KvProcesses.Clients;
+using KvProcesses.Processes;
+using Replication.Grpc;
+using Replication.ProcessTests.Support;
+
+namespace Replication.ProcessTests.Commands;
+
+public sealed class DoctorCommandTests : ToolTestBase
+{
+    [Fact]
+    public async Task The_exit_code_tells_a_healthy_cluster_from_an_incomplete_check_and_from_findings()
+    {
+        await using NodeCluster nodes = await NodeCluster.InitializeAsync(new()
+        {
+            Directory = PathOf("nodes"),
+            Assembly = Assembly,
+            Scheme = "https",
+            OptionsOf = node => Identity($"node{node}"),
+        });
+        await SucceedAsync("certs", "--output", PathOf("certs"), "--cluster-id", $"{nodes.ClusterId}");
+        await nodes.StartAllAsync();
+        Connection = ["--endpoints", nodes.Addresses[1].Authority];
+        await FailAsync(9, "If the nodes use TLS, add --authority.", "doctor");
+        Connection = [.. Connection, .. Identity("operator")];
+        using ReplicationClient writer = new(new()
+        {
+            Endpoints = { nodes.Addresses[1] },
+            CertificateFiles = new() { AuthorityPath = PathOf("certs/ca.pem") },
+            ConnectTimeout = TestCluster.Patience,
+        });
+        await TestCluster.EventuallyAsync(
+            "a write commits", async () => (await writer.KeyValueStore("kv").PutAsync("k", "v")).Revision > 0);
+
+        Assert.Equal(
+            "Checked 3 nodes and 1 group: no findings. The compared replicas of 1 group agree on 1 key.",
+            (await DoctorAsync(0)).Trim());
+
+        Connection = [.. Connection[..2], .. Identity("client")];
+        Assert.Matches(
+            "^not checked on nodes 1, 2, 3 in kv: .* names an operator .*\n.*but some checks could not be made",
+            await DoctorAsync(17, "names an operator"));
+
+        await nodes.KillAsync([3]);
+        JsonNode report = JsonNode.Parse(await DoctorAsync(16, "Working voters: 2 of 3", "--json", "--skip-data"))!;
+        Assert.Equal((3, 1, true), ((int)report["nodes"]!, (int)report["groups"]!, (bool)report["complete"]!));
+        JsonNode finding = report["findings"]![0]!;
+        Assert.Equal(
+            ("unreachable-node", "critical", "[3]"),
+            ((string?)finding["kind"], (string?)finding["severity"], finding["nodes"]!.ToJsonString()));
+        Assert.StartsWith("Start the node", (string?)finding["remedy"], StringComparison.Ordinal);
+        Assert.True((bool)report["skipped"]![0]!["expected"]!);
+    }
+
+    [Fact]
+    public Task One_node_has_a_finding_and_mistakes_are_explained() => WithDevAsync(["--nodes", "1"], async () =>
+    {
+        Assert.Matches(
+            "(?m)^warning: no-fault-tolerance in kv\n  Evidence: Writes stop if node 1 fails.*\n  Remedy:   Add voters",
+            await DoctorAsync(16, "no-fault-tolerance"));
+
+        await FailAsync(2, "There is no store 'kw'. The groups are: kv.", "doctor", "--store", "kw");
+        await FailAsync(2, "a duration from 1 s to 60 min", "doctor", "--sample", "0");
+        await FailAsync(2, "--horizon", "doctor", "--horizon", "6");
+        Connection = ["--endpoints", $"127.0.0.1:{FreePorts.Take(1)[0]}"];
+        await FailAsync(9, $"Cannot reach http://{Connection[1]}", "doctor");
+    });
+
+    [Fact]
+    public async Task Self_healing_replaces_a_killed_voter_with_the_learner_and_the_findings_end()
+    {
+        await using NodeCluster nodes = await NodeCluster.InitializeAsync(new()
+        {
+            Directory = PathOf("nodes"),
+            Assembly = Assembly,
+            Options = ["--self-healing", "on", "--replace-voter-after", "5s"],
+        });
+        await nodes.StartAllAsync();
+        int spare = await nodes.StartNewAsync();
+        using ClusterClient client = new(nodes);
+        Connection = ["--endpoints", $"{nodes.Addresses[1].Authority},{nodes.Addresses[2].Authority}"];
+        await SucceedAsync("members", "--learner", $"{spare}={nodes.Addresses[spare].Authority}");
+        await PutAsync();
+
+        await nodes.KillAsync([3]);
+
+        await TestCluster.EventuallyAsync("the learner has replaced node 3", async () =>
+            await client.MembersAsync(1) is { IsJoint: false, Learners.Count: 0 } view
+            && view.Voters.Order().SequenceEqual([1, 2, spare]));
+        Assert.StartsWith("Checked 3 nodes and 1 group: no findings.", await DoctorAsync(0), StringComparison.Ordinal);
+
+        // Nothing commits without the new voter now.
+        await nodes.KillAsync([2]);
+        await PutAsync();
+    }
+
+    private string[] Identity(string name) =>
+    [
+        "--authority", PathOf("certs/ca.pem"), "--certificate", PathOf($"certs/{name}.pem"),
+        "--certificate-key", PathOf($"certs/{name}.key"),
+    ];
+
+    private Task PutAsync() =>
+        TestCluster.EventuallyAsync("a write commits", async () => (await RunAsync("put", "k", "v")).ExitCode == 0);
+
+    // A busy machine can really cause lag and slow flushes for a while.
+    private async Task<string> DoctorAsync(int code, string text = "", params string[] options)
+    {
+        using CancellationTokenSource limit = new(2 * TestCluster.Patience);
+        while (true)
+        {
+            ProgramResult result = await RunAsync(["doctor", "--sample", "1s", "--timeout", "40s", .. options]);
+            if (result.ExitCode == code && result.Output.Contains(text, StringComparison.Ordinal))
+            {
+                return result.Output.ReplaceLineEndings("\n");
+            }
+
+            Assert.True(result.ExitCode is 16 or 17 && !limit.IsCancellationRequested, $"{result}");
+        }
+    }
+}
