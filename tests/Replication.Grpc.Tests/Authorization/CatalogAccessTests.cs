@@ -1,0 +1,89 @@
+using Grpc.Core;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Hosting;
+using Replication.Kv;
+using CatalogClient = Replication.Grpc.Api.V1.Catalog.CatalogClient;
+using GroupKind = Replication.Primitives.GroupKind;
+
+namespace Replication.Grpc.Tests.Authorization;
+
+public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
+{
+    [Fact]
+    public async Task Creating_needs_admin_deleting_also_write_and_a_list_shows_only_permitted_names()
+    {
+        Assert.True(await ReloadAsync(Policy + """
+              - {principals: [app], stores: [mine], allow: [admin]}
+              - {principals: [support], stores: [mine], allow: [read, write]}
+            """));
+        (ReplicationClient root, ReplicationClient app, ReplicationClient support) =
+            (As("root"), As("app"), As("support"));
+
+        await DeniedAsync(() => app.CreateStoreAsync("other"));
+        await DeniedAsync(() => support.CreateStoreAsync("mine"));
+        Assert.Null(Cluster[1].CatalogGroup);
+        StoreInfo mine = await app.CreateStoreAsync("mine");
+        await root.CreateStoreAsync("other");
+
+        Assert.Equal(["kv", "mine"], (await app.ListStoresAsync()).Select(store => store.Name));
+        await DeniedAsync(() => app.DeleteStoreAsync("mine"));
+        await DeniedAsync(() => support.DeleteStoreAsync("mine", mine.Id));
+        await DeniedAsync(() => app.DeleteStoreAsync("other"));
+        Assert.Contains(mine, await root.ListStoresAsync());
+        await root.DeleteStoreAsync("mine");
+        Assert.DoesNotContain(mine, await root.ListStoresAsync());
+    }
+
+    [Fact]
+    public async Task A_store_is_not_created_if_a_member_may_not_hold_it()
+    {
+        Assert.True(await ReloadAsync(Policy + "residency: [{stores: [private], placement: [eu]}]"));
+        ReplicationClient root = As("root");
+
+        await DeniedAsync(() => root.CreateStoreAsync("private"), "placement in region 'us'");
+        Assert.Null(Cluster[1].CatalogGroup);
+        await root.CreateStoreAsync("public");
+        await DeniedAsync(() => root.CreateStoreAsync("private"), "placement in region 'us'");
+
+        Assert.DoesNotContain(await root.ListStoresAsync(), store => store.Name == "private");
+    }
+
+    [Fact]
+    public async Task A_remote_handle_follows_the_name_but_its_token_does_not()
+    {
+        ReplicationClient root = As("root");
+        RemoteKeyValueStore store = root.KeyValueStore("a");
+        await root.CreateStoreAsync("a");
+        TransactionResult old = await store.PutAsync("k", "old");
+
+        await root.DeleteStoreAsync("a");
+        await root.CreateStoreAsync("a");
+
+        Assert.Null(await store.GetStringAsync("k"));
+        KeyValueStoreException foreign = await Assert.ThrowsAsync<KeyValueStoreException>(
+            () => store.GetStringAsync("k", ReadConsistency.Session(old.SessionToken)));
+        Assert.Equal(StoreError.TokenForeign, foreign.Error);
+        CatalogException conflict =
+            await Assert.ThrowsAsync<CatalogException>(() => root.CreateStoreAsync("a", GroupKind.ReplicatedLog));
+        Assert.Equal(CatalogError.NameConflict, conflict.Error);
+    }
+
+    [Fact]
+    public async Task The_server_refuses_bad_names_and_kinds()
+    {
+        CatalogClient client = new(RawChannel());
+        CreateStoreRequest[] requests =
+        [
+            new(), new() { Group = "a b" }, new() { Group = new('a', 20_000) },
+            new() { Group = "a", Kind = (StoreKind)3 }, new() { Group = "a", Kind = (StoreKind)257 },
+        ];
+
+        await Assert.AllAsync(requests, async request =>
+        {
+            RpcException error = await Assert.ThrowsAsync<RpcException>(
+                () => client.CreateStoreAsync(request, Bearer("root")).ResponseAsync);
+            Assert.Equal(StatusCode.InvalidArgument, error.StatusCode);
+        });
+    }
+}
