@@ -1,0 +1,32 @@
+using System.Text.Json.Nodes;
+
+namespace Replication.ProcessTests.Commands;
+
+public sealed class CatalogCommandTests : ToolTestBase
+{
+    [Fact]
+    public Task Stores_and_logs_are_created_listed_and_deleted() => WithDevAsync([], async () =>
+    {
+        JsonNode first = await JsonAsync("store", "create", "invoices");
+        Assert.Equal("The log 'events' is ready.\n", await SucceedAsync("store", "create", "events", "--kind", "log"));
+        await SucceedAsync("put", "k", "v", "--store", "invoices");
+        Assert.Equal("1\n", await SucceedAsync("log", "append", "events", "a"));
+
+        await Task.WhenAll(
+            FailAsync(2, "Start with a letter or digit", "store", "create", "my store"),
+            FailAsync(2, "store or log is expected", "store", "create", "a", "--kind", "queue"),
+            FailAsync(2, "argument missing", "store", "create"),
+            FailAsync(9, "already exists", "store", "create", "events"),
+            FailAsync(2, "Add --yes", "store", "delete", "invoices"),
+            FailAsync(11, "no store or log 'invoice'", "store", "delete", "invoice", "--yes"),
+            FailAsync(9, "not in the catalog", "store", "delete", "kv", "--yes"));
+        Assert.Equal($"{first}", $"{await JsonAsync("store", "create", "invoices")}");
+        Assert.Matches($"invoices\\W+store\\W+{first["id"]}\\W+catalog", await SucceedAsync("store", "list"));
+
+        await SucceedAsync("store", "delete", "invoices", "--yes");
+        string[] listed = Lines(await SucceedAsync("store", "list", "--json"));
+        Assert.Equal(["events", "kv"], listed.Select(line => $"{JsonNode.Parse(line)!["name"]}"));
+        Assert.NotEqual($"{first["id"]}", $"{(await JsonAsync("store", "create", "invoices"))["id"]}");
+        await FailAsync(11, "k", "get", "k", "--store", "invoices");
+    });
+}
