@@ -32,7 +32,8 @@ internal static class CatalogCluster
 
     /// <summary>Lists the names, with a star after those in the catalog.</summary>
     public static async Task<string> ListAsync(ReplicaHost host) => string.Join(
-        ' ', (await RetryAsync(() => host.ListStoresAsync())).Select(each => each.Name + (each.IsInCatalog ? "*" : "")));
+        ' ',
+        (await RetryAsync(() => host.ListStoresAsync())).Select(each => each.Name + (each.IsInCatalog ? "*" : "")));
 
     public static string MembersOfCatalog(ReplicaHost host) => $"{host.CatalogGroup?.Client.Status.Raft.Membership}";
 

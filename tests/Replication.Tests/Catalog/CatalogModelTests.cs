@@ -25,7 +25,8 @@ public sealed class CatalogModelTests
 
     private static void ForEachSeed(Action<Random> run)
     {
-        int seeds = int.Parse(Environment.GetEnvironmentVariable("CATALOG_SEEDS") ?? "30", CultureInfo.InvariantCulture);
+        int seeds =
+            int.Parse(Environment.GetEnvironmentVariable("CATALOG_SEEDS") ?? "30", CultureInfo.InvariantCulture);
         for (int seed = 1; seed <= seeds; seed++)
         {
             Exception? error = Record.Exception(() => run(new Random(seed)));

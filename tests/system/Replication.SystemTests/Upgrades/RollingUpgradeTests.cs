@@ -1,6 +1,7 @@
 using System.Text;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
+using Replication.Errors;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
@@ -76,6 +77,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
         await using LoadedCluster standby = await LoadedCluster.InitializeWithAsync(Current, []);
         await standby.Nodes.StartAllAsync();
         Assert.Matches($"nodes?:? {first}", (await Assert.ThrowsAnyAsync<Exception>(() => LinkAsync(standby))).Message);
+        await AssertCatalogWaitsForAsync(first, asked: second);
 
         // One node that disables revisions keeps rollback possible.
         await StopAsync(last);
@@ -104,6 +106,7 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
         output.WriteLine($"{_cluster.Acknowledged} overwrites and {inserted.Count} inserts were acknowledged.");
         await Assert.AllAsync(_cluster.Nodes.NodeIds, node => AssertHistoryAsync(node, start));
         await AssertReleaseCannotJoinAsync();
+        await AssertCatalogWorksAsync(first);
 
         await LinkAsync(standby);
         await LoadedCluster.EventuallyAsync("the standby has the released data", async () =>
@@ -148,6 +151,33 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : IAsyncLifeti
             Assert.Equal(StoreError.RevisionsUnavailable, error.Error);
             return error.Message.Contains($"node {node}");
         });
+    }
+
+    // The later rollback of another node shows that the refusal left its directory usable.
+    private async Task AssertCatalogWaitsForAsync(int node, int asked)
+    {
+        using ReplicationClient client =
+            new(new() { Endpoints = { _cluster.Nodes.Addresses[asked] }, DiscoverMembers = false });
+        CatalogException error = await Assert.ThrowsAsync<CatalogException>(() => client.CreateStoreAsync("new"));
+        Assert.Equal(CatalogError.MembersNotReady, error.Error);
+        Assert.Contains($"Waiting for node {node}.", error.Message, StringComparison.Ordinal);
+    }
+
+    private async Task AssertCatalogWorksAsync(int node)
+    {
+        using (ReplicationClient client =
+            new(new() { Endpoints = { _cluster.Nodes.Addresses[node] }, DiscoverMembers = false }))
+        {
+            await client.CreateStoreAsync("new");
+            await client.KeyValueStore("new").PutAsync("k", "v");
+        }
+
+        await StopAsync(node);
+        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
+            () => _cluster.Nodes.StartAsync(node, launch => launch with { Assembly = _released }));
+        output.WriteLine(error.Message);
+        Assert.Matches("catalog/[0-9a-f]+ has format version 2", error.Message);
+        await _cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
     }
 
     private async Task AssertHistoryAsync(int node, KeyValuePage start)
