@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Http.Json;
 using System.Security.Cryptography.X509Certificates;
@@ -14,6 +15,7 @@ using Replication.Grpc.Tests.Security;
 
 namespace Replication.AspNetCore.Tests;
 
+[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class DashboardTests : Applications, IAsyncLifetime
 {
     private const string Policy = """

@@ -3,7 +3,6 @@ using System.Security.Cryptography;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
-using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
@@ -285,7 +284,11 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     /// <returns>Completes when all is closed.</returns>
     public async ValueTask DisposeAsync()
     {
-        await (_healing?.DisposeAsync() ?? default).ConfigureAwait(false);
+        if (_healing is not null)
+        {
+            await _healing.DisposeAsync().ConfigureAwait(false);
+        }
+
         if (Fault is null)
         {
             await DrainAsync().ConfigureAwait(false);

@@ -5,7 +5,6 @@ using Replication.Grpc.Surveys;
 using Replication.Grpc.Tests.Authorization;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
-using Replication.Grpc.Tests.Stores;
 using static Replication.Grpc.Api.V1.HashDataResponse.Types;
 using HashCall = Grpc.Core.AsyncDuplexStreamingCall<
     Replication.Grpc.Api.V1.HashDataRequest, Replication.Grpc.Api.V1.HashDataResponse>;

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Federation;
@@ -10,6 +11,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Tests.Telemetry;
 
+[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class RequestMetricTests : IAsyncLifetime
 {
     private readonly LoopbackCluster _cluster;

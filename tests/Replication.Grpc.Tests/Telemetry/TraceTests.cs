@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using Replication.Diagnostics;
 using Replication.Federation;
 using Replication.Grpc.Tests.Peers;
@@ -14,6 +15,7 @@ namespace Replication.Grpc.Tests.Telemetry;
 /// <summary>An activity listener affects the whole process, so these tests run alone.</summary>
 [CollectionDefinition(nameof(TraceTests), DisableParallelization = true)]
 [Collection(nameof(TraceTests))]
+[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed class TraceTests : IAsyncLifetime
 {
     private const string Secret = "secret-key";

@@ -63,7 +63,7 @@ public sealed class CatalogModelTests
 
         public NodeId Id { get; }
 
-        public IFileSystem Files { get; private set; } = null!;
+        public InterceptingFileSystem Files { get; private set; } = null!;
 
         public HostCatalog Records { get; private set; } = null!;
 
