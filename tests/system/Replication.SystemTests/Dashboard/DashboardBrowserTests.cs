@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using KvProcesses.Processes;
@@ -11,6 +12,7 @@ using static Microsoft.Playwright.Assertions;
 namespace Replication.SystemTests.Dashboard;
 
 /// <summary>Watches processes of the tool in Chromium. With <c>SCREENSHOTS=FOLDER</c>, it saves what it sees.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "xUnit disposes it through IAsyncLifetime.")]
 public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixture<Browser>, IAsyncLifetime
 {
     private const string Markup = "<img/src=x/onerror=alert(1)><b>";
