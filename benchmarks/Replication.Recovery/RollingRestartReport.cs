@@ -20,7 +20,9 @@ internal static class RollingRestartReport
         using TemporaryDirectory directory = new("replication-rolling-restart");
         await using NodeCluster cluster = await NodeCluster.InitializeAsync(new NodeClusterOptions
         {
-            Directory = directory.Path, Assembly = node, Options = ["--log-level", "Warning"],
+            Directory = directory.Path,
+            Assembly = node,
+            Options = ["--log-level", "Warning"],
         });
         await cluster.StartAllAsync();
         using ClusterClient client = new(cluster);

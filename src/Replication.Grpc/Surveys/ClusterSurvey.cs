@@ -88,7 +88,8 @@ internal sealed class ClusterSurvey(
         Dictionary<int, SurveyedNode> reached, Dictionary<string, Task<SurveyedNode>> calls) =>
         MembersOf(reached.Values)
             .Select(member => (reached.GetValueOrDefault(member.NodeId)
-                ?? Failure(member, calls.GetValueOrDefault(KeyOf(member))?.Result)) with { Region = member.Region })
+                ?? Failure(member, calls.GetValueOrDefault(KeyOf(member))?.Result)) with
+            { Region = member.Region })
             .UnionBy(reached.Values, node => node.Id).OrderBy(node => node.Id);
 
     private static SurveyedNode Failure(MemberReport member, SurveyedNode? result) => result is { Report: null }

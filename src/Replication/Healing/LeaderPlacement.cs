@@ -24,7 +24,8 @@ internal sealed class LeaderPlacement(IHealingNode node, HealingSettings setting
                     + $"{Decision.Milliseconds(peers(voter.Id).Report!.FlushLatency)} there, and have been much slower "
                     + $"for {Decision.Seconds(settings.MoveLeaderAfter)}")
             {
-                Target = voter.Id, Obstacle = obstacle,
+                Target = voter.Id,
+                Obstacle = obstacle,
             };
             if (obstacle is null)
             {

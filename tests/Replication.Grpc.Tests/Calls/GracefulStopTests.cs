@@ -28,7 +28,9 @@ public sealed class GracefulStopTests
         await using TcpRelay relay = new(members[0].Address.Port) { Delay = TimeSpan.FromMilliseconds(10) };
         using ReplicationClient client = new(new ReplicationClientOptions
         {
-            Endpoints = { relay.Address }, DiscoverMembers = false, CallTimeout = LoopbackCluster.Patience,
+            Endpoints = { relay.Address },
+            DiscoverMembers = false,
+            CallTimeout = LoopbackCluster.Patience,
         });
         RemoteKeyValueStore store = client.KeyValueStore(LoopbackCluster.Store);
         using CancellationTokenSource stop = new();

@@ -45,7 +45,10 @@ public abstract class DoctorTest : IAsyncLifetime
         Members[0] = Members[0] with { Priority = 2 };
         Cluster = new(Members)
         {
-            Define = Define, Configure = Configure, DiskOf = FaultsOf, HostTimeOf = ClockOf,
+            Define = Define,
+            Configure = Configure,
+            DiskOf = FaultsOf,
+            HostTimeOf = ClockOf,
         };
         ClientOptions.Endpoints.Add(Members[0].Address);
         Client = new(ClientOptions);

@@ -49,7 +49,9 @@ public sealed class RollingRestartTests
     {
         ReplicationClientOptions options = new()
         {
-            DiscoverMembers = discovers, CallTimeout = TestCluster.Patience, AttemptTimeout = TestCluster.Patience,
+            DiscoverMembers = discovers,
+            CallTimeout = TestCluster.Patience,
+            AttemptTimeout = TestCluster.Patience,
         };
         Array.ForEach(nodes, node => options.Endpoints.Add(cluster.Nodes.Addresses[node]));
         return new ReplicationClient(options);

@@ -36,7 +36,9 @@ public sealed class HealingScenarios
     {
         SimulationConfig config = Cluster with
         {
-            Groups = 3, IdleHeartbeatMilliseconds = idleHeartbeat, GroupPhaseMilliseconds = 600_000,
+            Groups = 3,
+            IdleHeartbeatMilliseconds = idleHeartbeat,
+            GroupPhaseMilliseconds = 600_000,
             GroupRatio = 100_000,
         };
 
@@ -138,7 +140,9 @@ public sealed class HealingScenarios
     {
         SimulationConfig config = Cluster with
         {
-            Groups = 3, SelfHealing = SelfHealingMode.DryRun, SafetyMilliseconds = 50_000,
+            Groups = 3,
+            SelfHealing = SelfHealingMode.DryRun,
+            SafetyMilliseconds = 50_000,
         };
 
         Logs logs = Run(config, [.. GatherLeaders(), "12000 SlowDisk 1 0 30000 100", "20000 Wipe 2 0 1 0"]);

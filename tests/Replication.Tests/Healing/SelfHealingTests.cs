@@ -50,7 +50,9 @@ public sealed class SelfHealingTests
     {
         ReplicaHostOptions options = new()
         {
-            ClusterId = ClusterId, NodeId = new NodeId(1), ElectionTimeoutMax = TimeSpan.FromSeconds(30),
+            ClusterId = ClusterId,
+            NodeId = new NodeId(1),
+            ElectionTimeoutMax = TimeSpan.FromSeconds(30),
         };
         Assert.Empty(ReplicaHostOptionsValidator.Check(options));
 

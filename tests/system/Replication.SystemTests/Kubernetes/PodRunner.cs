@@ -149,7 +149,8 @@ internal sealed class PodRunner : IAsyncDisposable
                 parameters.User = $"{spec.Text("securityContext.runAsUser")}:{spec.Text("securityContext.runAsGroup")}";
                 parameters.NetworkingConfig!.EndpointsConfig[_name] = new EndpointSettings
                 {
-                    IPAMConfig = new() { IPv4Address = address }, Aliases = host is null ? [] : [host],
+                    IPAMConfig = new() { IPv4Address = address },
+                    Aliases = host is null ? [] : [host],
                 };
                 HostConfig config = parameters.HostConfig!;
                 (config.NetworkMode, config.Binds) = (_name, mounts);
