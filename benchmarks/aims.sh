@@ -1,13 +1,20 @@
 #!/usr/bin/env bash
 # Runs the measurements of docs/performance.md, one after the other, and writes a report of each into a directory; about two hours for all.
 # Usage: benchmarks/aims.sh DIRECTORY [NAME...], with a new DIRECTORY from the root of the repository and the names below; none means all.
+# benchmarks/aims.sh --page [NAME...] replaces the stored reports that the tables of the page use, and then the tables.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 output=${1:?Usage: benchmarks/aims.sh DIRECTORY [NAME...]}
 shift
+is_page=0
+if [[ $output == --page ]]; then
+    is_page=1 output=benchmarks/results
+    # shellcheck disable=SC2046 # the names hold no blank
+    (($# > 0)) || set -- $(grep -oP '\{\K[a-z-]+(?=;)' benchmarks/performance-tables.txt | sort -u)
+fi
 (($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart snapshot half-hour half-hour-large parts \
-    puts-gets transactions-scans watchers read-levels overwrites geo metrics
+    puts-gets transactions-scans watchers read-levels overwrites geo metrics log web
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -92,7 +99,11 @@ for name in "$@"; do
         embedded) printed Replication.Embedded ;;
         embedded-one) printed Replication.Embedded 8 1 256 ;;
         embedded-groups) printed Replication.Embedded 8 48 4096 ;;
-        federation | policy) printed Replication.Embedded "$name" ;;
+        federation | policy | log) printed Replication.Embedded "$name" ;;
+        web)
+            dotnet build -c Release --disable-build-servers --verbosity quiet samples/WebService
+            printed Replication.Embedded web "$PWD/samples/WebService/bin/Release/net10.0"
+            ;;
         parts) parts ;;
         idle) printed Replication.Embedded idle 10000 ;;
         restart) recovery 1000000 256 20 ;;
@@ -104,3 +115,4 @@ for name in "$@"; do
             ;;
     esac
 done
+((is_page == 0)) || benchmarks/load.sh tables

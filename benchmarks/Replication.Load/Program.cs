@@ -9,6 +9,7 @@ using Replication.Tooling;
 RootCommand command = LoadOptions.Define();
 command.SetAction(line => RunAsync(LoadOptions.From(line)));
 command.Add(GeoBenchmark.Define());
+command.Add(PerformanceTables.Define());
 return CommandRunner.Run(command, args);
 
 async Task<int> RunAsync(LoadOptions options)
