@@ -51,6 +51,9 @@ public sealed class HistoryPropertyTests
             await WriteAsync(await cluster.KvAsync(), 40);
             await next(cluster);
             await WriteAsync(await cluster.KvAsync(), 5);
+
+            // History is trimmed before an entry. Without this one, a background entry could trim during the checks.
+            await (await cluster.KvAsync()).CompareAndSetAsync(Bytes("none"), Bytes("other"), default);
             long oldest = _isTrimmed ? await (await cluster.KvAsync()).OldestAsync() : _compacted;
             foreach (KeyValueStore replica in cluster.Hosts.Select(StoreClusters.Kv))
             {
