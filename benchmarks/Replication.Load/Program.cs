@@ -4,11 +4,15 @@ using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Load;
 using Replication.Load.Geo;
+using Replication.Load.Scenarios;
 using Replication.Tooling;
 
 RootCommand command = LoadOptions.Define();
 command.SetAction(line => RunAsync(LoadOptions.From(line)));
 command.Add(GeoBenchmark.Define());
+command.Add(ColdStartBenchmark.Define());
+command.Add(CatchUpBenchmark.Define());
+command.Add(ManyKeysBenchmark.Define());
 command.Add(PerformanceTables.Define());
 return CommandRunner.Run(command, args);
 

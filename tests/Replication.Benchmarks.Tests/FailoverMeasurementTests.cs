@@ -69,6 +69,8 @@ public class FailoverMeasurementTests
 
         public virtual Task RestoreAsync() => Task.CompletedTask;
 
+        public Task AddLearnerAsync(CancellationToken limit) => throw new NotSupportedException();
+
         public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 
         protected abstract Task KillAsync();

@@ -25,7 +25,7 @@ internal sealed class EtcdProcess(
 
     public TimeSpan ProcessorTime => ServerProcess.TimeOf(_process!);
 
-    public void Start(string cluster)
+    public void Start(string cluster, string state = "new")
     {
         _process?.Dispose();
         _process = ServerProcess.Start(wrapper,
@@ -34,7 +34,7 @@ internal sealed class EtcdProcess(
             "--listen-peer-urls", PeerAddress, "--initial-advertise-peer-urls", PeerAddress,
             "--listen-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),
             "--advertise-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),
-            "--initial-cluster", cluster, "--initial-cluster-state", "new", "--logger", "zap", "--log-level", "error",
+            "--initial-cluster", cluster, "--initial-cluster-state", state, "--logger", "zap", "--log-level", "error",
             "--log-outputs", Path.Combine(directory, Name + ".log"),
         ]);
     }

@@ -10,7 +10,7 @@ namespace Replication.Load.Etcd;
 /// <summary>Three etcd nodes; puts go straight to the leader, after a kill to the two that are left in turn.</summary>
 internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private readonly List<EtcdProcess> _nodes = [];
     private GrpcUnary[] _targets = [];
     private EtcdProcess? _leader;
@@ -111,6 +111,23 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         }
 
         Target([leader]);
+    }
+
+    public async Task AddLearnerAsync(CancellationToken limit)
+    {
+        EtcdProcess leader = await WaitForLeaderAsync();
+        ulong target = (await leader.TryStatusAsync())?.RaftIndex
+            ?? throw new InvalidOperationException("The leader of etcd did not report its index.");
+        IReadOnlyList<int> ports = FreePorts.Take(2);
+        EtcdProcess added = new(_nodes.Count + 1, ports[0], ports[1], Path.GetDirectoryName(leader.DataDirectory)!, []);
+        MemberAddRequest request = new() { PeerUrls = { added.PeerAddress }, IsLearner = true };
+        await _targets[0].CallAsync("etcdserverpb.Cluster/MemberAdd", request, MemberAddResponse.Parser, limit);
+        _nodes.Add(added);
+        added.Start(Cluster, "existing");
+        while (!((await added.TryStatusAsync())?.RaftAppliedIndex >= target))
+        {
+            await Task.Delay(100, limit);
+        }
     }
 
     public ValueTask DisposeAsync()

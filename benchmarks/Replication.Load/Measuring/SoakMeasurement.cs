@@ -27,7 +27,7 @@ internal static class SoakMeasurement
         return samples;
     }
 
-    private static long MemoryMiB(int processId)
+    public static long MemoryMiB(int processId)
     {
         using Process process = Process.GetProcessById(processId);
         return process.WorkingSet64 >> 20;

@@ -21,4 +21,8 @@ internal interface IElectedSystem : ILoadedSystem
 
     /// <summary>Starts the killed node again and waits until it has caught up.</summary>
     Task RestoreAsync();
+
+    /// <summary>Starts an empty node, adds it as a learner, and waits until it has applied everything that was
+    /// committed before.</summary>
+    Task AddLearnerAsync(CancellationToken limit);
 }

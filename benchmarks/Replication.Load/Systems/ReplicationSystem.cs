@@ -10,7 +10,7 @@ namespace Replication.Load.Systems;
 internal sealed class ReplicationSystem(LoadOptions options, string? build, bool exportsMetrics = false)
     : IElectedSystem
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
     private readonly MetricsScraper? _scraper = exportsMetrics ? new(nodes: 3) : null;
     private NodeCluster? _cluster;
     private ClusterClient? _client;
@@ -32,6 +32,9 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
     public IEnumerable<(int ProcessId, string Directory)> Nodes =>
         _cluster!.NodeIds.Select(id => (_cluster[id].ProcessId, _cluster.DataDirectory(id)));
 
+    private string Assembly => build is null ? KvNodeProgram.Assembly
+        : File.Exists(build) ? build : Path.Combine(build, "KvNode.dll");
+
     // The first one is that of the clients that look for the leader.
     private string[] Stores { get; } =
         [ClusterClient.Group, .. Enumerable.Range(2, options.Groups - 1).Select(number => $"kv{number}")];
@@ -48,7 +51,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
             ],
             OptionsOf = node => _scraper is null ? [] : ["--http", _scraper.AddressOf(node)],
             Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
-            Assembly = build is null ? KvNodeProgram.Assembly : Path.Combine(build, "KvNode.dll"),
+            Assembly = Assembly,
         });
         await _cluster.StartAllAsync();
         _client = new ClusterClient(_cluster);
@@ -134,6 +137,27 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
         while ((await _client.ViewAsync(_killed))?.AppliedIndex < target)
         {
             await Task.Delay(20, limit.Token);
+        }
+    }
+
+    public async Task AddLearnerAsync(CancellationToken limit)
+    {
+        int leader = await _client!.WaitForLeaderAsync(Patience);
+        long target = (await _client.ViewAsync(leader))!.CommitIndex;
+        int added = await _cluster!.StartNewAsync();
+        ProgramResult result = await KvNodeProgram.RunAsync(
+            ["members", "--endpoints", _cluster.Addresses[leader].Authority,
+                "--learner", $"{added}={_cluster.Addresses[added].Authority}"],
+            Patience, Assembly);
+        if (result.ExitCode != 0)
+        {
+            throw new InvalidOperationException($"members ended with code {result.ExitCode}: {result.Error}");
+        }
+
+        using NodeApi node = new(added, _cluster.Addresses[added], ClusterClient.Group);
+        while (!((await node.TryViewAsync())?.AppliedIndex >= target))
+        {
+            await Task.Delay(100, limit);
         }
     }
 
