@@ -175,8 +175,10 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
         await File.WriteAllTextAsync(PathOf("policy.yaml"), Policy);
         await File.WriteAllTextAsync(
             PathOf("keys"), $$"""{ "keys": [{ "kty": "oct", "k": "{{new string('A', 43)}}" }] }""");
+
+        // Requests are counted by cluster and node id, which other tests of this process must not share.
         WebApplication app = await StartWebAsync(
-            $"ClusterName=shop NodeId=1 Members:1={Address(1)} Transport:StopGrace=00:00:00.1 "
+            $"ClusterName={Guid.NewGuid()} NodeId=1 Members:1={Address(1)} Transport:StopGrace=00:00:00.1 "
             + "Transport:Access:PolicyFile=policy.yaml Transport:Access:TokenKeysFile=keys "
             + "Transport:Access:TokenIssuer=i Transport:Access:TokenAudience=a");
         using ReplicationClient client =

@@ -58,7 +58,13 @@ internal sealed class TcpRelay : IAsyncDisposable
         using Socket client = accepted;
         client.NoDelay = true;
         using Socket server = await SocketConnector.ConnectAsync("127.0.0.1", _targetPort, _stop.Token);
-        await Task.WhenAny(CopyAsync(client, server), CopyAsync(server, client));
+        (Task requests, Task responses) = (CopyAsync(client, server), CopyAsync(server, client));
+        if (await Task.WhenAny(requests, responses) == requests && requests.IsCompletedSuccessfully && !IsFrozen)
+        {
+            // A client that has only closed its sending side waits for the server to hang up.
+            server.Shutdown(SocketShutdown.Send);
+            await responses;
+        }
     }
 
     private async Task CopyAsync(Socket from, Socket to)
