@@ -30,6 +30,7 @@ internal enum FindingKind
     ClockSkew,
     ExpiringCertificate,
     MixedVersions,
+    NotAMember,
 }
 
 internal enum Severity

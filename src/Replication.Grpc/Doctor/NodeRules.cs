@@ -20,7 +20,7 @@ internal static class NodeRules
         after.Nodes
             .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
-            .Concat(Clocks(before, after)).Concat(Versions(after));
+            .Concat(Clocks(before, after)).Concat(Versions(after)).Concat(Outsiders(before, after));
 
     /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
     public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
@@ -51,6 +51,19 @@ internal static class NodeRules
                         + "it with 'replication members'.");
         }
     }
+
+    private static IEnumerable<Finding> Outsiders(Survey before, Survey after) =>
+        from node in after.Nodes
+        where IsOutside(before, node.Id) && IsOutside(after, node.Id)
+        select new Finding(
+            FindingKind.NotAMember, Severity.Warning,
+            $"Node {node.Id} is running, but is not a member of any group. It was removed, replaced or never added.",
+            "Add it with 'replication members', or stop it and remove it from the clients' endpoints.")
+        { Nodes = [node.Id] };
+
+    private static bool IsOutside(Survey survey, int node) =>
+        survey.Groups.Any(group => Survey.MembersOf(group).Any() && survey.Find(node)?.Group(group.Status.Group) != null)
+        && !survey.Groups.SelectMany(Survey.MembersOf).Any(member => member.NodeId == node);
 
     private static IEnumerable<Finding> Disk(SurveyedNode node)
     {

@@ -75,6 +75,23 @@ public sealed class AvailabilityFindingTests : DoctorTest
     }
 
     [Fact]
+    public async Task A_node_that_returns_after_its_removal_is_reported()
+    {
+        ClientOptions.Endpoints.Add(Members[2].Address);
+        await StartAsync();
+        await Client.ExpectHealthyAsync();
+        await Cluster[3].DisposeAsync();
+        foreach (string group in await Client.GetGroupsAsync())
+        {
+            await Client.ChangeMembershipAsync(group, new() { Removed = [new(3)] });
+        }
+
+        await Cluster.StartAsync(3);
+
+        await Client.ExpectAsync([NoFaultTolerance, NotAMember], d => d.Has(NotAMember, Warning, 3));
+    }
+
+    [Fact]
     public async Task Endpoints_of_two_clusters_are_refused()
     {
         ClusterMember[] strangers = TestNode.Members(1);
