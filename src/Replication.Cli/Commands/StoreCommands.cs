@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Hosting;
@@ -20,11 +21,18 @@ internal static class StoreCommands
             _ => throw new FormatException("store or log is expected"),
         });
 
+    private static readonly Option<GroupId?> Id = CommandLine.Option<GroupId?>(
+        "--id", "ID", "delete only if it still has this id, from 'store list'",
+        text => text.Length == 16
+            && long.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out long id)
+            ? new GroupId(id)
+            : throw new FormatException("an id of 16 hexadecimal digits is expected"));
+
     public static Command Create() => new("store", "Create, list and delete stores and logs on all nodes.")
     {
         Define(new("create", "Create a store or log, unless it exists.") { Name, Kind }, CreateAsync),
         Define(new("list", "List the stores and logs."), ListAsync),
-        Define(new("delete", "Delete a store or log with all its data.") { Name, Confirmation.Yes }, DeleteAsync),
+        Define(new("delete", "Delete a store or log with all its data.") { Name, Id, Confirmation.Yes }, DeleteAsync),
     };
 
     private static Command Define(Command command, Func<ClientContext, Task> action) =>
@@ -66,6 +74,12 @@ internal static class StoreCommands
         StoreInfo store = (await context.Client.ListStoresAsync()).FirstOrDefault(each => each.Name == name)
             ?? throw new NodeException(
                 ExitCode.KeyNotFound, $"There is no store or log '{name}'. See 'replication store list'.");
+        if (context.Arguments.GetValue(Id) is { } id && id != store.Id)
+        {
+            throw new NodeException(
+                ExitCode.KeyNotFound, $"'{name}' has the id {store.Id}, not {id}. Nothing was deleted.");
+        }
+
         if (!store.IsInCatalog)
         {
             throw new NodeException(
