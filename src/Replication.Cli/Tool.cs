@@ -35,7 +35,8 @@ internal static class Tool
         DataDirectoryException e => (ExitCode.BadDirectory, e.Message),
         StorageCorruptedException e => (ExitCode.Corrupted, e.Message),
         StorageFailedException e => (ExitCode.StorageFailed, e.Message),
-        ArgumentException e => (ExitCode.BadSetting, e.Message),
+        ArgumentException e =>
+            (ExitCode.BadSetting, e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal)),
         _ => (ExitCode.Unexpected, error.ToString()),
     };
 

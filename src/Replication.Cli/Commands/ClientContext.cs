@@ -102,7 +102,7 @@ internal sealed class ClientContext : IDisposable
 
     public static NodeException Failure(NodeSettings settings, ReplicationException error) => new(
         ExitCode.NotDone,
-        error.Message + (settings.Change.Endpoints.Count > 0 || error is AccessDeniedException
+        error.Message + (settings.Change.Endpoints.Count > 0 || error is AccessDeniedException or CatalogException
             ? ""
             : " The default endpoints are those of 'replication dev': start it, or give --endpoints."),
         error);

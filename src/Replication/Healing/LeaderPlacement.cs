@@ -57,8 +57,8 @@ internal sealed class LeaderPlacement(IHealingNode node, HealingSettings setting
         return target is null ? null : new Decision(
             HealingGoal.BalanceLeaders,
             $"move leadership to node {target.Id} for balance",
-            $"this node leads {ownLeaders} groups and that node {target.Report!.Leaders}, and they have differed by "
-                + $"two or more for {Decision.Seconds(target.LighterFor)}")
+            $"this node leads {ownLeaders} groups and the target leads {target.Report!.Leaders}, and they have "
+                + $"differed by two or more for {Decision.Seconds(target.LighterFor)}")
         {
             Target = target.Id,
         };

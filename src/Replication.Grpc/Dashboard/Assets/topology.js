@@ -42,7 +42,9 @@ function regionsOf(boxes) {
 function nodeBox(node, replicas, groupCount) {
   const led = replicas.filter(replica => replica.role === 'leader').length;
   const roles = new Set(replicas.map(replica => replica.role));
-  const lag = highest(replicas.filter(replica => replica.role !== 'leader').map(replica => replica.lag));
+  // One unknown lag could be the highest.
+  const lags = replicas.filter(replica => replica.role !== 'leader').map(replica => replica.lag);
+  const lag = lags.some(each => each == null) ? null : highest(lags);
   const role = led === 0 ? capitalize(roles.size === 1 ? [...roles][0] : 'follower')
     : groupCount === 1 ? 'Leader' : `Leads ${led}`;
   const isUp = node.health === 'ok';
