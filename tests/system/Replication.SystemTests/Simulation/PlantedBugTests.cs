@@ -1,21 +1,14 @@
 namespace Replication.SystemTests.Simulation;
 
-/// <summary>The ordinary search of the simulator finds bugs that are planted into a copy of the sources. One of each
-/// layer here; all of them by the command of docs/planted-bugs.md.</summary>
+/// <summary>The ordinary search of the simulator finds bugs that are planted into a copy of the sources. Two of
+/// them here; all of them by the command of docs/planted-bugs.md.</summary>
 [Collection(Tool.ReleaseBuilds)]
 public sealed class PlantedBugTests
 {
-    private static readonly string[] Bugs =
-    [
-        "half-is-a-majority",
-        "read-before-its-index-is-applied",
-        "flush-without-sync",
-        "sessions-not-restored",
-        "condition-compares-a-prefix",
-    ];
+    private static readonly string[] Bugs = ["half-is-a-majority", "flush-without-sync"];
 
     [Fact]
-    public async Task Planted_bugs_of_each_layer_are_found_and_the_sound_code_passes_the_same_seeds()
+    public async Task Planted_bugs_are_found_and_the_sound_code_passes_the_same_seeds()
     {
         string project = Path.Combine(Tool.RepositoryRoot, "tests", "Replication.Simulation");
 
