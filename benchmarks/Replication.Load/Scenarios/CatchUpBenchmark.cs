@@ -41,7 +41,8 @@ internal static class CatchUpBenchmark
         await WriteDuringAsync(clients, Task.Delay(TimeSpan.FromSeconds(10)));
         (_, double before) = await WriteDuringAsync(clients, Task.Delay(TimeSpan.FromSeconds(5)));
         (double seconds, double during) = await WriteDuringAsync(clients, system.AddLearnerAsync(limit.Token));
-        Console.WriteLine($"| {system.Name} | {seconds:N1} s | {before:N0} | {during:N0} | {100 * during / before:N0}% |");
+        Console.WriteLine(
+            $"| {system.Name} | {seconds:N1} s | {before:N0} | {during:N0} | {100 * during / before:N0}% |");
     }
 
     private static async Task<(double Seconds, double Rate)> WriteDuringAsync(IClients clients, Task action)

@@ -6,7 +6,7 @@ using Replication.Tooling;
 
 namespace Replication.Load.Scenarios;
 
-/// <summary>The command <c>cold-start</c>: the put rate of a new cluster in the fifth second of its processes.</summary>
+/// <summary>The command <c>cold-start</c>: the put rate of a new cluster in its fifth second.</summary>
 internal static class ColdStartBenchmark
 {
     private static readonly TimeSpan WindowStart = TimeSpan.FromSeconds(4);

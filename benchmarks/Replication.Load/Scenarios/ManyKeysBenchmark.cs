@@ -38,7 +38,8 @@ internal static class ManyKeysBenchmark
         await (await system.PrepareKillAsync())();
         Stopwatch restart = Stopwatch.StartNew();
         await system.RestoreAsync();
-        Console.WriteLine($"| {system.Name} | {keys:N0} | {puts.ServerMicroseconds:N0} µs | {puts.MaxMilliseconds:N0} ms "
+        Console.WriteLine(
+            $"| {system.Name} | {keys:N0} | {puts.ServerMicroseconds:N0} µs | {puts.MaxMilliseconds:N0} ms "
             + $"| {gets.ServerMicroseconds:N0} µs | {memory:N0} MiB | {restart.Elapsed.TotalSeconds:N1} s |");
 
         Task<ThroughputResult> RunAsync(StoreCall call, int seconds) =>

@@ -62,7 +62,8 @@ internal static class NodeRules
         { Nodes = [node.Id] };
 
     private static bool IsOutside(Survey survey, int node) =>
-        survey.Groups.Any(group => Survey.MembersOf(group).Any() && survey.Find(node)?.Group(group.Status.Group) != null)
+        survey.Groups.Any(
+            group => Survey.MembersOf(group).Any() && survey.Find(node)?.Group(group.Status.Group) != null)
         && !survey.Groups.SelectMany(Survey.MembersOf).Any(member => member.NodeId == node);
 
     private static IEnumerable<Finding> Disk(SurveyedNode node)
