@@ -15,14 +15,19 @@ internal static class ShortRun
     public static IReadOnlyList<PlannedRun> PlanOf(string name) =>
         CampaignPlan.Read(Path.Combine(AppContext.BaseDirectory, name));
 
-    /// <summary>Gets the runs of a plan, each with a name.</summary>
-    public static TheoryData<int, string> NamesOf(IReadOnlyList<PlannedRun> plan)
+    /// <summary>Gets the first run of each kind in a plan, or all the others, each with a name.</summary>
+    public static TheoryData<int, string> NamesOf(IReadOnlyList<PlannedRun> plan, bool firstOfKind)
     {
+        HashSet<(string Driver, string? Topology, string? Expect)> kinds = [];
         TheoryData<int, string> runs = [];
         for (int i = 0; i < plan.Count; i++)
         {
             TestOptions options = plan[i].Options;
-            runs.Add(i, $"{options.Driver} {options.Workload} {options.NemesisText}, {plan[i].Expect}");
+            string? topology = options.Workload is "geo" or "federation" ? options.Workload : null;
+            if (kinds.Add((options.Driver, topology, plan[i].Expect)) == firstOfKind)
+            {
+                runs.Add(i, $"{options.Driver} {options.Workload} {options.NemesisText}, {plan[i].Expect}");
+            }
         }
 
         return runs;

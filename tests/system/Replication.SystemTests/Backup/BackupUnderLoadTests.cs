@@ -10,6 +10,7 @@ using Xunit.Abstractions;
 namespace Replication.SystemTests.Backup;
 
 /// <summary>Compares restored stores with the acknowledged writes. BACKUP_KEYS sets the size.</summary>
+[Trait("Size", "Full")]
 public sealed class BackupUnderLoadTests(ITestOutputHelper output) : BackupToolTest
 {
     private const long ToolHeapBytes = 64 << 20;

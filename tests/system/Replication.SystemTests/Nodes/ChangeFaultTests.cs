@@ -5,6 +5,7 @@ namespace Replication.SystemTests.Nodes;
 
 /// <summary>A flush of a real node fails while a new node replaces another: the node stops and says why, the change
 /// ends in one of its two ways and can be made, and nothing acknowledged is lost.</summary>
+[Trait("Size", "Full")]
 public sealed class ChangeFaultTests : IAsyncLifetime
 {
     private const int StorageFailed = 7;

@@ -4,6 +4,7 @@ namespace Replication.SystemTests.Nodes;
 
 /// <summary>A disk error while a node makes its files and directories for the first time: it ends and says why, and
 /// starts when the disk is well again.</summary>
+[Trait("Size", "Full")]
 public sealed class FirstStartFaultTests : IAsyncLifetime
 {
     private const int Victim = 3;
