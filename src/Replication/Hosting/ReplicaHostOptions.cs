@@ -192,8 +192,8 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets or sets the most bytes of snapshots that a group of this node asks for in a second when it is far
     /// behind.</summary>
-    /// <value>The default value is 64 MiB. At least 64 KiB.</value>
-    public long SnapshotBytesPerSecondMax { get; set; } = 64L << 20;
+    /// <value>The default value is 512 MiB. At least 64 KiB.</value>
+    public long SnapshotBytesPerSecondMax { get; set; } = 512L << 20;
 
     /// <summary>Gets or sets after how much log time without a write a client session expires by default.</summary>
     /// <value>The default value is 1 h. From 1 s to 365 days.</value>

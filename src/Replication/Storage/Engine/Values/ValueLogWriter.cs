@@ -13,6 +13,9 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     private const long PieceBytesMin = 256 << 10;
     private const long PieceBytesMax = 2 << 20;
 
+    // The group has no writes of its own to delay while it installs a state.
+    private const long InstallPieceBytes = 16 << 20;
+
     private byte[] _head = [];
     private long _pieceBytes;
     private long _unflushedBytes;
@@ -54,7 +57,7 @@ internal sealed class ValueLogWriter(IRecordLog log, ValueReader reader)
     public (long First, long End, long Last) Write(IEnumerable<KeyValueRecord> records, IRecordVisitor visitor)
     {
         _unflushedBytes = 0;
-        _pieceBytes = PieceBytesMax;
+        _pieceBytes = InstallPieceBytes;
         (long first, long last) = (0, 0);
         byte[] buffer = new byte[4096];
         foreach (KeyValueRecord record in records)
