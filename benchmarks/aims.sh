@@ -13,9 +13,10 @@ if [[ $output == --page ]]; then
     (($# > 0)) || set -- $(grep -oP '\{\K[a-z-]+(?=;)' benchmarks/performance-tables.txt | sort -u)
 fi
 (($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
-    failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart snapshot half-hour half-hour-large parts \
-    puts-gets transactions-scans watchers read-levels overwrites geo metrics log web
+    failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart half-hour half-hour-large parts \
+    puts-gets transactions-scans watchers read-levels overwrites geo metrics log web cold-start catch-up many-keys index
 node=$(mktemp -d)
+launch=()
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
 
@@ -52,7 +53,7 @@ printed() {
         echo -e "# $name, $(date -u +%F)\n"
         echo "Commit $(git describe --always --abbrev=12 --dirty --exclude '*'); $(nproc) cores, $(free -g | awk 'NR == 2 { print $2 }') GiB, $(. /etc/os-release && echo "$PRETTY_NAME")."
         echo -e "Command: \`benchmarks/aims.sh DIRECTORY $name\`\n"
-        dotnet run -c Release --no-build --project "$project" -- "$@" | sed '/^|/! s/^/- /'
+        dotnet run -c Release --no-build "${launch[@]}" --project "$project" -- "$@" | sed '/^|/! s/^/- /'
     } | tee "$output/$name.md"
 }
 
@@ -63,11 +64,23 @@ parts() {
     sed -i '6,$ { /^|/!d }' "$output/$name.md"
 }
 
-# A node as it is deployed: its code is compiled beforehand.
+# A node as in the container image: precompiled together with the framework.
+publish() {
+    [[ -f $node/image/KvNode.dll ]] || dotnet publish samples/KvNode -c Release --use-current-runtime --self-contained \
+        --disable-build-servers --verbosity quiet -o "$node/image"
+}
+
 recovery() {
-    [[ -f $node/KvNode.dll ]] || dotnet publish samples/KvNode -c Release -r linux-x64 --self-contained \
-        --disable-build-servers --verbosity quiet -o "$node"
-    printed Replication.Recovery "$@" "$node"
+    publish
+    printed Replication.Recovery "$@" "$node/image"
+}
+
+# Beside the image: a plain build, and one that is precompiled as the installed tool is.
+cold_start() {
+    publish
+    dotnet publish samples/KvNode -c Release --use-current-runtime --no-self-contained \
+        --disable-build-servers --verbosity quiet -o "$node/tool"
+    printed Replication.Load cold-start --systems "replication,replication@$node/tool,replication@$node/image,etcd"
 }
 
 for name in "$@"; do
@@ -108,7 +121,15 @@ for name in "$@"; do
         idle) printed Replication.Embedded idle 10000 ;;
         restart) recovery 1000000 256 20 ;;
         rolling-restart) recovery rolling-restart 5 ;;
-        snapshot) recovery 1000000 1000 1 ;;
+        cold-start) cold_start ;;
+        catch-up | many-keys) printed Replication.Load "$name" ;;
+        index)
+            # The collector settings of src/Replication.Cli/NodeRuntime.props. Numbers are hexadecimal here.
+            launch=(-e DOTNET_gcServer=1 -e DOTNET_GCHeapCount=1 -e DOTNET_GCNoAffinitize=1
+                -e DOTNET_GCDynamicAdaptationMode=0 -e DOTNET_GCGen0MaxBudget=1000000)
+            printed Replication.Embedded index 1000000 10000000
+            launch=()
+            ;;
         *)
             echo "There is no measurement '$name': see the list in $0." >&2
             exit 2

@@ -45,6 +45,14 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
                 "--idle-heartbeat-interval", "30s",
             ],
         });
+        ReplicaHost host = await StartHostAsync(others, names, leadsAll);
+        return new EmbeddedCluster(files, others, host) { Stores = [.. names.Select(host.KeyValueStore)] };
+    }
+
+    /// <summary>Starts node 1 in this process and then the others, and waits until each store has a leader.</summary>
+    public static async Task<ReplicaHost> StartHostAsync(
+        NodeCluster others, string[] names, bool leadsAll, Action<ReplicaHostOptions>? configure = null)
+    {
         DataDirectory directory = DataDirectory.Open(
             new PhysicalFileSystem(others.DataDirectory(1)), others.ClusterId, new NodeId(1));
         ReplicaHostDefinition definition = new()
@@ -53,7 +61,7 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
             {
                 ClusterId = others.ClusterId, NodeId = new NodeId(1),
                 IdleHeartbeatInterval = TimeSpan.FromSeconds(30), LeaseDuration = TimeSpan.FromMilliseconds(250),
-                AllowSynchronousContinuations = true, DirectLogWrites = groups == 1,
+                AllowSynchronousContinuations = true, DirectLogWrites = names.Length == 1,
             },
             Directory = directory,
             Records = new FasterRecordLogFactory(),
@@ -61,9 +69,10 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
                 new GrpcTransportOptions { Listen = new(System.Net.IPAddress.Loopback, others.Addresses[1].Port) },
                 directory),
         };
+        configure?.Invoke(definition.Options);
         Array.ForEach(names, definition.KeyValueStores.Add);
         ReplicaHost host = await ReplicaHost.StartAsync(definition);
-        await Task.WhenAll(others.StartAsync(2), others.StartAsync(3));
+        await Task.WhenAll(others.NodeIds.Skip(1).Select(node => others.StartAsync(node)));
         using CancellationTokenSource deadline = new(Patience);
         while (names.Any(name => host.Status(name).Raft is var raft
             && (leadsAll ? raft.Role != RaftRole.Leader : raft.Leader.IsNone)))
@@ -71,7 +80,7 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
             await Task.Delay(50, deadline.Token);
         }
 
-        return new EmbeddedCluster(files, others, host) { Stores = [.. names.Select(host.KeyValueStore)] };
+        return host;
     }
 
     public async ValueTask DisposeAsync()

@@ -72,48 +72,13 @@ internal sealed class FilledCluster : IAsyncDisposable
         int leader = await _client.WaitForLeaderAsync(Patience);
         await using Writers writers = new(_client);
         await Task.Delay(TimeSpan.FromSeconds(2));
-        long began = writers.Begin();
+        writers.TakeLongest();
         await EndAsync(leader, isKilled: false);
         await Task.Delay(TimeSpan.FromSeconds(1));
-        (TimeSpan longest, _) = writers.Since(began);
+        TimeSpan longest = writers.TakeLongest();
         await _cluster.StartAsync(leader);
         await Task.Delay(TimeSpan.FromSeconds(2));
         return longest.TotalMilliseconds;
-    }
-
-    /// <summary>Adds a node without anything, while others write.</summary>
-    /// <returns>How long it takes until it has all that was committed when it began, and the writes per second before
-    /// and meanwhile.</returns>
-    public async Task<(double Seconds, double Before, double During)> AddNodeAsync(string directory)
-    {
-        int leader = await _client.WaitForLeaderAsync(Patience);
-        await using Writers writers = new(_client);
-        await Task.Delay(TimeSpan.FromSeconds(2));
-        long began = writers.Begin();
-        await Task.Delay(TimeSpan.FromSeconds(5));
-        (_, double before) = writers.Since(began);
-        long target = (await _client.ViewAsync(leader))!.CommitIndex;
-
-        const int Added = 4;
-        string address = $"{Added}=http://127.0.0.1:{FreePorts.Take(1)[0]}";
-        NodeLaunch launch = _cluster.LaunchOf(1) with
-        {
-            NodeId = Added, DataDirectory = Path.Combine(directory, "added"), Listen = null,
-        };
-        await RunAsync(["init", "--node-id", $"{Added}", "--cluster-id", $"{_cluster.ClusterId}", "--data-directory",
-            launch.DataDirectory, "--join", "true", "--member", address, .. Members()]);
-        began = writers.Begin();
-        await using NodeProcess added = await NodeProcess.StartAsync(launch);
-        await RunAsync(["members", "--endpoints", _cluster.Addresses[leader].GetLeftPart(UriPartial.Authority),
-            "--learner", address]);
-        using NodeApi api = new(Added, added.Address, ClusterClient.Group);
-        while ((await api.TryViewAsync())?.AppliedIndex is not { } applied || applied < target)
-        {
-            await Task.Delay(20);
-        }
-
-        (_, double during) = writers.Since(began);
-        return (Stopwatch.GetElapsedTime(began).TotalSeconds, before, during);
     }
 
     public async ValueTask DisposeAsync()
@@ -121,9 +86,6 @@ internal sealed class FilledCluster : IAsyncDisposable
         _client.Dispose();
         await _cluster.DisposeAsync();
     }
-
-    private IEnumerable<string> Members() => _cluster.Addresses.SelectMany(
-        node => (string[])["--member", $"{node.Key}={node.Value.GetLeftPart(UriPartial.Authority)}"]);
 
     private async Task EndAsync(int node, bool isKilled)
     {
@@ -138,14 +100,5 @@ internal sealed class FilledCluster : IAsyncDisposable
         }
 
         await process.WaitForExitAsync(Patience);
-    }
-
-    private static async Task RunAsync(IReadOnlyList<string> arguments)
-    {
-        ProgramResult result = await KvNodeProgram.RunAsync(arguments, Patience);
-        if (result.ExitCode != 0)
-        {
-            throw new InvalidOperationException($"kvnode {arguments[0]} ended with {result.ExitCode}: {result.Error}");
-        }
     }
 }

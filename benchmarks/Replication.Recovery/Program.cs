@@ -5,7 +5,7 @@ using Replication.Recovery;
 using Replication.Tooling;
 
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
-RootCommand command = new("Measures restarts, a planned stop of the leader, and the catch-up of a new node.")
+RootCommand command = new("Measures restarts and a planned stop of the leader.")
 {
     Symbols.NumberArgument("keys", "Keys (default, or 0: 1000000).", min: 0),
     Symbols.NumberArgument("bytes", "Bytes per value (default, or 0: 256).", min: 0),
@@ -40,9 +40,6 @@ static async Task MeasureAsync(string node, int keys, int bytes, int repetitions
         () => cluster.RestartFollowerAsync(isKilled: false));
     await ShowAsync("a follower that was killed serves again", () => cluster.RestartFollowerAsync(isKilled: true));
     await ShowAsync("writes stop when the leader is stopped as planned", cluster.StopLeaderAsync);
-    (double seconds, double before, double during) = await cluster.AddNodeAsync(directory.Path);
-    Console.WriteLine($"a new node has everything after {seconds:N1} s; puts per second of 16 clients before "
-        + $"{before:N0}, meanwhile {during:N0}");
 
     async Task ShowAsync(string what, Func<Task<double>> measure)
     {

@@ -12,7 +12,6 @@ internal sealed class Writers : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly Task _running;
     private long _last = Stopwatch.GetTimestamp();
-    private long _count;
     private TimeSpan _longest;
 
     public Writers(ClusterClient client)
@@ -20,23 +19,13 @@ internal sealed class Writers : IAsyncDisposable
         _running = Task.WhenAll(Enumerable.Range(0, Clients).Select(number => RunAsync(client, number)));
     }
 
-    /// <summary>Gets the longest time without an acknowledgement since <see cref="Begin"/>, and their rate.</summary>
-    public (TimeSpan Longest, double PerSecond) Since(long began)
+    /// <summary>Gets the longest time without an acknowledgement since the last call.</summary>
+    public TimeSpan TakeLongest()
     {
         lock (_lock)
         {
-            return (_longest, _count / Stopwatch.GetElapsedTime(began).TotalSeconds);
-        }
-    }
-
-    /// <summary>Counts from now on.</summary>
-    /// <returns>Now, for <see cref="Since"/>.</returns>
-    public long Begin()
-    {
-        lock (_lock)
-        {
-            (_longest, _count) = (TimeSpan.Zero, 0);
-            return Stopwatch.GetTimestamp();
+            (TimeSpan longest, _longest) = (_longest, TimeSpan.Zero);
+            return longest;
         }
     }
 
@@ -68,7 +57,6 @@ internal sealed class Writers : IAsyncDisposable
             TimeSpan pause = Stopwatch.GetElapsedTime(_last, now);
             _longest = pause > _longest ? pause : _longest;
             _last = now;
-            _count++;
         }
     }
 }
