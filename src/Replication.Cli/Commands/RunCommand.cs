@@ -91,12 +91,7 @@ internal static partial class RunCommand
         }
 
         settings.Host.DirectLogWrites = settings.DirectLogWrites ?? (settings.Hosted.Count == 1);
-        ReplicaHost host;
-        using (new HeldBackCollections())
-        {
-            host = await StartHostAsync(settings, directory, transport, loggers, stop);
-        }
-
+        ReplicaHost host = await StartHostAsync(settings, directory, transport, loggers, stop);
         transport.Serve(host);
         operations.Attach(host, transport);
         ReportLine.Ready(settings.Host.NodeId.Value, transport.Address!);

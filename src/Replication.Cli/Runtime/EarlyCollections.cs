@@ -32,7 +32,7 @@ internal sealed class EarlyCollections(Func<YoungCollection> last, Func<long> al
 
     private const long SurvivedBytesMin = 4 << 20;
 
-    // A quarter of the budget in KvNode.csproj.
+    // A quarter of the budget in NodeRuntime.props.
     private const long EarlyBytes = 4 << 20;
 
     // The workstation collector's limit, which the server collector lacks: it would move many times as much at once.

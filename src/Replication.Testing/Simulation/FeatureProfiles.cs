@@ -68,7 +68,7 @@ internal static class FeatureProfiles
         return ResourceDrill.WithPreconditions(config with
         {
             HasResourceDrill = true,
-            IndexBytesMax = random.Between(8 << 10, 14 << 10),
+            IndexBytesMax = random.Between(2 << 10, 7 << 9),
             RegisterKeys = 64,
             ValueCacheBytesMax = random.LogBetween(1 << 10, 1 << 20),
             Faults = config.Faults | FaultClasses.DiskTrouble,

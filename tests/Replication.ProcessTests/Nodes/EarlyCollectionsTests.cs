@@ -3,7 +3,8 @@ using Replication.Cli.Runtime;
 namespace Replication.ProcessTests.Nodes;
 
 /// <summary>When a node collects before the runtime would; alone, since other tests would cause collections.</summary>
-[Collection(nameof(HeldBackCollectionsTests))]
+[CollectionDefinition(nameof(EarlyCollectionsTests), DisableParallelization = true)]
+[Collection(nameof(EarlyCollectionsTests))]
 public sealed class EarlyCollectionsTests
 {
     private const long MiB = 1 << 20;

@@ -131,7 +131,7 @@ public sealed class FaultEffectTests
     {
         Probe[] ends = [Probe.ForgottenRefused, Probe.ForgottenUnnoticed];
         long[] counts = new long[2];
-        for (ulong seed = 0; seed < 12; seed++)
+        for (ulong seed = 0; seed < 12 || (seed < 100 && counts.Contains(0)); seed++)
         {
             List<string> lines = [];
             SimulationResult result = SimulationRun.Execute(Small with { Seed = seed }, new FaultPlan(

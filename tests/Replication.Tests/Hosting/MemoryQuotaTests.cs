@@ -8,7 +8,7 @@ namespace Replication.Tests.Hosting;
 
 public sealed class MemoryQuotaTests
 {
-    // A third of it holds about 25,000 small keys.
+    // A third of it holds about 25,000 keys of 160 bytes.
     private const long SmallLimit = 16 << 20;
     private const int BatchKeys = 500;
     private const int BatchesMax = 120;
@@ -19,12 +19,15 @@ public sealed class MemoryQuotaTests
         await using HostCluster cluster = await StartAsync(o => o.MemoryLimitBytes = SmallLimit, founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
 
-        // All at once: writes in flight count too.
-        KeyValueWriteResult[] results = await Task.WhenAll(
-            Enumerable.Range(0, BatchesMax).Select(batch => store.WriteAsync(Puts(batch)).AsTask()));
+        // Twenty at once: writes in flight count too.
+        KeyValueWriteResult[] results = [];
+        foreach (int[] burst in Enumerable.Range(0, BatchesMax).Chunk(20))
+        {
+            results = [.. results, .. await Task.WhenAll(burst.Select(at => store.WriteAsync(Puts(at)).AsTask()))];
+        }
 
         int accepted = results.Count(result => result.Outcome == WriteOutcome.Committed);
-        Assert.InRange(accepted * BatchKeys, 15_000, 35_000);
+        Assert.InRange(accepted * BatchKeys, 20_000, 28_000);
         Assert.All(results[accepted..], result => Assert.Equal(RejectReason.MemoryFull, result.Reason));
         Assert.False((await store.GetAsync(Key(accepted, 0))).Found);
         Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Key(0, 0), Bytes("new"))).Outcome);
@@ -84,7 +87,7 @@ public sealed class MemoryQuotaTests
         await using HostCluster cluster = await StartAsync(o => o.MemoryLimitBytes = SmallLimit, founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
-        await Task.WhenAll(Enumerable.Range(0, 40_000).Select(_ => log.AppendAsync(Bytes("record")).AsTask()));
+        await Task.WhenAll(Enumerable.Range(0, 90_000).Select(_ => log.AppendAsync(Bytes("record")).AsTask()));
         Assert.Equal(RejectReason.MemoryFull, (await log.AppendAsync(Bytes("record"))).Reason);
         Assert.Equal(0, await FillAsync(store));
 
@@ -114,5 +117,5 @@ public sealed class MemoryQuotaTests
     private static IEnumerable<ReadOnlyMemory<byte>> Keys(int batch) =>
         Enumerable.Range(0, BatchKeys).Select(number => Key(batch, number));
 
-    private static ReadOnlyMemory<byte> Key(int batch, int number) => Bytes($"{batch:D4}/{number:D4}");
+    private static ReadOnlyMemory<byte> Key(int batch, int number) => Bytes($"{batch:D4}/{number:D155}");
 }

@@ -15,7 +15,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     private const long ReserveBytes = 1 << 20;
     private const long RoomyBytes = 1L << 40;
     private const int SegmentBits = 14;
-    private const int KeyIndexBytesMax = 512;
+    private const int KeyIndexBytesMax = 128;
     private readonly byte[] _value = new byte[6_000];
 
     private SimulatedGroup Group => cluster.Groups[0];
@@ -28,7 +28,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     public static SimulationConfig WithPreconditions(SimulationConfig config) => config with
     {
         Groups = 1,
-        IndexBytesMax = Math.Max(config.IndexBytesMax, 8 << 10),
+        IndexBytesMax = Math.Max(config.IndexBytesMax, 2 << 10),
         DiskReserveBytes = ReserveBytes,
         PageSizeBits = SegmentBits,
         SegmentSizeBits = SegmentBits,

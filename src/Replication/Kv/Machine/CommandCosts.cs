@@ -44,7 +44,7 @@ internal static class CommandCosts
 
     public static bool ReadsMergeState(ReadOnlyMemory<byte> command, IRevisionEngine engine) =>
         engine.HasValuesOnDiskOnly && Any(command, engine, static (operation, rows) =>
-            rows.Find(KeySpace.System, MergeRows.StateKeyOf(operation.Key.Span)) is { IsCached: false });
+            rows.NeedsDisk(rows.Find(KeySpace.System, MergeRows.StateKeyOf(operation.Key.Span))));
 
     public static bool ReadsValue(KeyValueOperationKind kind) =>
         kind is KeyValueOperationKind.Get or KeyValueOperationKind.Append or KeyValueOperationKind.RequireValue;

@@ -29,11 +29,13 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private const int StepsPerCheckpoint = 1024;
     private const long CopyBytesMin = 16 << 20;
 
-    // Without writes, only checkpoints work off the backlog. This many steps take a few milliseconds.
-    private const int BacklogSteps = 1 << 15;
+    // Without writes, only checkpoints work off the backlog. A step that packs or unpacks a key takes microseconds, so
+    // longer pauses are accepted only on a nearly full disk.
+    private const int BacklogSteps = 1 << 13;
+    private const int LowSpaceBacklogSteps = 1 << 15;
 
-    // Measured: key array, tree entry, version, and the key's share of tree nodes, hash table and record lists.
-    private const int IndexBytesPerKey = 272;
+    // A packed key with its share of the tree's nodes. The objects of other keys count against the value cache.
+    private const int IndexBytesPerKey = 64;
 
     private readonly IFileSystem _files;
     private readonly KeyValueEngineOptions _options;
@@ -194,6 +196,8 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         return WriterOf(space).Tree.Find(key) is { IsTombstone: false } live ? live : null;
     }
 
+    public bool NeedsDisk(KeyVersion? version) => _values.NeedsDisk(version);
+
     public ReadOnlyMemory<byte> BorrowValue(KeyVersion version) =>
         version.TryGetCached(out ReadOnlyMemory<byte> value) ? value
         : _values.TryRead(version, out KeyValueRecord record, isKept: false) ? record.Value : default;
@@ -235,11 +239,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     }
 
     /// <inheritdoc/>
-    public bool AppliedNeedsDisk(ReadOnlySpan<byte> key)
-    {
-        _writes.Finish();
-        return _tree.Find(key) is { IsTombstone: false, IsCached: false };
-    }
+    public bool AppliedNeedsDisk(ReadOnlySpan<byte> key) => NeedsDisk(Find(KeySpace.User, key));
 
     /// <inheritdoc/>
     public void Publish()
@@ -258,7 +258,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         _timeline.Prune(_window.PruneFloor);
 
         // It also passes the copies that compaction makes. One large value may displace thousands of small ones.
-        _ledger.Evict(int.CreateSaturating((2L * steps) + (_valueBytesSincePublish / KeyVersion.ArrayHeaderBytes)));
+        _ledger.Evict(int.CreateSaturating((2L * steps) + (_valueBytesSincePublish / KeyVersion.ObjectBytes)));
         _valueBytesSincePublish = 0;
         _ledger.Compact(steps, CopyBytesMax);
     }
@@ -329,9 +329,10 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
             Publish();
         }
 
-        _window.Prune(BacklogSteps);
-        _ledger.Evict(BacklogSteps);
-        _ledger.Compact(BacklogSteps, CopyBytesMax);
+        int steps = _ledger.Space.IsLow ? LowSpaceBacklogSteps : BacklogSteps;
+        _window.Prune(steps);
+        _ledger.Evict(steps);
+        _ledger.Compact(steps, CopyBytesMax);
         _truncation.Grant();
         Checkpoint draft = _checkpoint with
         {
@@ -451,7 +452,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         _timestamp = checkpoint.Timestamp;
         (int user, int staging) = checkpoint.IsSwapped ? (2, 0) : (0, 2);
         _tree = restored.Trees[user];
-        _ledger = new ValueLedger(_options, SegmentBytes, restored.Landed, _readBack) { Space = space };
+        _ledger = new ValueLedger(_options, SegmentBytes, restored, _readBack) { Space = space };
         (_liveBytesAtCheckpoint, _lastBatchBytes) = (_ledger.LiveBytes, 0);
         _window = new(_options.VersionWindow, checkpoint.Timestamp, _tree, _ledger) { Trees = restored.Trees };
         MutationWriter[] writers = restored.CreateWriters(_ledger, _window);

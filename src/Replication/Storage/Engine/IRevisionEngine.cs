@@ -31,6 +31,9 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// <summary>Finds a live key in the applied state. The result is valid until the next publication.</summary>
     KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key);
 
+    /// <summary>Tells whether <see cref="BorrowValue"/> would read the disk; false for null.</summary>
+    bool NeedsDisk(KeyVersion? version);
+
     /// <summary>Reads a value, from disk if needed. The memory is valid until the next publication.</summary>
     ReadOnlyMemory<byte> BorrowValue(KeyVersion version);
 

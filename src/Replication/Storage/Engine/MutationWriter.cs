@@ -149,6 +149,7 @@ internal sealed class MutationWriter(
     private void Supersede(KeyVersion head, KeyVersion version)
     {
         head.IsSuperseded = true;
+        ledger.Relinked(head);
         if (head.Index == version.Index)
         {
             // Written twice by one entry: nobody may see the first, but somebody may just be looking behind it.

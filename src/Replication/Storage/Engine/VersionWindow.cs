@@ -111,6 +111,7 @@ internal sealed class VersionWindow
             if (!version.IsDead)
             {
                 _ledger.Kill(older);
+                _ledger.Relinked(version);
             }
         }
 

@@ -32,7 +32,7 @@ public sealed class EngineMemoryTests
         foreach (Action step in steps)
         {
             step();
-            Assert.Equal(rig.Now.Keys.Keys.Sum(key => key.Length + 272), rig.Engine.IndexBytes);
+            Assert.Equal(rig.Now.Keys.Keys.Sum(key => key.Length + 64), rig.Engine.IndexBytes);
         }
     }
 
@@ -45,7 +45,7 @@ public sealed class EngineMemoryTests
     {
         using EngineRig rig = NewRig();
         rig.Apply(new KeyValueMutation(new byte[1], new byte[arrayBytes].AsMemory(^valueBytes), false));
-        Assert.Equal(expected, rig.Engine.UnwrittenBytes);
+        Assert.Equal(241 + expected, rig.Engine.UnwrittenBytes);
         rig.Checkpoint();
         Assert.Equal(expected, Engine(rig).Ledger.CachedBytes);
 
@@ -63,7 +63,7 @@ public sealed class EngineMemoryTests
 
         rig.Apply(EngineRig.Put(key, "v"), EngineRig.Delete(key));
 
-        Assert.Equal(1152, rig.Engine.UnwrittenBytes);
+        Assert.Equal(1240, rig.Engine.UnwrittenBytes);
     }
 
     [Fact]
@@ -127,7 +127,7 @@ public sealed class EngineMemoryTests
         {
             Write(rig, "a", 400, 5000);
             rig.AssertNow();
-            return Engine(rig).Ledger.CachedBytes + Engine(rig).ReadBack.Bytes;
+            return Engine(rig).Ledger.HeldBytes + Engine(rig).ReadBack.Bytes;
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Tree;
 using Replication.Storage.Engine.Values;
 
@@ -16,7 +17,7 @@ public sealed class ValueLedgerTests
     public void Overwritten_versions_do_not_stay_in_memory_though_there_is_room_for_values()
     {
         KeyValueEngineOptions options = new();
-        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        ValueLedger ledger = NewLedger(options);
 
         WeakReference[] versions = Overwrite(ledger);
         GC.Collect();
@@ -29,7 +30,7 @@ public sealed class ValueLedgerTests
     public void A_version_is_used_again_once_no_checkpoint_reads_it_any_more()
     {
         KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.3 };
-        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        ValueLedger ledger = NewLedger(options);
         KeyVersion first = Write(ledger, 1);
         KeyVersion second = Write(ledger, 2);
 
@@ -53,7 +54,7 @@ public sealed class ValueLedgerTests
     public void Compaction_stops_once_it_has_passed_enough_that_is_dead()
     {
         KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.5 };
-        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        ValueLedger ledger = NewLedger(options);
         KeyVersion[] versions = [.. Enumerable.Range(1, 4000).Select(index => Write(ledger, index))];
         Land(ledger, ledger.HandOver(), versions);
         foreach (KeyVersion version in versions.Where(version => version.Index.Value % 20 < 11))
@@ -121,23 +122,10 @@ public sealed class ValueLedgerTests
     }
 
     [Fact]
-    public void A_version_whose_value_a_reader_keeps_is_never_used_again()
-    {
-        VersionPool pool = new(1 << 20);
-        KeyVersion version = Create(pool, 1);
-        version.Evict();
-        version.Keep(new byte[4096]);
-
-        pool.Evict(version);
-
-        Assert.Equal((false, 0), (pool.TryTake(version), pool.EvictedBytes));
-    }
-
-    [Fact]
     public void A_value_that_a_checkpoint_copies_forward_is_not_evicted_meanwhile()
     {
         KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.3, ValueCacheBytesMax = 1 };
-        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        ValueLedger ledger = NewLedger(options);
         KeyVersion[] versions = [Write(ledger, 1), Write(ledger, 2), Write(ledger, 3)];
         ValueHandOver handOver = ledger.HandOver();
         handOver.Written = LandedChunk.Of(versions, handOver.FirstPlace);
@@ -182,7 +170,7 @@ public sealed class ValueLedgerTests
     public void Evicted_memory_that_no_write_took_goes_with_the_next_checkpoint_if_it_is_much(int values, int kept)
     {
         KeyValueEngineOptions options = new() { ValueCacheBytesMax = 1 };
-        ValueLedger ledger = new(options, 0, new LandedVersions(), new ReadBackValues(options.ValueCacheBytesMax));
+        ValueLedger ledger = NewLedger(options);
         Array.ForEach([.. Enumerable.Range(0, values).Select(_ => Create(ledger.Pool, 1))], ledger.Pool.Evict);
 
         Land(ledger, ledger.HandOver());
@@ -223,6 +211,10 @@ public sealed class ValueLedgerTests
         Assert.Equal(0, wrong);
         Assert.InRange(reads, 1000, long.MaxValue);
     }
+
+    private static ValueLedger NewLedger(KeyValueEngineOptions options) => new(
+        options, 0, new ValueLogRestore(new Checkpoint { Sequence = 0 }, "values"),
+        new ReadBackValues(options.ValueCacheBytesMax));
 
     private static KeyVersion Create(VersionPool pool, int index) => pool.Create(
         [1], new KeyValueMutation(default, Values[(byte)index], false), new LogIndex(index), default);

@@ -47,9 +47,8 @@ public sealed class ValueLogRestoreTests
         }
 
         Assert.False(cursor.MoveNext());
-        IEnumerable<KeyVersion> listed = restore.Landed.Chunks.SelectMany(
-            chunk => Enumerable.Range(0, chunk.Length).Select(at => chunk[at])).OfType<KeyVersion>();
-        Assert.Equal(expected.Values.Order(), listed.Select(version => version.Index.Value));
+        Assert.Equal(1000 + expected.Values.Min(), restore.Tree.OldestPacked!.Address);
+        Assert.Equal(expected.Keys.Sum(key => ValueRecord.HeaderBytes + key.Length + 2), restore.LiveBytes);
     }
 
     [Fact]

@@ -22,7 +22,7 @@ public sealed class ResourceLimitTests : IDisposable
 
         int keys = await FillAsync(store, batchKeys: 1000, valueBytes: 16, RejectReason.MemoryFull);
 
-        Assert.InRange(keys, 200_000, 300_000);
+        Assert.InRange(keys, 800_000, 950_000);
         for (int key = 0; key < 300; key++)
         {
             Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Key(key), new byte[1 << 20])).Outcome);

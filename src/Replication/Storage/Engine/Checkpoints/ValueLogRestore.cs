@@ -37,8 +37,11 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
     /// <summary>Gets whether the log holds records that the checkpoint doesn't.</summary>
     public bool HasRecordsBeyond { get; private set; }
 
-    /// <summary>Gets the restored versions, in order of address.</summary>
-    public LandedVersions Landed { get; } = new();
+    /// <summary>Gets the bytes of all records, without framing.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>Gets the bytes of the records of the restored keys.</summary>
+    public long LiveBytes { get; private set; }
 
     /// <inheritdoc/>
     public void Visit(long address, ReadOnlySpan<byte> payload)
@@ -70,8 +73,7 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
         }
     }
 
-    /// <summary>Checks that nothing below the checkpoint is missing, and finishes the list of what the log
-    /// holds.</summary>
+    /// <summary>Checks that nothing below the checkpoint is missing.</summary>
     /// <param name="begin">The address of the log's first record.</param>
     /// <param name="tail">The address after its last one.</param>
     /// <param name="report">What opening it found.</param>
@@ -144,78 +146,62 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
 
     private void Take(RestoredBatch batch)
     {
-        LandedChunk[] chunks = new LandedChunk[LandedChunk.CountFor(batch.Count)];
-        for (int at = 0; at < chunks.Length; at++)
+        foreach (int at in batch.InOrderOfKeys)
         {
-            int length = Math.Min(LandedChunk.Places, batch.Count - (at * LandedChunk.Places));
-            chunks[at] = new LandedChunk(length, Landed.End);
-            Landed.Add(chunks[at]);
-        }
-
-        for (int rank = 0; rank < batch.Count; rank++)
-        {
-            int at = batch.InOrderOfKeys[rank];
-            LandedChunk chunk = chunks[at / LandedChunk.Places];
             if (batch[at].Head.IsTombstone)
             {
                 Remove(batch[at].Head.Space, batch.KeyOf(at));
             }
             else
             {
-                chunk.List(at % LandedChunk.Places, Put(batch[at], batch.KeyOf(at)));
+                Put(batch[at], batch.KeyOf(at));
             }
         }
 
-        Landed.Bytes += batch.Bytes;
-        Array.ForEach(chunks, chunk => chunk.ReleaseIfEmpty());
+        Bytes += batch.Bytes;
         batch.Clear();
     }
 
-    private KeyVersion Put(in RestoredBatch.Record record, ReadOnlySpan<byte> key)
+    private void Put(in RestoredBatch.Record record, ReadOnlySpan<byte> key)
     {
-        ref KeyVersion? slot = ref TreeOf(record.Head.Space).SlotOfMany(key, out byte[] stored);
-        if (slot is null)
-        {
-            Count(record.Head.Space, key.Length, 1);
-        }
-        else
-        {
-            if (slot.Index > record.Head.Index)
-            {
-                throw Corrupted(record.Address,
-                    $"a version of entry {record.Head.Index} follows one of entry {slot.Index} of the same key");
-            }
-
-            Landed.Unlist(slot);
-        }
-
-        LargestValueBytes = Math.Max(LargestValueBytes, record.ValueBytes);
-        slot = new KeyVersion(stored, record.ValueBytes, record.Head.Index, record.Head.Timestamp)
+        KeyVersion version = new(key.ToArray(), record.ValueBytes, record.Head.Index, record.Head.Timestamp)
         {
             Address = record.Address,
-            BytesBefore = record.BytesBefore,
+            BytesBefore = Bytes + record.BytesBefore,
             Space = record.Head.Space,
             Revisions = record.Head.Revisions,
         };
-        return slot;
+        if (TreeOf(version.Space).Pack(version) is { } before)
+        {
+            if (before.Index > version.Index)
+            {
+                throw Corrupted(record.Address,
+                    $"a version of entry {version.Index} follows one of entry {before.Index} of the same key");
+            }
+
+            Count(before, -1);
+        }
+
+        Count(version, 1);
+        LargestValueBytes = Math.Max(LargestValueBytes, record.ValueBytes);
     }
 
     private VersionTree TreeOf(KeySpace space) => Trees[(int)space];
 
-    private void Count(KeySpace space, int keyBytes, int change)
+    private void Count(KeyVersion version, int change)
     {
         LiveKeys += change;
-        Sizes[(int)space].Keys += change;
-        Sizes[(int)space].Bytes += change * keyBytes;
+        LiveBytes += change * ValueRecord.SizeOf(version);
+        Sizes[(int)version.Space].Keys += change;
+        Sizes[(int)version.Space].Bytes += change * version.KeyBytes;
     }
 
     private void Remove(KeySpace space, ReadOnlySpan<byte> key)
     {
         if (VersionTree.Find(TreeOf(space).Root, key) is { } version)
         {
-            Landed.Unlist(version);
             TreeOf(space).Remove(key);
-            Count(space, key.Length, -1);
+            Count(version, -1);
         }
     }
 

@@ -89,7 +89,7 @@ internal sealed class EngineSnapshot : IKeyValueSnapshot
     bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key)
     {
         using Read read = new(this);
-        return Visible(VersionTree.Find(_root, key)) is { IsTombstone: false, IsCached: false };
+        return _values.NeedsDisk(Visible(VersionTree.Find(_root, key)));
     }
 
     /// <inheritdoc/>

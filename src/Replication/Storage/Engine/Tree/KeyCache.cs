@@ -74,7 +74,7 @@ internal sealed class KeyCache
 
     /// <summary>Takes a key in, or another object for it in the place of the one before.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="keys">How many keys the tree has.</param>
+    /// <param name="keys">How many keys of the tree are not packed.</param>
     public void Set(TreeKey key, long keys)
     {
         // Were it fuller, sets would often have more keys than places, and each of those would cost a way down.
@@ -102,7 +102,7 @@ internal sealed class KeyCache
         target = new Place(key.Hash, key);
     }
 
-    /// <summary>Lets go of a key that is in the tree no more.</summary>
+    /// <summary>Lets go of a key that was removed or packed.</summary>
     public void Remove(TreeKey key)
     {
         foreach (ref Place place in SetOf(key.Hash))
@@ -115,7 +115,7 @@ internal sealed class KeyCache
     }
 
     /// <summary>Starts over with a smaller table once most keys are deleted.</summary>
-    /// <param name="keys">How many keys the tree has.</param>
+    /// <param name="keys">How many keys of the tree are not packed.</param>
     public void Shrink(long keys)
     {
         if (keys < _places.Length / 8 && _places.Length > ShrinkAbove)

@@ -7,8 +7,8 @@ namespace Replication.Storage.Engine.Tree;
 /// <remarks>
 /// Shared by every root that holds it. Content never changes while anybody may see it; what changes is where the value
 /// can be read (memory, or an address), and the owner's marks. Other threads read only <see cref="Key"/>, the content
-/// and, under a gate, <see cref="Older"/>; the checkpoint's worker notes where its record lies, and a reader keeps what
-/// it read back. Once nobody sees it, <see cref="VersionPool"/> makes another version of it.
+/// and, under a gate, <see cref="Older"/>; the checkpoint's worker notes where its record lies.
+/// Once nobody sees it, <see cref="VersionPool"/> makes another version of it.
 /// </remarks>
 internal sealed class KeyVersion
 {
@@ -34,9 +34,10 @@ internal sealed class KeyVersion
         _value = value.Array;
         _offset = value.Offset;
         IsCounted = value.Array is not null;
+        _isShared = true;
     }
 
-    /// <summary>Creates a version found in the value log, where its value stays until it is read.</summary>
+    /// <summary>Creates a version whose value is only in the value log.</summary>
     /// <param name="key">The key; shared with the tree.</param>
     /// <param name="valueBytes">Length of the value; below 0 for a tombstone.</param>
     /// <param name="index">Index of the entry that wrote it.</param>
@@ -47,7 +48,6 @@ internal sealed class KeyVersion
         ValueLength = valueBytes;
         Index = index;
         Timestamp = timestamp;
-        _isShared = true;
     }
 
     /// <summary>Creates a version without content or memory, for <see cref="Take"/> and <see cref="Write"/>.</summary>
@@ -99,8 +99,12 @@ internal sealed class KeyVersion
     /// <summary>Gets or sets its place among those in the value log; it counts once the record is durable.</summary>
     public long Place { get; set; }
 
-    /// <summary>Gets or sets the record bytes between the start of its chunk and its record.</summary>
+    /// <summary>Gets or sets the record bytes before its record: in its chunk while it is listed, and in the whole
+    /// log otherwise.</summary>
     public long BytesBefore { get; set; }
+
+    /// <summary>Gets or sets whether it is durable and live, but neither in a chunk nor being copied.</summary>
+    public bool IsUnlisted { get; set; }
 
     /// <summary>Gets or sets whether its record is being copied forward.</summary>
     public bool IsMoving { get; set; }
@@ -149,7 +153,7 @@ internal sealed class KeyVersion
     public bool TryGetCached(out ReadOnlyMemory<byte> value)
     {
         byte[]? cached = Volatile.Read(ref _value);
-        value = cached is null ? default : ValueIn(cached);
+        value = cached is null ? default : cached.AsMemory(_offset, ValueLength);
         return cached is not null;
     }
 
@@ -164,7 +168,7 @@ internal sealed class KeyVersion
             return false;
         }
 
-        value = ValueIn(cached);
+        value = cached.AsMemory(_offset, ValueLength);
         value = IsShared ? value : value.ToArray();
 
         // Memory that was given up meanwhile may have got another value; it never comes back to a version that is seen.
@@ -172,21 +176,11 @@ internal sealed class KeyVersion
         return ReferenceEquals(cached, Volatile.Read(ref _value));
     }
 
-    /// <summary>Has the value in memory again; from any thread.</summary>
-    /// <param name="value">The value, in an array of its own.</param>
-    public void Keep(byte[] value)
-    {
-        _isShared = true;
-        Volatile.Write(ref _value, value);
-    }
-
     /// <summary>Lets go of the value in memory; only once it is durable at its address.</summary>
     /// <returns>The memory, if other values may be written into it as far as readers are concerned.</returns>
     public byte[]? Evict()
     {
-        // In this order: a reader that keeps the value first says that it is shared.
-        byte[]? memory = Volatile.Read(ref _value);
-        memory = IsShared ? null : memory;
+        byte[]? memory = IsShared ? null : _value;
         Volatile.Write(ref _value, null);
 
         // Whoever sees other bytes there sees this too.
@@ -209,9 +203,4 @@ internal sealed class KeyVersion
 
         return version;
     }
-
-    // The offset applies only to the array that the version was created with; a value that was read back fills its
-    // array. Deriving this from the array means that a concurrent reader cannot pair an array with the wrong offset.
-    private ReadOnlyMemory<byte> ValueIn(byte[] memory) =>
-        new(memory, memory.Length == ValueLength ? 0 : _offset, ValueLength);
 }

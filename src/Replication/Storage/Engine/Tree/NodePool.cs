@@ -5,8 +5,11 @@ namespace Replication.Storage.Engine.Tree;
 /// would have to move the copies, and be left with holes. For the tree's owner.</remarks>
 internal sealed class NodePool
 {
-    /// <summary>The most nodes that wait, seen or not: about 4 MiB.</summary>
+    /// <summary>The most nodes that wait, seen or not: about 5 MiB, besides their packed keys.</summary>
     public const int NodesMax = 8192;
+
+    // A retired leaf holds its packed keys until a later write releases it.
+    private const int PackedBytesMax = 4096;
 
     private readonly Queue<TreeNode> _retired = new();
     private readonly Stack<TreeNode> _leaves = new();
@@ -30,7 +33,8 @@ internal sealed class NodePool
     /// <summary>Takes a node that neither the newest root holds nor a frozen one.</summary>
     public void Retire(TreeNode node)
     {
-        if (_retired.Count + _leaves.Count + _branches.Count < NodesMax)
+        if (_retired.Count + _leaves.Count + _branches.Count < NodesMax
+            && node is not TreeLeaf { PackedCapacity: > PackedBytesMax })
         {
             _retired.Enqueue(node);
             Retired++;

@@ -18,6 +18,7 @@ internal sealed class TreeBranch : TreeNode
         Count = children.Length;
         _bounds = bounds;
         KeysChanged(bounds.Length);
+        FindOldestAddress();
     }
 
     /// <summary>Creates a branch without children, for <see cref="CopyFrom"/>.</summary>
@@ -32,7 +33,10 @@ internal sealed class TreeBranch : TreeNode
     }
 
     /// <inheritdoc/>
-    public override byte[] KeyAt(int index) => _bounds[index];
+    public override ArraySegment<byte> KeyAt(int index) => _bounds[index];
+
+    /// <inheritdoc/>
+    public override long OldestAddressAt(int index) => _children[index].OldestAddress;
 
     /// <summary>Finds the child that would hold a key.</summary>
     public int IndexOf(ReadOnlySpan<byte> key)
@@ -72,6 +76,7 @@ internal sealed class TreeBranch : TreeNode
         Count = at;
         _bounds = _bounds[..(at - 1)];
         KeysChanged(_bounds.Length);
+        FindOldestAddress();
         return right;
     }
 
@@ -83,6 +88,7 @@ internal sealed class TreeBranch : TreeNode
         Count += branch.Count;
         _bounds = [.. _bounds, bound, .. branch._bounds];
         KeysChanged(_bounds.Length);
+        FindOldestAddress();
     }
 
     /// <inheritdoc/>

@@ -34,7 +34,7 @@ internal struct TreeCursor
     }
 
     /// <summary>Gets the newest version of the key it stands on.</summary>
-    public readonly KeyVersion Current => _leaf![_index].Newest!;
+    public readonly KeyVersion Current => _leaf!.NewestAt(_index);
 
     /// <summary>Gets the key it stands on.</summary>
     public readonly ReadOnlySpan<byte> Key => _leaf!.KeyAt(_index);

@@ -5,12 +5,15 @@ namespace Replication.Storage.Engine.Tree;
 
 /// <summary>A node of the tree. Written in place only by the batch that made it; unchanged from then on, for as long
 /// as anybody may see it.</summary>
-/// <remarks>Each key is an object of its own, which a search would wait for. So the node holds the head of each: four
+/// <remarks>Keys lie outside the node, and a search would wait for them. So the node holds the head of each: four
 /// bytes behind the prefix that all share (Graefe and Larson, "B-tree indexes and CPU caches", 2001).</remarks>
 internal abstract class TreeNode
 {
     /// <summary>The most keys of a leaf and the most children of a branch.</summary>
     public const int Capacity = 32;
+
+    /// <summary>Stands for the address of a record where there is none.</summary>
+    public const long NoAddress = long.MaxValue;
 
     private ReadOnlyMemory<byte> _prefix;
     private Slots<uint> _heads;
@@ -25,12 +28,33 @@ internal abstract class TreeNode
 
     public bool IsFull => Count == Capacity;
 
-    public byte[] LastKey => KeyAt(KeyCount - 1);
+    public ReadOnlySpan<byte> LastKey => KeyAt(KeyCount - 1);
+
+    /// <summary>Gets the lowest value log address of the packed keys below this node. It leads compaction to them.
+    /// </summary>
+    public long OldestAddress { get; private set; } = NoAddress;
 
     private int KeyCount { get; set; }
 
     /// <summary>Gets a key of a leaf, or the bound between a branch's child of this index and the next.</summary>
-    public abstract byte[] KeyAt(int index);
+    public abstract ArraySegment<byte> KeyAt(int index);
+
+    /// <summary>Gets the address of a leaf's key if it is packed, or <see cref="OldestAddress"/> of a child.</summary>
+    public abstract long OldestAddressAt(int index);
+
+    /// <summary>Updates <see cref="OldestAddress"/> after a change below. Either may be <see cref="NoAddress"/>.
+    /// </summary>
+    public void AddressReplaced(long removed, long added)
+    {
+        if (removed == OldestAddress)
+        {
+            FindOldestAddress();
+        }
+        else
+        {
+            OldestAddress = Math.Min(OldestAddress, added);
+        }
+    }
 
     /// <summary>Becomes a copy of a node of its kind; while nobody sees it.</summary>
     /// <param name="original">The node.</param>
@@ -38,7 +62,7 @@ internal abstract class TreeNode
     public virtual void CopyFrom(TreeNode original, long batch)
     {
         (Batch, Count, KeyCount) = (batch, original.Count, original.KeyCount);
-        _prefix = original._prefix;
+        (_prefix, OldestAddress) = (original._prefix, original.OldestAddress);
         _heads = original._heads;
     }
 
@@ -93,6 +117,18 @@ internal abstract class TreeNode
         _heads[index..KeyCount++].CopyTo(_heads[(index + 1)..]);
         _heads[index] = HeadOf(key);
     }
+
+    private protected void FindOldestAddress()
+    {
+        OldestAddress = NoAddress;
+        for (int index = 0; index < Count; index++)
+        {
+            OldestAddress = Math.Min(OldestAddress, OldestAddressAt(index));
+        }
+    }
+
+    /// <summary>Keeps the prefix from holding an array that the keys have left.</summary>
+    private protected void RenewPrefix() => _prefix = KeyAt(0).AsMemory(0, _prefix.Length);
 
     private protected void KeyRemoved(int index) => _heads[(index + 1)..KeyCount--].CopyTo(_heads[index..]);
 

@@ -5,10 +5,14 @@ namespace Replication.Storage.Engine.Tree;
 /// <remarks>
 /// One owner writes; others read roots without locks. A sealed root keeps its keys until its nodes are released
 /// (<see cref="Nodes"/>), but the newest version of a key is replaced in place: whoever reads a moment looks behind it.
-/// A frozen root keeps its versions too, and for good.
+/// A frozen root keeps its versions too, and for good. Packing and unpacking a key copy its path, like an insertion.
 /// </remarks>
 internal sealed class VersionTree
 {
+    /// <summary>The memory of a key that is not packed, besides its bytes and its value: its array, tree entry and
+    /// version, and its share of the hash table and the record lists.</summary>
+    public const int ObjectBytesPerKey = 240;
+
     // Twelve levels of at least two children hold more keys than memory does.
     private const int DepthMax = 24;
     private const int MergeBelow = TreeNode.Capacity / 4;
@@ -19,7 +23,9 @@ internal sealed class VersionTree
     private readonly KeyCache _cache = new();
     private TreeNode _root;
     private long _batch = 1;
-    private long _count;
+    private int _depth;
+    private long _unpackedKeys;
+    private KeyVersion? _oldest;
 
     // Nodes of this batch and of earlier ones may belong to a frozen root.
     private long _frozenBatch;
@@ -36,6 +42,13 @@ internal sealed class VersionTree
 
     /// <summary>Gets the newest root, sealed or not; for the owner.</summary>
     public TreeNode Root => _root;
+
+    /// <summary>Gets the approximate memory of the keys that are not packed, without their values.</summary>
+    public long UnpackedBytes { get; private set; }
+
+    /// <summary>Gets a copy of the packed version with the lowest address; null if no key is packed.</summary>
+    public KeyVersion? OldestPacked => _root.OldestAddress == TreeNode.NoAddress ? null
+        : _oldest?.Address == _root.OldestAddress ? _oldest : _oldest = OldestBelow(_root);
 
     /// <summary>Ends the batch: the root may be given to readers of a moment.</summary>
     /// <returns>The root; no key of it comes or goes, but newer versions take the place of older ones.</returns>
@@ -59,7 +72,7 @@ internal sealed class VersionTree
     {
         TreeLeaf leaf = LeafOf(root, key);
         int index = leaf.IndexOf(key);
-        return index < 0 ? null : leaf[index].Newest;
+        return index < 0 ? null : leaf.NewestAt(index);
     }
 
     /// <summary>Finds a key below the newest root; for the owner.</summary>
@@ -78,12 +91,16 @@ internal sealed class VersionTree
             return null;
         }
 
-        _cache.Set(leaf[index], _count);
-        return leaf[index].Newest;
+        if (leaf[index] is { } found)
+        {
+            _cache.Set(found, _unpackedKeys);
+        }
+
+        return leaf.NewestAt(index);
     }
 
-    /// <summary>Gets the place of a key's newest version, made if it isn't there; it must be set before the next
-    /// call, to a version that is complete: others may see it at once.</summary>
+    /// <summary>Gets the place of a key's newest version, inserting or unpacking the key. An empty place must be
+    /// set before the next call. Set it only to a version that is complete: others may see it at once.</summary>
     /// <param name="key">The key.</param>
     /// <param name="hash">Its hash.</param>
     /// <param name="stored">The tree's own copy of the key.</param>
@@ -92,52 +109,48 @@ internal sealed class VersionTree
         TreeKey? found = _cache.Find(key, hash);
         if (found is null || found.Freezes != _freezes)
         {
-            TreeLeaf leaf = LeafOf(_root, key);
-            int index = leaf.IndexOf(key);
-            found = index < 0 || leaf.Batch <= _frozenBatch ? OwnKey(key, hash) : leaf[index];
-            _cache.Set(found, _count);
+            found = WritableKey(key, hash);
         }
 
         stored = found.Bytes;
         return ref found.Newest;
     }
 
-    /// <summary>Does as <see cref="Slot"/> for a tree that is being filled, whose keys nobody looks for yet.</summary>
-    /// <param name="key">The key.</param>
-    /// <param name="stored">The tree's own copy of the key.</param>
-    public ref KeyVersion? SlotOfMany(ReadOnlySpan<byte> key, out byte[] stored)
+    /// <summary>Makes a durable version the packed entry of its key, which is inserted if it is new.</summary>
+    /// <param name="version">Not a tombstone. The tree does not keep the object.</param>
+    /// <returns>The newest version of the key until now; null if the key is new.</returns>
+    public KeyVersion? Pack(KeyVersion version)
     {
-        TreeKey found = OwnKey(key, KeyCache.HashOf(key));
-        stored = found.Bytes;
-        return ref found.Newest;
+        Descend(version.Key, out int at);
+        TreeLeaf leaf = OwnLeaf(version.Key, ref at);
+        KeyVersion? before = at < 0 ? null : leaf.NewestAt(at);
+        long removed = at < 0 ? TreeNode.NoAddress : Release(leaf, at);
+        leaf.Pack(at, version);
+        AddressReplaced(leaf, removed, version.Address);
+        return before;
     }
 
     /// <summary>Removes a key that is there.</summary>
     public void Remove(ReadOnlySpan<byte> key)
     {
-        TreeNode node = _root = Own(_root);
-        int depth = 0;
-        while (node is TreeBranch branch)
-        {
-            int index = branch.IndexOf(key);
-            _path[depth] = branch;
-            _pathIndex[depth] = index;
-            depth++;
-            node = OwnChild(branch, index);
-        }
-
-        TreeLeaf leaf = (TreeLeaf)node;
-        int at = leaf.IndexOf(key);
-        if (at < 0)
-        {
-            throw new InvalidOperationException("A key to be removed is not in the tree.");
-        }
-
-        _cache.Remove(leaf[at]);
+        Descend(key, out int at);
+        TreeLeaf leaf =
+            at >= 0 ? OwnPath() : throw new InvalidOperationException("A key to be removed is not in the tree.");
+        long removed = Release(leaf, at);
         leaf.RemoveAt(at);
-        _count--;
-        _cache.Shrink(_count);
-        Shrink(leaf, depth);
+        AddressReplaced(leaf, removed, TreeNode.NoAddress);
+        Shrink(leaf, _depth);
+    }
+
+    private static KeyVersion OldestBelow(TreeNode node)
+    {
+        int index = 0;
+        while (node.OldestAddressAt(index) != node.OldestAddress)
+        {
+            index++;
+        }
+
+        return node is TreeBranch branch ? OldestBelow(branch[index]) : ((TreeLeaf)node).NewestAt(index);
     }
 
     private static TreeLeaf LeafOf(TreeNode root, ReadOnlySpan<byte> key)
@@ -151,31 +164,103 @@ internal sealed class VersionTree
         return (TreeLeaf)node;
     }
 
-    private TreeKey OwnKey(ReadOnlySpan<byte> key, uint hash)
+    private TreeKey WritableKey(ReadOnlySpan<byte> key, uint hash)
     {
-        TreeNode node = OwnRoot();
-        while (node is TreeBranch branch)
+        TreeLeaf leaf = Descend(key, out int at);
+        if (at < 0 || leaf.Batch <= _frozenBatch || leaf[at] is null)
         {
-            int index = branch.IndexOf(key);
-            TreeNode child = OwnChild(branch, index);
-            if (child.IsFull)
-            {
-                child = SplitChild(branch, index, child, key);
-            }
-
-            node = child;
+            leaf = OwnLeaf(key, ref at);
         }
 
-        TreeLeaf leaf = (TreeLeaf)node;
-        int at = leaf.IndexOf(key);
-        if (at < 0)
+        if (at >= 0 && leaf[at] is { } found)
         {
-            at = ~at;
-            leaf.Insert(at, new TreeKey(key.ToArray(), hash, _freezes));
-            _count++;
+            _cache.Set(found, _unpackedKeys);
+            return found;
         }
 
-        return leaf[at];
+        // Not cached before its second use: young objects in the large table make every collection slower.
+        KeyVersion? packed = at < 0 ? null : leaf.NewestAt(at);
+        TreeKey own = new(packed?.Key ?? key.ToArray(), hash, _freezes);
+        own.Newest = packed;
+        if (packed is null)
+        {
+            leaf.Insert(~at, own);
+        }
+        else
+        {
+            leaf[at] = own;
+            AddressReplaced(leaf, packed.Address, TreeNode.NoAddress);
+        }
+
+        _unpackedKeys++;
+        UnpackedBytes += ObjectBytesPerKey + key.Length;
+        return own;
+    }
+
+    // Called before a leaf's slot is replaced or removed. Returns its address if it is packed.
+    private long Release(TreeLeaf leaf, int at)
+    {
+        if (leaf[at] is { } key)
+        {
+            _cache.Remove(key);
+            _cache.Shrink(--_unpackedKeys);
+            UnpackedBytes -= ObjectBytesPerKey + key.Bytes.Length;
+        }
+
+        return leaf.OldestAddressAt(at);
+    }
+
+    private void AddressReplaced(TreeLeaf leaf, long removed, long added)
+    {
+        if (removed == added)
+        {
+            return;
+        }
+
+        leaf.AddressReplaced(removed, added);
+        for (int depth = _depth - 1; depth >= 0; depth--)
+        {
+            _path[depth].AddressReplaced(removed, added);
+        }
+    }
+
+    // Finds the leaf of a key in the newest root, and records the path to it.
+    private TreeLeaf Descend(ReadOnlySpan<byte> key, out int at)
+    {
+        TreeNode node = _root;
+        for (_depth = 0; node is TreeBranch branch; _depth++)
+        {
+            (_path[_depth], _pathIndex[_depth]) = (branch, branch.IndexOf(key));
+            node = branch[_pathIndex[_depth]];
+        }
+
+        at = ((TreeLeaf)node).IndexOf(key);
+        return (TreeLeaf)node;
+    }
+
+    // Makes the recorded path writable, with room for the key if it is new.
+    private TreeLeaf OwnLeaf(ReadOnlySpan<byte> key, ref int at)
+    {
+        TreeLeaf leaf = OwnPath();
+        if (at >= 0 || !leaf.IsFull)
+        {
+            return leaf;
+        }
+
+        SplitPath(key);
+        return Descend(key, out at);
+    }
+
+    private TreeLeaf OwnPath()
+    {
+        TreeNode node = _root = Own(_root);
+        for (int depth = 0; depth < _depth; depth++)
+        {
+            _path[depth] = (TreeBranch)node;
+            node = OwnChild(_path[depth], _pathIndex[depth]);
+        }
+
+        return (TreeLeaf)node;
     }
 
     // A frozen root keeps the keys that it has, with their versions: whoever writes gets others.
@@ -195,8 +280,11 @@ internal sealed class VersionTree
         {
             for (int i = 0; i < leaf.Count; i++)
             {
-                leaf[i] = leaf[i].Fork(_freezes);
-                _cache.Set(leaf[i], _count);
+                if (leaf[i]?.Fork(_freezes) is { } fork)
+                {
+                    leaf[i] = fork;
+                    _cache.Set(fork, _unpackedKeys);
+                }
             }
         }
 
@@ -204,17 +292,20 @@ internal sealed class VersionTree
     }
 
     // Splits on the way down, so that a node that gets a new child always has room for it.
-    private TreeNode OwnRoot()
+    private void SplitPath(ReadOnlySpan<byte> key)
     {
-        _root = Own(_root);
-        if (!_root.IsFull)
+        if (_root.IsFull)
         {
-            return _root;
+            TreeNode right = _root.Split(TreeNode.Capacity / 2, out byte[] bound);
+            _root = new TreeBranch(_batch, [_root, right], [bound]);
         }
 
-        TreeNode right = _root.Split(TreeNode.Capacity / 2, out byte[] bound);
-        _root = new TreeBranch(_batch, [_root, right], [bound]);
-        return _root;
+        TreeNode node = _root;
+        while (node is TreeBranch branch)
+        {
+            int index = branch.IndexOf(key);
+            node = branch[index].IsFull ? SplitChild(branch, index, branch[index], key) : branch[index];
+        }
     }
 
     private TreeNode OwnChild(TreeBranch branch, int index)
@@ -276,7 +367,7 @@ internal sealed class VersionTree
         }
 
         TreeNode target = OwnChild(parent, left);
-        target.Append(OwnChild(parent, left + 1), parent.KeyAt(left));
+        target.Append(OwnChild(parent, left + 1), parent.KeyAt(left).Array!);
         parent.RemoveAt(left + 1);
     }
 }

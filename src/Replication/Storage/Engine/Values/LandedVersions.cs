@@ -2,7 +2,7 @@ using Replication.Storage.Engine.Tree;
 
 namespace Replication.Storage.Engine.Values;
 
-/// <summary>The versions whose records lie in the value log, in order of address.</summary>
+/// <summary>The versions whose records were written to the value log most recently, in order of address.</summary>
 /// <remarks>Each knows its place here as a number. If it held its chunk instead, that would be a new object in many old
 /// ones at a time, which the garbage collector would have to look for in all of them.</remarks>
 internal sealed class LandedVersions
@@ -14,9 +14,6 @@ internal sealed class LandedVersions
 
     /// <summary>Gets the place that the next chunk begins at.</summary>
     public long End => (_gone + _chunks.Count) * LandedChunk.Places;
-
-    /// <summary>Gets the chunks that were not let go.</summary>
-    public IReadOnlyList<LandedChunk> Chunks => _chunks;
 
     /// <summary>Gets or sets the bytes of all records that were ever added, live or dead, without framing.</summary>
     public long Bytes { get; set; }
@@ -54,19 +51,21 @@ internal sealed class LandedVersions
     /// <summary>Gets the bytes of the records from a listed version to the end of the log.</summary>
     public long BytesFrom(KeyVersion version) => Bytes - _chunks[ChunkOf(version.Place)].Start - version.BytesBefore;
 
-    /// <summary>Takes a version off the list that nobody needs any more.</summary>
+    /// <summary>Takes a version off the list that nobody needs any more, if it is listed.</summary>
     public void Unlist(KeyVersion version)
     {
-        if (ChunkOf(version.Place) is >= 0 and int chunk)
+        if (ChunkOf(version.Place) is >= 0 and int chunk && chunk < _chunks.Count)
         {
             _chunks[chunk].Unlist(version);
-
-            // Recovery adds the bytes of a batch only after it has filled the batch's chunks.
-            if (_chunks[chunk].Start < Bytes)
-            {
-                _chunks[chunk].ReleaseIfEmpty();
-            }
+            _chunks[chunk].ReleaseIfEmpty();
         }
+    }
+
+    /// <summary>Takes a listed version off the list, and has it remember its position in the whole log.</summary>
+    public void Detach(KeyVersion version)
+    {
+        version.BytesBefore += _chunks[ChunkOf(version.Place)].Start;
+        Unlist(version);
     }
 
     /// <summary>Lets go of the chunks before a place.</summary>

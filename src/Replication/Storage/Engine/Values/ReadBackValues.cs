@@ -1,5 +1,5 @@
 using System.Collections.Concurrent;
-using Replication.Storage.Engine.Tree;
+using System.Diagnostics.CodeAnalysis;
 
 namespace Replication.Storage.Engine.Values;
 
@@ -9,33 +9,48 @@ namespace Replication.Storage.Engine.Values;
 /// <param name="share">The engine's share of a host-wide budget; null if there is none.</param>
 internal sealed class ReadBackValues(long bytesMax, CacheBudget.Share? share = null)
 {
-    // What a version takes beside its key and value, alive or not.
-    private const int VersionBytes = 208;
+    // The head of a value's array, and its entries in the table and the queue.
+    private const int EntryBytes = 112;
+
+    // A table blocks its writers while it grows, so there are many small ones.
+    private const int Tables = 61;
 
     // A call never waits for long.
     private const int StepsMax = 1024;
-    private readonly ConcurrentQueue<KeyVersion> _versions = new();
+
+    // By address: an open log never uses one twice.
+    private readonly ConcurrentDictionary<long, byte[]>?[] _values = new ConcurrentDictionary<long, byte[]>?[Tables];
+    private readonly ConcurrentQueue<long> _addresses = new();
     private long _bytes;
     private long _ownersBytes;
 
-    /// <summary>Gets the bytes of values and versions here; also of those that were given up since for another
-    /// reason.</summary>
+    /// <summary>Gets the memory of the values here, including those that were overwritten since.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
     /// <summary>Gets the current limit for all cached values of the engine.</summary>
     public long BytesMax => Math.Min(bytesMax, share?.BytesMax ?? bytesMax);
 
-    /// <summary>Keeps a value in memory.</summary>
-    /// <param name="version">What was read.</param>
-    /// <param name="value">Its value, in an array of its own.</param>
-    public void Keep(KeyVersion version, byte[] value)
+    /// <summary>Finds the value of the record at an address.</summary>
+    public bool TryGet(long address, [NotNullWhen(true)] out byte[]? value)
     {
-        version.Keep(value);
-        Interlocked.Add(ref _bytes, BytesOf(version));
-        _versions.Enqueue(version);
+        value = null;
+        return Volatile.Read(ref TableOf(address))?.TryGetValue(address, out value) == true;
+    }
 
-        // One large value may have to displace thousands of small ones.
-        EvictOldest(StepsMax + (BytesOf(version) / VersionBytes));
+    /// <summary>Keeps a value in memory.</summary>
+    /// <param name="address">The address of its record.</param>
+    /// <param name="value">The value, in an array that never changes.</param>
+    public void Keep(long address, byte[] value)
+    {
+        if (LazyInitializer.EnsureInitialized(ref TableOf(address), static () => new(concurrencyLevel: 1, capacity: 1))
+            .TryAdd(address, value))
+        {
+            Interlocked.Add(ref _bytes, EntryBytes + value.Length);
+            _addresses.Enqueue(address);
+
+            // One large value may have to displace thousands of small ones.
+            EvictOldest(StepsMax + (value.Length / EntryBytes));
+        }
     }
 
     /// <summary>Makes room for values that were written.</summary>
@@ -46,17 +61,16 @@ internal sealed class ReadBackValues(long bytesMax, CacheBudget.Share? share = n
         EvictOldest(StepsMax);
     }
 
-    private static int BytesOf(KeyVersion version) => VersionBytes + version.KeyBytes + version.ValueBytes;
+    private ref ConcurrentDictionary<long, byte[]>? TableOf(long address) => ref _values[address % Tables];
 
     private void EvictOldest(int stepsMax)
     {
         long limit = BytesMax;
         for (int steps = 0; steps < stepsMax && Bytes + Volatile.Read(ref _ownersBytes) > limit
-            && _versions.TryDequeue(out KeyVersion? version); steps++)
+            && _addresses.TryDequeue(out long address); steps++)
         {
-            // It was read from the log, so it is durable there.
-            version.Evict();
-            Interlocked.Add(ref _bytes, -BytesOf(version));
+            TableOf(address)!.TryRemove(address, out byte[]? value);
+            Interlocked.Add(ref _bytes, -(EntryBytes + value!.Length));
         }
 
         share?.Report(Bytes + Volatile.Read(ref _ownersBytes));

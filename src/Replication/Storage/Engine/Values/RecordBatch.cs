@@ -28,8 +28,8 @@ internal sealed class RecordBatch(int number)
     /// <summary>Gets the memory that its values hold.</summary>
     public long ValueBytes { get; private set; }
 
-    /// <summary>Gets the memory that its tombstones hold, with their keys.</summary>
-    public long TombstoneBytes { get; private set; }
+    /// <summary>Gets the memory that its versions hold, with their keys and values.</summary>
+    public long MemoryBytes { get; private set; }
 
     /// <summary>Gets how many records it will add to the log.</summary>
     public int Records { get; private set; }
@@ -54,11 +54,8 @@ internal sealed class RecordBatch(int number)
         RecordBytes += bytes;
         LiveBytes += bytes;
         ValueBytes += version.ValueMemoryBytes;
+        MemoryBytes += MemoryOf(version);
         Records++;
-        if (version.IsTombstone)
-        {
-            TombstoneBytes += KeyVersion.ObjectBytes + KeyVersion.ArrayHeaderBytes + version.KeyBytes;
-        }
     }
 
     /// <summary>A version of this batch died before it was handed over.</summary>
@@ -77,6 +74,7 @@ internal sealed class RecordBatch(int number)
         Slot((int)version.Address) = null;
         RecordBytes -= bytes;
         ValueBytes -= version.ValueMemoryBytes;
+        MemoryBytes -= MemoryOf(version);
         Records--;
         return true;
     }
@@ -87,6 +85,9 @@ internal sealed class RecordBatch(int number)
         _blocks.ForEach(VersionBlocks.Return);
         _blocks.Clear();
     }
+
+    private static int MemoryOf(KeyVersion version) =>
+        VersionTree.ObjectBytesPerKey + version.KeyBytes + version.ValueMemoryBytes;
 
     private ref KeyVersion? Slot(int at) => ref _blocks[at / BlockLength][at % BlockLength];
 

@@ -1,3 +1,4 @@
+using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Tree;
 
 namespace Replication.Storage.Engine.Values;
@@ -10,6 +11,7 @@ namespace Replication.Storage.Engine.Values;
 /// written before anything applied since. So a restart that takes the last record of each key takes the newest
 /// version, and a
 /// tombstone needs no copy: whatever it hides lies before it and goes with it or earlier.
+/// Eviction and compaction both take versions from the front of the list, so unlisted records precede listed ones.
 /// </remarks>
 internal sealed class ValueLedger
 {
@@ -25,6 +27,7 @@ internal sealed class ValueLedger
     private readonly long _compactionBytesMin;
     private readonly ReadBackValues _readBack;
     private readonly LandedVersions _landed;
+    private readonly UnlistedVersions _unlisted;
     private readonly List<KeyVersion> _selected = [];
 
     // Dead ones that the worker may still read, in the order in which they died.
@@ -37,30 +40,24 @@ internal sealed class ValueLedger
     private long _inFlightRecordBytes;
     private int _lastLanded;
 
-    // The first place that compaction didn't pass, and the first whose value may be in memory.
-    private long _compaction;
-    private long _eviction;
+    // No version before this place is listed.
+    private long _front;
 
     /// <summary>Creates an account.</summary>
     /// <param name="options">Sizes and limits.</param>
     /// <param name="compactionBytesMin">A log that is smaller is not compacted.</param>
-    /// <param name="landed">What the log holds already.</param>
+    /// <param name="restored">What the log holds already.</param>
     /// <param name="readBack">Values that readers fetched.</param>
-    public ValueLedger(KeyValueEngineOptions options, long compactionBytesMin, LandedVersions landed,
+    public ValueLedger(KeyValueEngineOptions options, long compactionBytesMin, ValueLogRestore restored,
         ReadBackValues readBack)
     {
         _readBack = readBack;
         _options = options;
         Pool = new VersionPool(Math.Max(PoolBytesMin, readBack.BytesMax / PoolShare));
         _compactionBytesMin = compactionBytesMin;
-        _landed = landed;
-        foreach (LandedChunk chunk in landed.Chunks)
-        {
-            LiveBytes += chunk.ListedBytes;
-        }
-
-        // None of their values is in memory: eviction begins behind them.
-        _eviction = _landed.End;
+        _landed = new LandedVersions { Bytes = restored.Bytes };
+        _unlisted = new UnlistedVersions(restored.Trees);
+        LiveBytes = restored.LiveBytes;
         HasValuesOnDiskOnly = LiveBytes > 0;
     }
 
@@ -83,8 +80,9 @@ internal sealed class ValueLedger
     public bool CanCompact => Oldest() is { } oldest && (oldest.IsDead || ShouldCopy(oldest));
 
     /// <summary>Gets the bytes of records in the log that were not given up.</summary>
-    public long TotalBytes =>
-        (Oldest() is { } oldest ? _landed.BytesFrom(oldest) : 0) + _selectedBytes + _inFlightRecordBytes;
+    public long TotalBytes => _selectedBytes + _inFlightRecordBytes
+        + (Oldest() is not { } oldest ? 0
+            : oldest.IsUnlisted ? _landed.Bytes - oldest.BytesBefore : _landed.BytesFrom(oldest));
 
     /// <summary>Gets the part of them that a read may need.</summary>
     public long LiveBytes { get; private set; }
@@ -92,9 +90,11 @@ internal sealed class ValueLedger
     /// <summary>Gets the bytes of durable values in memory.</summary>
     public long CachedBytes { get; private set; }
 
-    /// <summary>Gets the memory of values and tombstones that are not durable here yet, those being written
-    /// included.</summary>
-    public long UnwrittenBytes => _pending.ValueBytes + _pending.TombstoneBytes + InFlightBytes;
+    /// <summary>Gets what counts against the cache budget: those values, and all keys that are not packed.</summary>
+    public long HeldBytes => CachedBytes + _unlisted.UnpackedBytes;
+
+    /// <summary>Gets the memory of versions that are not durable here yet, those being written included.</summary>
+    public long UnwrittenBytes => _pending.MemoryBytes + InFlightBytes;
 
     private long InFlightBytes { get; set; }
 
@@ -119,6 +119,15 @@ internal sealed class ValueLedger
         }
     }
 
+    /// <summary>A version got a successor, or lost its predecessor.</summary>
+    public void Relinked(KeyVersion version)
+    {
+        if (version.IsUnlisted)
+        {
+            _unlisted.Keep(version);
+        }
+    }
+
     /// <summary>Nothing that starts from now on can need a version, and no snapshot of a moment sees it. Lasting ones
     /// may, and whoever holds on to it because it <see cref="KeyVersion.IsShared"/>.</summary>
     public void Kill(KeyVersion version)
@@ -140,6 +149,7 @@ internal sealed class ValueLedger
         }
 
         LiveBytes -= ValueRecord.SizeOf(version);
+        _unlisted.Remove(version);
         if (IsWithWorker(version))
         {
             _dying.Enqueue(version);
@@ -150,7 +160,7 @@ internal sealed class ValueLedger
         }
     }
 
-    /// <summary>Lets go of the oldest written values while there are too many bytes of them in memory.</summary>
+    /// <summary>Evicts the oldest written values and packs their keys, while they take too much memory.</summary>
     /// <param name="steps">The most versions to look at.</param>
     public void Evict(int steps)
     {
@@ -158,35 +168,24 @@ internal sealed class ValueLedger
         long eighth = _readBack.BytesMax / PoolShare;
         long most = eighth * 5;
         Pool.BytesMax = Math.Max(PoolBytesMin, eighth);
-        while (steps-- > 0 && CachedBytes > most
-            && _landed.TryPeek(ref _eviction, out KeyVersion? version))
+        while (steps-- > 0 && HeldBytes > most && TakeListed() is { } version)
         {
-            if (version is not null)
-            {
-                Evict(version);
-            }
-
-            _eviction++;
+            Evict(version);
         }
 
-        _readBack.MakeRoomFor(Math.Min(CachedBytes, most) + Pool.Bytes);
+        _readBack.MakeRoomFor(Math.Min(HeldBytes, most) + Math.Min(Pool.Bytes, eighth));
     }
 
     /// <summary>Looks at the oldest records while too much of the log is dead, and selects those that are needed for
     /// copying.</summary>
     /// <param name="steps">The most records to look at.</param>
-    /// <param name="copyBytesMax">The most bytes to be copied by one checkpoint.</param>
+    /// <param name="copyBytesMax">The limit for the copies of one checkpoint: their records and their objects.</param>
     public void Compact(int steps, long copyBytesMax)
     {
-        while (steps-- > 0 && _selectedBytes < copyBytesMax && CanCompact)
+        while (steps-- > 0 && _selectedBytes + ((long)_selected.Count * VersionTree.ObjectBytesPerKey) < copyBytesMax
+            && CanCompact)
         {
-            KeyVersion version = Oldest()!;
-            _compaction++;
-            if (version.IsDead)
-            {
-                _landed.Unlist(version);
-            }
-            else
+            if ((_unlisted.TakeOldest() ?? TakeListed()) is { IsDead: false } version)
             {
                 version.IsMoving = true;
                 _selected.Add(version);
@@ -200,7 +199,7 @@ internal sealed class ValueLedger
     {
         _inFlightRecordBytes = _pending.RecordBytes + _selectedBytes;
         LiveBytes += _pending.LiveBytes;
-        InFlightBytes = _pending.ValueBytes + _pending.TombstoneBytes;
+        InFlightBytes = _pending.MemoryBytes;
         long firstPlace = _landed.End + ((long)LandedChunk.CountFor(_selected.Count) * LandedChunk.Places);
         ValueHandOver handOver =
             new([.. _selected], _pending, FirstNeeded, firstPlace) { RelocatedBytes = _selectedBytes };
@@ -219,9 +218,7 @@ internal sealed class ValueLedger
             _landed.Add(chunk);
         }
 
-        // The chunks of selected versions stay, because their copies may still be cancelled.
-        _eviction = Math.Max(_eviction, _compaction);
-        _landed.RemoveBefore(_selected.Count > 0 ? _selected[0].Place : _compaction);
+        _landed.RemoveBefore(_front);
         _inFlightRecordBytes = 0;
         Pool.DropLeftovers();
         CachedBytes += handOver.Batch.ValueBytes;
@@ -262,17 +259,17 @@ internal sealed class ValueLedger
         return LandedChunk.Of(handOver.Relocated, _landed.End);
     }
 
-    // Compaction goes back to the first record that was not copied. Empty chunks fill the places of the copies.
+    // The versions stay where they are, as the oldest. Empty chunks fill the places of the copies.
     private IEnumerable<LandedChunk> CancelCopies(ValueHandOver handOver)
     {
         foreach (KeyVersion version in handOver.Relocated.Concat(_selected))
         {
             version.IsMoving = false;
+            Evict(version);
         }
 
         _selected.Clear();
         _selectedBytes = 0;
-        _eviction = _compaction = handOver.Relocated[0].Place;
         return Enumerable.Range(0, LandedChunk.CountFor(handOver.Relocated.Length)).Select(_ => new LandedChunk(0, 0));
     }
 
@@ -305,12 +302,16 @@ internal sealed class ValueLedger
         }
     }
 
-    // The worker reads none of these: what it copies forward lies before the place of eviction from the hand-over on.
+    // Takes a version that is neither listed nor with the worker. One that is dead waits to be buried.
     private void Evict(KeyVersion version)
     {
-        Uncount(version);
-        Pool.Evict(version);
-        HasValuesOnDiskOnly = true;
+        if (!version.IsDead)
+        {
+            Uncount(version);
+            Pool.Evict(version);
+            _unlisted.Keep(version);
+            HasValuesOnDiskOnly = true;
+        }
     }
 
     private void Uncount(KeyVersion version)
@@ -322,16 +323,27 @@ internal sealed class ValueLedger
         }
     }
 
-    // Moves compaction on to the first version that is still listed.
-    private KeyVersion? Oldest()
+    private KeyVersion? Oldest() => _unlisted.Oldest ?? FirstListed();
+
+    private KeyVersion? FirstListed()
     {
         KeyVersion? version;
-        while (_landed.TryPeek(ref _compaction, out version) && version is null)
+        while (_landed.TryPeek(ref _front, out version) && version is null)
         {
-            _compaction++;
+            _front++;
         }
 
-        _eviction = Math.Max(_eviction, _compaction);
+        return version;
+    }
+
+    private KeyVersion? TakeListed()
+    {
+        KeyVersion? version = FirstListed();
+        if (version is not null)
+        {
+            _landed.Detach(version);
+        }
+
         return version;
     }
 }

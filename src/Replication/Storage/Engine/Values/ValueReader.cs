@@ -9,6 +9,10 @@ namespace Replication.Storage.Engine.Values;
 /// room; from any thread.</summary>
 internal sealed class ValueReader(IRecordLog log, string directory, ReadBackValues readBack)
 {
+    /// <summary>Tells whether <see cref="TryRead"/> would read the disk.</summary>
+    public bool NeedsDisk(KeyVersion? version) =>
+        version is { IsTombstone: false, IsCached: false } && !readBack.TryGet(version.Address, out _);
+
     /// <summary>Reads a version.</summary>
     /// <param name="version">It; null or a tombstone for a key that is not there.</param>
     /// <param name="record">The key with its value.</param>
@@ -51,14 +55,20 @@ internal sealed class ValueReader(IRecordLog log, string directory, ReadBackValu
 
     private byte[] ReadFromLog(KeyVersion version, bool isKept)
     {
+        long address = version.Address;
+        if (readBack.TryGet(address, out byte[]? kept))
+        {
+            return kept;
+        }
+
         int bytes = ValueRecord.SizeOf(version);
         byte[] payload = ArrayPool<byte>.Shared.Rent(bytes);
-        ReadRecord(version, version.Address, payload.AsSpan(0, bytes));
+        ReadRecord(version, address, payload.AsSpan(0, bytes));
         byte[] value = payload.AsSpan(bytes - version.ValueBytes, version.ValueBytes).ToArray();
         ArrayPool<byte>.Shared.Return(payload);
         if (isKept)
         {
-            readBack.Keep(version, value);
+            readBack.Keep(address, value);
         }
 
         return value;
