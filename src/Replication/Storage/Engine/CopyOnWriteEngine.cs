@@ -34,7 +34,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private const int BacklogSteps = 1 << 13;
     private const int LowSpaceBacklogSteps = 1 << 15;
 
-    // A packed key with its share of the tree's nodes. The objects of other keys count against the value cache.
+    // A packed key with its share of the tree's nodes. The objects of other keys have their own budget.
     private const int IndexBytesPerKey = 64;
 
     private readonly IFileSystem _files;

@@ -11,7 +11,7 @@ public sealed class KeyValueEngineOptions
 
     /// <summary>Gets or sets the most bytes of values that are kept in memory; others are read back from disk, after a
     /// start all of them once.</summary>
-    /// <remarks>A recently written key counts with about 240 bytes besides its value.
+    /// <remarks>Recently written keys, at about 240 bytes each, may take the same amount again.
     /// Values that no checkpoint has yet come on top. In a store with more values than fit, so does about as
     /// much memory as the last checkpoint wrote: it waits for the next writes, also if none come.</remarks>
     /// <value>The default value is 256 MiB. At least 16 MiB.</value>

@@ -170,7 +170,7 @@ public sealed class EngineCompactionTests
             }
 
             ValueLedger(rig, out long cached, out _, out _);
-            Assert.InRange(ReadBack(rig).Bytes, 250, 2000 - cached);
+            Assert.InRange(cached + ReadBack(rig).Bytes, 1000, 2000);
             Churn(rig, 1);
         }
 

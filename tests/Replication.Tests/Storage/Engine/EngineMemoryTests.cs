@@ -127,7 +127,7 @@ public sealed class EngineMemoryTests
         {
             Write(rig, "a", 400, 5000);
             rig.AssertNow();
-            return Engine(rig).Ledger.HeldBytes + Engine(rig).ReadBack.Bytes;
+            return Engine(rig).Ledger.CachedBytes + Engine(rig).ReadBack.Bytes;
         }
     }
 

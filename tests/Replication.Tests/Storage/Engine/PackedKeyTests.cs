@@ -118,7 +118,7 @@ public sealed class PackedKeyTests
             rig.Engine.Publish();
             rig.Checkpoint();
             rig.Engine.Publish();
-            Assert.InRange(((CopyOnWriteEngine)rig.Engine).Ledger.HeldBytes, 0, Cache);
+            Assert.InRange(((CopyOnWriteEngine)rig.Engine).Ledger.UnpackedBytes, 0, Cache);
         }
 
         Assert.InRange(rig.Now.Keys.Count * VersionTree.ObjectBytesPerKey, 2 * Cache, int.MaxValue);
@@ -126,7 +126,7 @@ public sealed class PackedKeyTests
         rig.Reopen();
         
         // Only compaction has unpacked any.
-        Assert.InRange(((CopyOnWriteEngine)rig.Engine).Ledger.HeldBytes, 0, Cache / 4);
+        Assert.InRange(((CopyOnWriteEngine)rig.Engine).Ledger.UnpackedBytes, 0, Cache / 4);
         rig.AssertNow();
     }
 

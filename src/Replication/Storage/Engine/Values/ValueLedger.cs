@@ -90,8 +90,8 @@ internal sealed class ValueLedger
     /// <summary>Gets the bytes of durable values in memory.</summary>
     public long CachedBytes { get; private set; }
 
-    /// <summary>Gets what counts against the cache budget: those values, and all keys that are not packed.</summary>
-    public long HeldBytes => CachedBytes + _unlisted.UnpackedBytes;
+    /// <summary>Gets the memory of keys that are not packed. Their budget is as large as that of the cache.</summary>
+    public long UnpackedBytes => _unlisted.UnpackedBytes;
 
     /// <summary>Gets the memory of versions that are not durable here yet, those being written included.</summary>
     public long UnwrittenBytes => _pending.MemoryBytes + InFlightBytes;
@@ -160,7 +160,7 @@ internal sealed class ValueLedger
         }
     }
 
-    /// <summary>Evicts the oldest written values and packs their keys, while they take too much memory.</summary>
+    /// <summary>Evicts the oldest written values and packs their keys, while either take too much memory.</summary>
     /// <param name="steps">The most versions to look at.</param>
     public void Evict(int steps)
     {
@@ -168,12 +168,13 @@ internal sealed class ValueLedger
         long eighth = _readBack.BytesMax / PoolShare;
         long most = eighth * 5;
         Pool.BytesMax = Math.Max(PoolBytesMin, eighth);
-        while (steps-- > 0 && HeldBytes > most && TakeListed() is { } version)
+        while (steps-- > 0 && (CachedBytes > most || UnpackedBytes > eighth * PoolShare)
+            && TakeListed() is { } version)
         {
             Evict(version);
         }
 
-        _readBack.MakeRoomFor(Math.Min(HeldBytes, most) + Math.Min(Pool.Bytes, eighth));
+        _readBack.MakeRoomFor(Math.Min(CachedBytes, most) + Math.Min(Pool.Bytes, eighth));
     }
 
     /// <summary>Looks at the oldest records while too much of the log is dead, and selects those that are needed for
