@@ -87,7 +87,11 @@ public sealed class MemoryQuotaTests
         await using HostCluster cluster = await StartAsync(o => o.MemoryLimitBytes = SmallLimit, founders: [Member(1)]);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
-        await Task.WhenAll(Enumerable.Range(0, 90_000).Select(_ => log.AppendAsync(Bytes("record")).AsTask()));
+        for (int burst = 0; burst < 20; burst++)
+        {
+            await Task.WhenAll(Enumerable.Range(0, 5000).Select(_ => log.AppendAsync(Bytes("record")).AsTask()));
+        }
+
         Assert.Equal(RejectReason.MemoryFull, (await log.AppendAsync(Bytes("record"))).Reason);
         Assert.Equal(0, await FillAsync(store));
 

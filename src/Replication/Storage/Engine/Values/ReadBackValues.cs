@@ -42,8 +42,13 @@ internal sealed class ReadBackValues(long bytesMax, CacheBudget.Share? share = n
     /// <param name="value">The value, in an array that never changes.</param>
     public void Keep(long address, byte[] value)
     {
-        if (LazyInitializer.EnsureInitialized(ref TableOf(address), static () => new(concurrencyLevel: 1, capacity: 1))
-            .TryAdd(address, value))
+        ref ConcurrentDictionary<long, byte[]>? table = ref TableOf(address);
+        if (Volatile.Read(ref table) is null)
+        {
+            Interlocked.CompareExchange(ref table, new(concurrencyLevel: 1, capacity: 1), null);
+        }
+
+        if (table!.TryAdd(address, value))
         {
             Interlocked.Add(ref _bytes, EntryBytes + value.Length);
             _addresses.Enqueue(address);
