@@ -124,7 +124,7 @@ public sealed class PackedKeyTests
         Assert.InRange(rig.Now.Keys.Count * VersionTree.ObjectBytesPerKey, 2 * Cache, int.MaxValue);
         rig.AssertNow();
         rig.Reopen();
-        
+
         // Only compaction has unpacked any.
         Assert.InRange(((CopyOnWriteEngine)rig.Engine).Ledger.UnpackedBytes, 0, Cache / 4);
         rig.AssertNow();
