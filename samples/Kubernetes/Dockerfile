@@ -14,8 +14,8 @@ ENTRYPOINT ["replication-pod"]
 FROM runtime AS prebuilt
 COPY app .
 
-# Self-contained, the tool and the framework are precompiled together. That takes minutes, and doubles the throughput of a
-# node in its first seconds.
+# Self-contained, the tool and the framework are precompiled together. That takes minutes, and leaves a new node less
+# to compile.
 FROM ${SDK_IMAGE} AS build
 WORKDIR /source
 COPY . .
