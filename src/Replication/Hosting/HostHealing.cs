@@ -14,7 +14,7 @@ namespace Replication.Hosting;
 /// <summary>Runs a host's <see cref="Healer"/>: collects what arrives on transport threads, and steps it on a timer.
 /// </summary>
 internal sealed class HostHealing(
-    HostParts parts, ConcurrentDictionary<GroupId, HostRuntime.GroupPlace> places, ExecutorLoop[] executors)
+    HostParts parts, ConcurrentDictionary<GroupId, GroupPlace> places, ExecutorLoop[] executors)
     : IHealingNode, IAsyncDisposable
 {
     private static readonly TimeSpan DelayMin = TimeSpan.FromMilliseconds(1);
@@ -70,7 +70,7 @@ internal sealed class HostHealing(
 
     public void Propose(GroupId group, Proposal proposal)
     {
-        if (places.TryGetValue(group, out HostRuntime.GroupPlace? place))
+        if (places.TryGetValue(group, out GroupPlace? place))
         {
             proposal.Group = place.Group;
             place.Loop.Inbox.Post(proposal);
@@ -79,7 +79,7 @@ internal sealed class HostHealing(
 
     public void TransferLeadership(GroupId group, NodeId target)
     {
-        if (places.TryGetValue(group, out HostRuntime.GroupPlace? place))
+        if (places.TryGetValue(group, out GroupPlace? place))
         {
             place.Loop.Inbox.Post(new TransferCommand(place.Group, target));
         }

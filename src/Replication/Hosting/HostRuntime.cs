@@ -11,24 +11,15 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Storage.Wal;
-using Replication.Transport;
 
 namespace Replication.Hosting;
 
 /// <summary>The running parts of a host: the log's writer, the executors with their groups, the background worker,
 /// the transport.</summary>
-internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
+internal sealed class HostRuntime : IAsyncDisposable
 {
-    // Leadership and pending writes have this long to go elsewhere; what remains of the 10 s of a stop is for closing.
-    private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(4);
-
-    // Of that, other leaders are waited for so long, and writes are passed on to them for so long afterwards.
-    private static readonly TimeSpan HandOverTime = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan FarewellTime = TimeSpan.FromMilliseconds(200);
-
     // A checkpoint that is being written, and the closing of the files, have this long.
     private static readonly TimeSpan DiskTime = TimeSpan.FromSeconds(4);
-    private const int UnknownMax = 1024;
     private readonly HostParts _parts;
     private readonly MonotonicClock _clock;
     private readonly Instant _startedAt;
@@ -52,8 +43,6 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     // Groups on several executors tell of their members.
     private readonly Lock _membersGate = new();
     private readonly ClusterMembers _members;
-    // Groups of others that were reported once.
-    private readonly ConcurrentDictionary<GroupId, NodeId> _unknown = [];
     private Exception? _fault;
     private long _groupsPlaced;
     private volatile bool _isClosed;
@@ -87,6 +76,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
             _healing = parts.Options.SelfHealing == SelfHealingMode.Off ? null : new(parts, _places, _executors);
+            Router = new PeerMessageRouter(parts, _places, _executors, _healing, _logger);
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.IndexBytes, parts.Memory.ValueCacheBytes);
             foreach (HostedGroup group in parts.Groups)
@@ -127,8 +117,8 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
     /// <summary>Gets or sets what changes the groups; it ends before the files are closed.</summary>
     public GroupChanges? Changes { get; set; }
 
-    /// <summary>Gets or sets the receiver of the replicated catalog's messages.</summary>
-    public Action<NodeId, CatalogMessage>? CatalogReceived { get; set; }
+    /// <summary>Gets the handler of the transport.</summary>
+    public PeerMessageRouter Router { get; }
 
     /// <summary>Starts the threads, then the transport.</summary>
     /// <param name="cancellationToken">Stops the start.</param>
@@ -145,7 +135,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
 
         new HostGauges(_parts.Metrics, () => _places.Values.Select(place => place.Hosted))
             .Register(_parts.Options, _log, _executors[0].Executor.Turn.Memory, () => _disk.AvailableBytes);
-        await _parts.Transport.StartAsync(this, cancellationToken).ConfigureAwait(false);
+        await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
         _links.Start();
         _healing?.Start(_clock, _logger, this);
     }
@@ -170,7 +160,7 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         // Before anybody can find the group: what comes for it then comes behind this.
         place.Loop.Inbox.Post(new AddCommand(place.Group));
         _places[group.Id] = place;
-        _unknown.TryRemove(group.Id, out _);
+        Router.GroupAdded(group.Id);
         _logger.GroupCreated(group.Name, _parts.NodeId.Value, group.Record.Kind!.Value);
     }
 
@@ -210,57 +200,6 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
-    public void Received(NodeId from, PeerMessage message)
-    {
-        _healing?.Received(from, message);
-        if (message is HealthReport)
-        {
-            return;
-        }
-
-        if (_places.TryGetValue(message.Group, out GroupPlace? place))
-        {
-            place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message));
-            CallHold.Start(place.Loop.Inbox, StepBy.Caller);
-            return;
-        }
-
-        if (message is CatalogMessage catalog)
-        {
-            CatalogReceived?.Invoke(from, catalog);
-            return;
-        }
-
-        _parts.Metrics.Dropped();
-        if (!_parts.Catalog.IsRemoved(message.Group))
-        {
-            ReportUnknown(from, message.Group);
-        }
-        else if (message is ForwardedProposal proposal)
-        {
-            // It may be a copy of one that was executed before the group was removed.
-            _parts.Transport.Send(from, new ForwardedProposalReply(
-                message.Group, proposal.RequestId, new ProposalCompletion { Outcome = WriteOutcome.Indeterminate }));
-        }
-    }
-
-    /// <inheritdoc/>
-    public void Received(NodeId from, ReadOnlySpan<PeerMessage> messages)
-    {
-        using HeldCalls held = ReplicaHost.HoldCalls();
-        foreach (PeerMessage message in messages)
-        {
-            Received(from, message);
-        }
-    }
-
-    /// <inheritdoc/>
-    public void Disconnected(NodeId peer) => Lost(peer, hasClosed: false);
-
-    /// <inheritdoc/>
-    public void Closed(NodeId peer) => Lost(peer, hasClosed: true);
-
     /// <summary>Faults the host for good; the first error counts. Callable from any thread.</summary>
     /// <param name="error">Why.</param>
     public void Failed(Exception error)
@@ -289,9 +228,10 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             await _healing.DisposeAsync().ConfigureAwait(false);
         }
 
-        if (Fault is null)
+        HostDrain drain = new(_places, _executors, _clock, _parts.TimeProvider);
+        if (Fault is null && !await drain.RunAsync().ConfigureAwait(false))
         {
-            await DrainAsync().ConfigureAwait(false);
+            _logger.StopCutShort(_parts.NodeId.Value);
         }
 
         // The executors refuse the last calls first. Closing the transport would cancel them, with an unknown outcome.
@@ -308,14 +248,6 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         _parts.Metrics.Dispose();
         _logger.HostStopped(_parts.NodeId.Value);
         _logger.Flush();
-    }
-
-    private void Lost(NodeId peer, bool hasClosed)
-    {
-        foreach (ExecutorLoop executor in _executors)
-        {
-            executor.Inbox.Post(new PeerLoss(peer, hasClosed));
-        }
     }
 
     // A disk that hangs must not hang the host: its files then stay open and locked, as after a crash.
@@ -358,42 +290,6 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         {
             _members.Set(group, membership);
         }
-    }
-
-    private async Task DrainAsync()
-    {
-        Instant deadline = _clock.Now + DrainTime;
-
-        // Writes wait during the transfer and are then forwarded. The responses name the new leader, so callers move on
-        // without a refusal. If the chosen successor is gone, the others elect a leader without this node.
-        await StepDownAsync(() => new HandOverCommand(), executor => executor.HandedOver, HandOverTime)
-            .ConfigureAwait(false);
-        if (!await StepDownAsync(() => new StopCommand(), executor => executor.Drained, _clock.Until(deadline))
-            .ConfigureAwait(false))
-        {
-            _logger.StopCutShort(_parts.NodeId.Value);
-        }
-    }
-
-    /// <summary>Runs a phase of the stop. If a group changes its leader in it, this node keeps running for a moment,
-    /// to vote and to respond to followers that still forward writes here.</summary>
-    /// <returns>False if the phase timed out.</returns>
-    private async Task<bool> StepDownAsync(Func<ExecutorItem> command, Func<ExecutorLoop, Task> done, TimeSpan limit)
-    {
-        GroupPlace[] led = [.. _places.Values.Where(place => place.Group.Status.Raft.Role == RaftRole.Leader)];
-        foreach (ExecutorLoop executor in _executors)
-        {
-            executor.Inbox.Post(command());
-        }
-
-        Task phase = Task.WhenAll(_executors.Select(done));
-        await phase.WaitAsync(limit, _parts.TimeProvider).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (led.Any(place => place.Group.Status.Raft.Role != RaftRole.Leader))
-        {
-            await Task.Delay(FarewellTime, _parts.TimeProvider).ConfigureAwait(false);
-        }
-
-        return phase.IsCompleted;
     }
 
     private ExecutorLoop[] CreateExecutors()
@@ -470,15 +366,6 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
         return new GroupPlace(group, loop, hosted);
     }
 
-    // Members that have a group go on speaking of it to those that don't.
-    private void ReportUnknown(NodeId from, GroupId group)
-    {
-        if (!_unknown.ContainsKey(group) && _unknown.Count < UnknownMax && _unknown.TryAdd(group, from))
-        {
-            _logger.UnknownGroup(from.Value, group.ToString());
-        }
-    }
-
     private Exception? Refusal() => Fault is { } fault ? HostErrors.For(fault)
         : _isClosed ? new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped.")
         : null;
@@ -517,6 +404,4 @@ internal sealed class HostRuntime : ITransportHandler, IAsyncDisposable
             _logger.CloseFailed(error, _parts.NodeId.Value);
         }
     }
-
-    internal sealed record GroupPlace(ReplicaGroup Group, ExecutorLoop Loop, HostedGroup Hosted);
 }

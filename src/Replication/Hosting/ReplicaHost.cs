@@ -46,7 +46,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         _runtime = runtime;
         _changes = changes;
         _catalog = new(new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")));
-        runtime.CatalogReceived = _catalog.Received;
+        runtime.Router.CatalogReceived = _catalog.Received;
         BackupSource = new HostBackupSource(groups, definition.Directory);
         _closed = new Lazy<Task>(CloseAsync);
     }

@@ -1,0 +1,95 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Replication.Diagnostics;
+using Replication.Groups.Scheduling;
+using Replication.Groups.Shell;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Hosting;
+
+/// <summary>Passes what the transport receives to the groups' executors, the catalog and self-healing.</summary>
+internal sealed class PeerMessageRouter(
+    HostParts parts, ConcurrentDictionary<GroupId, GroupPlace> places, ExecutorLoop[] executors, HostHealing? healing,
+    ILogger logger) : ITransportHandler
+{
+    private const int UnknownMax = 1024;
+
+    // Groups that this node does not have and has already logged.
+    private readonly ConcurrentDictionary<GroupId, NodeId> _unknown = [];
+
+    /// <summary>Gets or sets the receiver of the replicated catalog's messages.</summary>
+    public Action<NodeId, CatalogMessage>? CatalogReceived { get; set; }
+
+    /// <summary>Notes that this node now has a group.</summary>
+    public void GroupAdded(GroupId group) => _unknown.TryRemove(group, out _);
+
+    /// <inheritdoc/>
+    public void Received(NodeId from, PeerMessage message)
+    {
+        healing?.Received(from, message);
+        if (message is HealthReport)
+        {
+            return;
+        }
+
+        if (places.TryGetValue(message.Group, out GroupPlace? place))
+        {
+            place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message));
+            CallHold.Start(place.Loop.Inbox, StepBy.Caller);
+            return;
+        }
+
+        if (message is CatalogMessage catalog)
+        {
+            CatalogReceived?.Invoke(from, catalog);
+            return;
+        }
+
+        parts.Metrics.Dropped();
+        if (!parts.Catalog.IsRemoved(message.Group))
+        {
+            ReportUnknown(from, message.Group);
+        }
+        else if (message is ForwardedProposal proposal)
+        {
+            // It may be a copy of one that was executed before the group was removed.
+            parts.Transport.Send(from, new ForwardedProposalReply(
+                message.Group, proposal.RequestId, new ProposalCompletion { Outcome = WriteOutcome.Indeterminate }));
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Received(NodeId from, ReadOnlySpan<PeerMessage> messages)
+    {
+        using HeldCalls held = ReplicaHost.HoldCalls();
+        foreach (PeerMessage message in messages)
+        {
+            Received(from, message);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Disconnected(NodeId peer) => Lost(peer, hasClosed: false);
+
+    /// <inheritdoc/>
+    public void Closed(NodeId peer) => Lost(peer, hasClosed: true);
+
+    private void Lost(NodeId peer, bool hasClosed)
+    {
+        foreach (ExecutorLoop executor in executors)
+        {
+            executor.Inbox.Post(new PeerLoss(peer, hasClosed));
+        }
+    }
+
+    // Other members keep sending messages for the group, so it is logged only once.
+    private void ReportUnknown(NodeId from, GroupId group)
+    {
+        if (!_unknown.ContainsKey(group) && _unknown.Count < UnknownMax && _unknown.TryAdd(group, from))
+        {
+            logger.UnknownGroup(from.Value, group.ToString());
+        }
+    }
+}
