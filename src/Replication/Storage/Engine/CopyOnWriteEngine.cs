@@ -47,6 +47,8 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private readonly ValueReader _values;
     private readonly ValueLogWriter _writer;
     private readonly LogTruncation _truncation = new();
+    private readonly StatePublisher _published;
+    private readonly ReclaimPolicy _reclaim;
     private VersionTree _tree;
     private ValueLedger _ledger;
     private MutationWriter _writes;
@@ -57,13 +59,10 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     private Checkpoint _checkpoint;
     private CheckpointWork? _work;
     private StateInstallation? _installation;
-    private PublishedState _published;
     private LogId _id;
     private HybridTimestamp _timestamp;
     private int _mutationsSincePublish;
     private long _valueBytesSincePublish;
-    private long _liveBytesAtCheckpoint;
-    private long _lastBatchBytes;
     private int _generation;
 
     /// <summary>Creates an engine in the state that was restored.</summary>
@@ -81,8 +80,9 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         _readBack = new ReadBackValues(options.ValueCacheBytesMax, _cacheShare);
         _values = new ValueReader(log, logOptions.Directory, _readBack);
         _writer = new ValueLogWriter(log, _values);
+        _reclaim = new ReclaimPolicy(log, SegmentBytes);
         TakeUp(checkpoint, restored, space);
-        _published = NewState();
+        _published = new StatePublisher(NewState(), _values);
     }
 
     /// <inheritdoc/>
@@ -119,23 +119,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         get
         {
             _writes.Finish();
-            RecordBatch pending = _ledger.Pending;
-            if (_truncation.IsBlocked
-                || DiskSpace.NeededFor(pending.RecordBytes, pending.Records) >= _ledger.Space.FreeBytes)
-            {
-                return false;
-            }
-
-            // Steady overwrites free about as much as they write, and their regular checkpoints are enough.
-            long slack = _ledger.Space.IsLow ? 0 : 2 * (_lastBatchBytes + pending.LiveBytes);
-            long firstNeeded = _ledger.FirstNeeded ?? _checkpoint.EndAddress;
-            bool canTruncate = firstNeeded - (firstNeeded % SegmentBytes) - _log.BeginAddress > slack;
-            bool canCompact = _ledger.CanCompact && _ledger.TotalBytes - _ledger.LiveBytes > slack;
-            bool canPrune = _window.RetainedBytes >= SegmentBytes && _window.CanPrune(_timestamp);
-
-            // Large deletes may mean that the disk has filled up since it was measured. A checkpoint measures again.
-            bool hasShrunk = _liveBytesAtCheckpoint - _ledger.LiveBytes - pending.LiveBytes >= SegmentBytes;
-            return canTruncate || canCompact || canPrune || hasShrunk;
+            return !_truncation.IsBlocked && _reclaim.IsCheckpointUseful(_ledger, _window, _checkpoint, _timestamp);
         }
     }
 
@@ -144,9 +128,9 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     public IEngineMetadata? Metadata { get; set; }
 
-    public IEngineMetadata? PublishedMetadata => Volatile.Read(ref _published).Metadata;
+    public IEngineMetadata? PublishedMetadata => _published.Current.Metadata;
 
-    public HybridTimestamp PublishedTimestamp => Volatile.Read(ref _published).Timestamp;
+    public HybridTimestamp PublishedTimestamp => _published.Current.Timestamp;
 
     public HybridTimestamp AppliedTimestamp => _timestamp;
 
@@ -167,6 +151,9 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
 
     /// <summary>Gets the address below which the value log was given up.</summary>
     internal long ValueLogBegin => _log.BeginAddress;
+
+    /// <summary>Gets what readers see.</summary>
+    internal StatePublisher Published => _published;
 
     /// <summary>Gets the account of the value log, for tests and figures.</summary>
     internal ValueLedger Ledger => _ledger;
@@ -248,7 +235,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         _window.MoveTo(_timestamp);
         _truncation.Grant();
         _truncation.Rotate();
-        Volatile.Write(ref _published, NewState());
+        _published.Current = NewState();
 
         // At once: what was written over is still in the processor's caches.
         int steps = StepsPerPublish + (StepsPerMutation * _mutationsSincePublish);
@@ -264,45 +251,10 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     }
 
     /// <inheritdoc/>
-    public IKeyValueSnapshot CaptureSnapshot()
-    {
-        while (true)
-        {
-            PublishedState state = Volatile.Read(ref _published);
-            if (state.TryEnter())
-            {
-                return new EngineSnapshot(
-                    state.Root, state.Id, state.Timestamp, _values, state.AddressGate, state.VersionGate)
-                {
-                    OtherRoots = state.OtherRoots,
-                    Metadata = state.Metadata,
-                    Generation = state.Generation,
-                };
-            }
-        }
-    }
+    public IKeyValueSnapshot CaptureSnapshot() => _published.Capture();
 
     /// <inheritdoc/>
-    public IKeyValueSnapshot? CaptureSnapshotAt(HybridTimestamp timestamp)
-    {
-        while (true)
-        {
-            PublishedState state = Volatile.Read(ref _published);
-            if (timestamp < state.Floor || timestamp > state.Timestamp)
-            {
-                return null;
-            }
-
-            if (state.TryEnter())
-            {
-                (LogId id, HybridTimestamp at) = state.Timeline.At(timestamp);
-                return new EngineSnapshot(state.Root, id, at, _values, state.AddressGate, state.VersionGate)
-                {
-                    OtherRoots = state.OtherRoots,
-                };
-            }
-        }
-    }
+    public IKeyValueSnapshot? CaptureSnapshotAt(HybridTimestamp timestamp) => _published.CaptureAt(timestamp);
 
     /// <inheritdoc/>
     public IKeyValueSnapshot CaptureLastingSnapshot()
@@ -323,7 +275,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         }
 
         _writes.Finish();
-        if (_published.Id == _id)
+        if (_published.Current.Id == _id)
         {
             // Shows readers nothing new, but replaces the gates, which no write may ever do again.
             Publish();
@@ -346,7 +298,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
             Attachment = attachment.ToArray(),
         };
         _work = new CheckpointWork(this, _writer, _checkpoints, draft, _ledger.HandOver(), _truncation.Granted);
-        (_liveBytesAtCheckpoint, _lastBatchBytes) = (_ledger.LiveBytes, _work.HandOver.Batch.LiveBytes);
+        _reclaim.Checkpointed(_ledger.LiveBytes, _work.HandOver.Batch.LiveBytes);
         return _work;
     }
 
@@ -368,33 +320,6 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     {
         _cacheShare?.Leave();
         _log.Dispose();
-    }
-
-    /// <summary>Captures the state at a log time, even before the version window. The versions that it needs are not
-    /// pruned as long as an earlier snapshot is open. Callable from any thread.</summary>
-    /// <param name="pin">A result of <see cref="CaptureSnapshot"/> that stays open until the result is disposed.</param>
-    /// <param name="timestamp">The log time.</param>
-    /// <returns>Null if it is before the pin or not published yet, or if the state was replaced since the pin.</returns>
-    internal EngineSnapshot? CaptureSince(EngineSnapshot pin, HybridTimestamp timestamp)
-    {
-        while (true)
-        {
-            PublishedState state = Volatile.Read(ref _published);
-            if (timestamp < pin.Timestamp || timestamp > state.Timestamp || state.Generation != pin.Generation)
-            {
-                return null;
-            }
-
-            if (state.TryEnter())
-            {
-                (LogId id, HybridTimestamp at) = state.Timeline.At(timestamp);
-                return new(state.Root, id, at, _values, state.AddressGate, state.VersionGate)
-                {
-                    OtherRoots = state.OtherRoots,
-                    IsReadOnce = true,
-                };
-            }
-        }
     }
 
     /// <summary>Measures the free disk space. It may block, so only opening and the background worker call it.
@@ -453,7 +378,7 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
         (int user, int staging) = checkpoint.IsSwapped ? (2, 0) : (0, 2);
         _tree = restored.Trees[user];
         _ledger = new ValueLedger(_options, SegmentBytes, restored, _readBack) { Space = space };
-        (_liveBytesAtCheckpoint, _lastBatchBytes) = (_ledger.LiveBytes, 0);
+        _reclaim.Checkpointed(_ledger.LiveBytes, batchBytes: 0);
         _window = new(_options.VersionWindow, checkpoint.Timestamp, _tree, _ledger) { Trees = restored.Trees };
         MutationWriter[] writers = restored.CreateWriters(_ledger, _window);
         (_writes, _systemWrites, _stagedWrites) = (writers[user], writers[1], writers[staging]);

@@ -26,7 +26,7 @@ public sealed class DataPinTests
         Assert.Null(engine.CaptureSnapshotAt(rig.States[first].Timestamp));
         foreach (ModelState state in rig.States.Skip(first))
         {
-            using EngineSnapshot past = engine.CaptureSince((EngineSnapshot)pin.Start, state.Timestamp)!;
+            using EngineSnapshot past = engine.Published.CaptureSince((EngineSnapshot)pin.Start, state.Timestamp)!;
             state.AssertEquals(past, rig.SomeKeys(3));
         }
 

@@ -36,7 +36,8 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
     /// <returns>Null if that state is not available, or if it had to stop.</returns>
     public PageHash? Hash(HybridTimestamp time, ReadOnlyMemory<byte> from, int maxKeys, Func<bool> mustStop)
     {
-        using IKeyValueSnapshot? later = engine is CopyOnWriteEngine own ? own.CaptureSince((EngineSnapshot)Start, time)
+        using IKeyValueSnapshot? later = engine is CopyOnWriteEngine own
+            ? own.Published.CaptureSince((EngineSnapshot)Start, time)
             : time == Start.Timestamp ? null : engine.CaptureSnapshotAt(time);
         if ((later ?? (time == Start.Timestamp ? Start : null)) is not { } state)
         {
