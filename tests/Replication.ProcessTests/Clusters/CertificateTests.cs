@@ -38,7 +38,7 @@ public sealed class CertificateTests : IDisposable
                 With(launch, [.. _authority.ForNode(nodes.ClusterId, id), "--require-client-certificate", "true"]));
         }
 
-        using ReplicationClient good = NewClient(nodes, _authority.Authority, _authority.ForClient());
+        using ReplicationClient good = NewClient(nodes, _authority.Authority, _authority.ForClient(), Limit);
         await PutAsync(good, Limit);
 
         await Task.WhenAll(
@@ -61,7 +61,7 @@ public sealed class CertificateTests : IDisposable
         NodeProcess outsider = await nodes.StartAsync(
             3, launch => With(launch, [.. _foreign.ForNode(nodes.ClusterId, 3), "--log-level", "Debug"]));
 
-        using ReplicationClient client = NewClient(nodes, _authority.Authority, null);
+        using ReplicationClient client = NewClient(nodes, _authority.Authority, null, Limit);
         await PutAsync(client, Limit);
         await TestCluster.EventuallyAsync("the outsider says why nobody talks to it", () => Task.FromResult(
             outsider.Log.Recent(200).Any(l => l.Contains("certificate of server", StringComparison.Ordinal) && l
@@ -150,13 +150,15 @@ public sealed class CertificateTests : IDisposable
         Assert.False((await store.GetAsync(TestCluster.Bytes("intruder"))).Found);
     }
 
+    // The short default is for clients that must fail, and retry until it ends.
     private static ReplicationClient NewClient(
-        NodeCluster nodes, X509Certificate2 authority, X509Certificate2? certificate)
+        NodeCluster nodes, X509Certificate2 authority, X509Certificate2? certificate, TimeSpan? callTimeout = null)
     {
+        TimeSpan timeout = callTimeout ?? TimeSpan.FromSeconds(2);
         ReplicationClientOptions options = new()
         {
-            CallTimeout = TimeSpan.FromSeconds(2),
-            AttemptTimeout = TimeSpan.FromSeconds(1),
+            CallTimeout = timeout,
+            AttemptTimeout = timeout / 2,
             ClusterId = nodes.ClusterId,
             Certificate = certificate,
         };
