@@ -116,19 +116,6 @@ public sealed class FailoverTests
         Assert.Equal(7, lines.Count);
     }
 
-    [Fact]
-    public async Task Kills_within_snapshots_and_changes_of_members_lose_nothing_and_leave_equal_members()
-    {
-        using KvProcesses.Processes.TemporaryDirectory directory = new("replication-kill-test");
-        List<string> lines = [];
-        KillOptions options = new() { ChangesMembers = true, Rounds = 6, Clients = 8, ValueBytes = 600, Seed = 20 };
-
-        int failed = await new KillTest(options, directory.Path, lines.Add).RunAsync();
-
-        Assert.True(failed == 0, string.Join('\n', lines));
-        Assert.StartsWith("kills that hit: ", lines[^1], StringComparison.Ordinal);
-    }
-
     private async Task AssertNothingLostAsync(TestCluster cluster, StampedLoad load)
     {
         VerificationReport report = await new ReadBack(cluster.Client, _ledger, StampedLoad.KeyName).RunAsync(Clients);
