@@ -37,6 +37,9 @@ internal static class Tool
         StorageFailedException e => (ExitCode.StorageFailed, e.Message),
         ArgumentException e =>
             (ExitCode.BadSetting, e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal)),
+        OutOfMemoryException => (ExitCode.Unexpected,
+            $"Out of memory, with a heap limit of {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20} MiB. A node "
+                + "keeps all its keys in memory. Raise the container's memory limit or DOTNET_GCHeapHardLimit."),
         _ => (ExitCode.Unexpected, error.ToString()),
     };
 

@@ -73,9 +73,15 @@ internal static class KeyCommands
 
         if (outcome != WriteOutcome.Committed)
         {
-            string remedy = reason == RejectReason.CopyRuleUnmet
-                ? "The members cannot provide the required copies. Check --durability and 'replication members'."
-                : "Check 'replication status'.";
+            string remedy = reason switch
+            {
+                RejectReason.CopyRuleUnmet =>
+                    "The members cannot provide the required copies. Check --durability and 'replication members'.",
+                RejectReason.MemoryFull =>
+                    "Delete keys, or give the nodes more memory. 'replication doctor' names the full node.",
+                RejectReason.DiskFull => "Delete keys, or add disk space. 'replication doctor' names the full node.",
+                _ => "Check 'replication status'.",
+            };
             throw new NodeException(
                 ExitCode.NotDone, $"The write was rejected ({reason}) and changed nothing. {remedy}");
         }

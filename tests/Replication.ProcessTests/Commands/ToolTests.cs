@@ -146,6 +146,18 @@ public sealed class ToolTests : ToolTestBase
     public void A_write_that_is_not_committed_fails(WriteOutcome outcome, int code) => Assert.Equal(
         code, (int)Assert.Throws<NodeException>(() => KeyCommands.RequireCommitted(outcome, default)).Code);
 
+    [Theory]
+    [InlineData(RejectReason.MemoryFull)]
+    [InlineData(RejectReason.DiskFull)]
+    public void A_write_that_a_quota_rejects_points_to_the_doctor(RejectReason reason) => Assert.Contains(
+        "replication doctor",
+        Assert.Throws<NodeException>(() => KeyCommands.RequireCommitted(WriteOutcome.Rejected, reason)).Message,
+        StringComparison.Ordinal);
+
+    [Fact]
+    public void A_full_heap_is_explained_with_its_limit() => Assert.Matches(
+        @"^Out of memory, with a heap limit of [1-9]\d* MiB", Tool.Explain(new InsufficientMemoryException()).Message);
+
     [Fact]
     public async Task Version_and_help_need_no_cluster()
     {
