@@ -23,7 +23,7 @@ internal static class BugPage
         and `--shrink-seconds` (60) limit shrinking.
 
         [The table](planted-bugs.jsonl) gives each bug's description, failing seed, broken
-        [rule](simulation-rules.md), smallest failing run, and the commit that was searched. Search time is the CPU
+        [rule](simulation-rules.md), commit, and the smallest failing run if it was shrunk. Search time is the CPU
         time per worker until the first failing seed, without the build.
 
         | Layer | Found | Distinct rules broken | Median search | Slowest search |
