@@ -120,7 +120,7 @@ internal static class SettingTable
         new("DiskReserveBytes", "SIZE", "disk space kept free (256MiB)", (s, t) => s.Host.DiskReserveBytes = Size(t)),
         new("MemoryLimitBytes", "SIZE", "memory from which the data quota is derived; 0 for the runtime's limit (0)",
             (s, t) => s.Host.MemoryLimitBytes = Size(t)),
-        new("SnapshotBytesPerSecondMax", "SIZE", "limit for snapshots that this node receives (512MiB)",
+        new("SnapshotBytesPerSecondMax", "SIZE", "how fast this node may receive a snapshot (512MiB)",
             (s, t) => s.Host.SnapshotBytesPerSecondMax = Size(t)),
         new("SessionTimeout", "DURATION", "idle log time after which a client session expires (1h)", (s, t) =>
             s.Host.SessionTimeout = Duration(t)),

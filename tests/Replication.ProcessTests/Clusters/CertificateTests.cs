@@ -150,7 +150,7 @@ public sealed class CertificateTests : IDisposable
         Assert.False((await store.GetAsync(TestCluster.Bytes("intruder"))).Found);
     }
 
-    // The short default is for clients that must fail, and retry until it ends.
+    // A refused client retries until its timeout ends, so the default is short.
     private static ReplicationClient NewClient(
         NodeCluster nodes, X509Certificate2 authority, X509Certificate2? certificate, TimeSpan? callTimeout = null)
     {

@@ -14,7 +14,8 @@ internal static class BugPage
         `find --profile mixed`, then runs from seed 1 without knowing about the bug. A patch may name another profile.
 
         ```sh
-        dotnet run -c Release --project tests/Replication.Simulation -- bugs --table docs/planted-bugs.jsonl
+        dotnet run -c Release --project tests/Replication.Simulation -- bugs \
+          --seconds 600 --table docs/planted-bugs.jsonl
         ```
 
         The command regenerates the table and this page. It exits with 0 only if every patch applies, every bug is
