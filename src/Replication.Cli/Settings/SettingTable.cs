@@ -96,6 +96,8 @@ internal static class SettingTable
             (s, t) => s.Host.MoveLeaderAfter = Duration(t)),
         new("ClockDriftMax", "NUMBER", "maximum clock drift that leases tolerate, as a fraction (0.1)",
             (s, t) => s.Host.ClockDriftMax = Ratio(t)),
+        new("HoldUpgrade", "BOOL", "keep the formats of release 0.2, so that nodes can be rolled back (false)",
+            (s, t) => s.Host.HoldUpgrade = Flag(t)),
         new("AllowSynchronousContinuations", "BOOL", "respond on the thread that completes a call (true)", (s, t) =>
             s.Host.AllowSynchronousContinuations = Flag(t)),
         new("ForwardWrites", "BOOL", "forward a write to the leader (true)", (s, t) => s.Host.ForwardWrites = Flag(t)),

@@ -64,7 +64,11 @@ internal static partial class StorageEvents
         + "turned on. Release 0.1 can no longer open this store.")]
     public static partial void EnablingRevisions(this ILogger logger, string groupName);
 
-    [LoggerMessage(3015, LogLevel.Warning, "Store {GroupName} has revisions and ignores node {NodeId}, which runs an "
-        + "older release or cannot be reached. Upgrade or remove that node.")]
+    [LoggerMessage(3015, LogLevel.Warning, "Group {GroupName} has a newer format and ignores node {NodeId}, which "
+        + "runs an older release or cannot be reached. Upgrade or remove that node.")]
     public static partial void OldMemberIgnored(this ILogger logger, string groupName, int nodeId);
+
+    [LoggerMessage(3016, LogLevel.Information, "Group {GroupName}: all members support format {Format}, so it is "
+        + "being upgraded. Release 0.2 can no longer open this group.")]
+    public static partial void UpgradingFormat(this ILogger logger, string groupName, int format);
 }

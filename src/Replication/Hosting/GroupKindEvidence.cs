@@ -1,5 +1,7 @@
 using Replication.Errors;
+using Replication.Groups.Formats;
 using Replication.Kv.Machine;
+using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -157,6 +159,9 @@ internal sealed class GroupKindEvidence
 
             // The operations of a store are a MessagePack array: fixarray, array 16 or array 32.
             [KeyValueFormat.Version, (>= 0x90 and <= 0x9f) or 0xdc or 0xdd, ..] => GroupKind.KeyValueStore,
+            _ when LogUpkeep.TryRead(command) is not null => GroupKind.ReplicatedLog,
+            [GroupFormat.Upgraded, ..] when StoreCommand.TryRead(command.ToArray(), out StoreCommand header)
+                && header is { NeedsUpgrade: true, IsKnown: true } => GroupKind.KeyValueStore,
             [StoreCommand.Format, _, _, _, _, _, ..] => GroupKind.KeyValueStore,
             _ => GroupKind.StateMachine,
         };

@@ -145,12 +145,17 @@ internal sealed class HostedGroups : IDisposable
             };
         }
 
+        ReplicaHostOptions options = _definition.Options;
         LogStateMachine log = new(engine, _definition.Directory.Files);
         return new HostedGroup(record, new SessionedStateMachine(log) { IdBase = record.IdBase })
         {
             Engine = engine,
             LogMachine = log,
-            LogDuties = new(log, () => _definition.Directory.Incarnation, Random.Shared.NextInt64()),
+            LogDuties = new(log, options.NodeId, () => _definition.Directory.Incarnation, Random.Shared.NextInt64())
+            {
+                // Disabled revisions keep the whole node readable by release 0.1.
+                HoldsUpgrade = options.HoldUpgrade || !options.StoreDefaults.EnableRevisions,
+            },
         };
     }
 
@@ -240,6 +245,7 @@ internal sealed class HostedGroups : IDisposable
         {
             Incarnation = () => _definition.Directory.Incarnation,
             AllowsRevisions = options.StoreDefaults.EnableRevisions,
+            HoldsUpgrade = options.HoldUpgrade,
             ClockDrift = options.ClockDriftMax,
             DiskReserveBytes = options.DiskReserveBytes,
             MemoryLimitBytes = new MemoryBudget(options).LimitBytes,

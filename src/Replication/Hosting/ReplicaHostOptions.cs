@@ -76,6 +76,12 @@ public sealed class ReplicaHostOptions
     /// it run up to a twelfth fast or slow. From 0 to 0.25; twice of it is taken off each lease.</value>
     public double ClockDriftMax { get; set; } = 0.1;
 
+    /// <summary>Gets or sets whether this node keeps its groups in the formats of release 0.2, so that any node can be
+    /// rolled back. Features that need newer formats are refused meanwhile.</summary>
+    /// <value>The default is false: a group upgrades once all its members run this release. That cannot be undone.
+    /// </value>
+    public bool HoldUpgrade { get; set; }
+
     /// <summary>Gets or sets where the leader of a group must know an entry to be durable before it commits it, besides
     /// on a majority. The setting of the node that leads counts: give all nodes the same.</summary>
     /// <value>The default value is <see cref="CopyRule.Majority"/>. While the nodes that it needs don't answer, nothing

@@ -78,4 +78,8 @@ public enum StoreError
 
     /// <summary>An active-active link merges the keys, and does not allow this operation or read level.</summary>
     NotMergeable = 17,
+
+    /// <summary>The operation needs release 0.3, and the store or a linked cluster has not finished that upgrade.
+    /// </summary>
+    UpgradePending = 18,
 }

@@ -41,6 +41,8 @@ internal static class StoreErrors
                 $"this node already serves {number} watches. Close some, use another node, or raise MaxWatchers.",
             StoreError.TooManyHolds => $"the limit of {HistoryWriter.MaxHolds} history holds is reached. Release some.",
             StoreError.NotMergeable => MergeRefusals.Explain((MergeRefusal)number),
+            StoreError.UpgradePending => "this operation needs release 0.3 here and in every linked cluster. Finish "
+                + "their upgrades, or delete the link to the older cluster.",
             _ => $"{subject} was refused ({error}).",
         };
         bool isRevision = error is StoreError.Compacted or StoreError.FutureRevision or StoreError.SessionNotReady;

@@ -5,9 +5,6 @@ namespace Replication.Transport;
 /// <summary>A leader's question which command format a member supports for a group, or the member's reply.</summary>
 internal sealed class FormatReport(GroupId group, long askedAt, int format, long[] waitingFor) : PeerMessage(group)
 {
-    /// <summary>The first protocol version that has this message.</summary>
-    public const int ProtocolVersion = 3;
-
     /// <summary>Gets the leader's clock when it asked. A reply repeats it.</summary>
     public long AskedAt => askedAt;
 

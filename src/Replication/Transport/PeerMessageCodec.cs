@@ -19,8 +19,9 @@ public static class PeerMessageCodec
     public const int Version = 1;
 
     /// <summary>Gets the newest protocol version. Version 2 adds resource reports, 3 format reports, 4 says that
-    /// the node can apply the commands of links, and 5 adds the replicated catalog.</summary>
-    public static int VersionMax => 5;
+    /// the node can apply the commands of links, 5 adds the replicated catalog, and 6 says that the node supports
+    /// the formats of release 0.3.</summary>
+    public static int VersionMax => 6;
 
     /// <summary>Writes a message.</summary>
     /// <param name="message">The message.</param>

@@ -98,14 +98,14 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
         // A leader proposes these itself.
         if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Retain or StoreCommandKind.Expire
-            or StoreCommandKind.AdvanceLeaseClock)
+            or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.Upgrade)
         {
             replica.Of.Oracle.Proposals.Proposed(StateHash.Of(payload.Span));
         }
 
-        if (command.Kind == StoreCommandKind.Begin)
+        if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Upgrade)
         {
-            replica.Process.Node.Cluster.Upgrade.GateApplied();
+            replica.Process.Node.Cluster.Upgrade.GateApplied(command.NeedsUpgrade);
         }
         else if (command.Kind == StoreCommandKind.MergedPuts)
         {

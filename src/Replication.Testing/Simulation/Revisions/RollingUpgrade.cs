@@ -18,6 +18,10 @@ internal sealed class RollingUpgrade : SimulationActor
 
     public bool HasEnabled(int node) => _cluster.Config.Revisions == RevisionMode.On || _upgraded.Contains(node);
 
+    /// <summary>Tells whether a node holds the upgrade to format 4. On a quarter of the seeds, each node does so until
+    /// its first restart, so that the upgrade happens during the faults or never.</summary>
+    public bool Holds(SimulatedNode node) => _cluster.Config.Seed % 4 == 3 && node.Boots <= 1;
+
     public void Begin()
     {
         SimulationConfig config = _cluster.Config;
@@ -30,13 +34,18 @@ internal sealed class RollingUpgrade : SimulationActor
         }
     }
 
-    /// <summary>Checks an applied entry that turns revisions on.</summary>
-    public void GateApplied()
+    /// <summary>Checks an applied entry that turns revisions on or upgrades the format.</summary>
+    public void GateApplied(bool isUpgrade)
     {
         // A node that was removed for a while need not have agreed.
         if (!_cluster.ChangesMembers && _cluster.Nodes.FirstOrDefault(node => !HasEnabled(node.Number)) is { } old)
         {
             _cluster.Violate(Rule, $"revisions are on, but node {old.Number} has not enabled them");
+        }
+
+        if (isUpgrade && !_cluster.ChangesMembers && _cluster.Nodes.FirstOrDefault(Holds) is { } holder)
+        {
+            _cluster.Violate(Rule, $"the store has format 4, but node {holder.Number} holds the upgrade");
         }
 
         if (_upgraded.Count > 0)
@@ -51,11 +60,12 @@ internal sealed class RollingUpgrade : SimulationActor
         if (_cluster.Nodes.All(node => HasEnabled(node.Number))
             && !_cluster.RunUntil(deadline, () => _cluster.Nodes.Any(node => node.IsLost) || _cluster.Groups.All(IsOn)))
         {
-            _cluster.Violate(Rule, "every node has enabled revisions, but they are still off");
+            _cluster.Violate(Rule, "every node agrees to a newer format, but a store does not have it");
         }
 
-        static bool IsOn(SimulatedGroup group) =>
-            group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Machine.PublishedHead is not null;
+        bool IsOn(SimulatedGroup group) =>
+            group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Machine.PublishedHead is { } head
+            && (head.IsUpgraded || _cluster.Nodes.Any(Holds));
     }
 
     public override void Handle(in SimulationEvent due)

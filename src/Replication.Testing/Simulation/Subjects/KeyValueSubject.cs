@@ -128,6 +128,7 @@ internal sealed class KeyValueSubject : SimulationSubject
         RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
         StoreEnvironment environment = new(new NodeId(node.Number), entropy.Below(long.MaxValue))
         {
+            HoldsUpgrade = node.Cluster.Upgrade.Holds(node),
             ClockDrift = config.ClockDriftMax,
             DiskReserveBytes = config.DiskReserveBytes,
         };

@@ -27,6 +27,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
             Primary = head.Geo.Source?.Peer,
             Rpo = RecoveryPoint.Age,
             IsPaused = link.IsPaused,
+            IsUpgraded = head.IsUpgraded,
         });
 
     /// <summary>Calls a cluster, with or without a link to it.</summary>
@@ -125,9 +126,15 @@ internal sealed class LinkContacts(LinkedReplica replica)
 
     private ValueTask ObserveAsync(Link link, PeerState peer, CancellationToken cancellationToken) =>
         replica.ChangeAsync(
-            state =>
-                state.Find(link.Name)?.Id == link.Id ? LinkRules.Observe(state, replica.Position, link, peer) : null,
+            state => state.Find(link.Name) is { } known && known.Id == link.Id
+                ? LinkRules.Observe(state, replica.Position, link, peer) ?? NoteUpgrade(state, known, peer)
+                : null,
             cancellationToken);
+
+    private GeoState? NoteUpgrade(GeoState state, Link link, PeerState peer) =>
+        peer.IsUpgraded && replica.IsUpgraded && !link.IsPeerUpgraded
+            ? state.With(link with { IsPeerUpgraded = true })
+            : null;
 
     private LinkMessage Signed(LinkMessage request, Link link) =>
         request with { LinkId = link.Id, Sender = OwnState(link) };

@@ -162,6 +162,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             definition.Source with { ClusterId = source.ClusterId }, definition.Prefix.ToArray())
         {
             Arbiter = third,
+            IsPeerUpgraded = own.IsUpgraded && source.IsUpgraded,
         };
     }
 

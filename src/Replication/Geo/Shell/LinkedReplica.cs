@@ -41,7 +41,10 @@ internal sealed class LinkedReplica(
 
     public bool IsLeader => group.Status.Raft.Role == RaftRole.Leader;
 
-    public GroupProfile Profile => new(environment.ClusterId, data.Kind, environment.Limits);
+    public bool IsUpgraded => Head?.IsUpgraded == true;
+
+    public GroupProfile Profile =>
+        new(environment.ClusterId, data.Kind, environment.Limits) { IsUpgraded = IsUpgraded };
 
     public IReadOnlyList<Uri> Endpoints =>
     [
@@ -107,6 +110,18 @@ internal sealed class LinkedReplica(
         }
 
         await data.PrepareAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Refuses a feature of release 0.3, such as "a lag limit", until this group has format 4.</summary>
+    public void RequireUpgrade(string feature)
+    {
+        if (!IsUpgraded)
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"'{group.Name}' has not finished its upgrade to release 0.3 in cluster {environment.ClusterId}, "
+                + $"which {feature} needs. Start and upgrade every member, and remove HoldUpgrade.");
+        }
     }
 
     /// <summary>Waits for a condition on the published state, and returns whether it holds.</summary>

@@ -53,6 +53,10 @@ internal sealed record Link(string Name, long Id, ClusterAddress Self, ClusterAd
 
     public bool IsPaused { get; init; }
 
+    /// <summary>Gets whether both ends are known to have format 4.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsPeerUpgraded { get; init; }
+
     [JsonIgnore]
     public bool IsWhole => Prefix.Length == 0;
 

@@ -1,6 +1,8 @@
 using System.Text.Json;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Errors;
+using Replication.Groups.Formats;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
@@ -24,6 +26,12 @@ internal abstract record GroupHead : IEngineMetadata
 
     public CopyProgress Progress { get; set; } = CopyProgress.None;
 
+    /// <summary>Gets or sets whether the group has format 4. Until then, entries apply as in release 0.2.</summary>
+    public bool IsUpgraded { get; set; }
+
+    /// <summary>Gets whether this group and the other ends of its active-passive links have format 4.</summary>
+    public bool AreLinksUpgraded => IsUpgraded && Array.TrueForAll(Geo.Links, static link => link.IsPeerUpgraded);
+
     public long HistoryId => Epochs[^1].HistoryId;
 
     public bool IsPrimary => Geo.Role == GeoRole.Primary;
@@ -34,7 +42,8 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets the first position that a log keeps; null for a store.</summary>
     public virtual long? FirstKept => null;
 
-    public virtual int Format => Geo.Version == 0 ? 2 : LinkCommand.Format;
+    public int Format =>
+        IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
 
     public abstract byte[] Encode();
 
@@ -75,13 +84,19 @@ internal abstract record GroupHead : IEngineMetadata
             : StoreError.SessionLost;
     }
 
-    /// <summary>Writes the link state, if there is any, at the end of the metadata.</summary>
+    /// <summary>Ends the metadata: the link state from format 3 on, then the number and fields of format 4.</summary>
     protected void WriteLinks(ref MessagePackWriter writer)
     {
-        if (Geo.Version > 0)
+        if (Format >= GroupFormat.Links)
         {
             writer.Write(JsonSerializer.SerializeToUtf8Bytes(Geo, LinkJson.Default.GeoState));
             writer.Write(JsonSerializer.SerializeToUtf8Bytes(Progress, LinkJson.Default.CopyProgress));
+        }
+
+        if (IsUpgraded)
+        {
+            writer.Write(GroupFormat.Upgraded);
+            WriteUpgradedFields(ref writer);
         }
     }
 
@@ -92,7 +107,23 @@ internal abstract record GroupHead : IEngineMetadata
             Geo = JsonSerializer.Deserialize(reader.ReadBytesSpan(), LinkJson.Default.GeoState)!;
             Progress = JsonSerializer.Deserialize(reader.ReadBytesSpan(), LinkJson.Default.CopyProgress)!;
         }
+
+        IsUpgraded = !reader.End && reader.ReadByte() == GroupFormat.Upgraded;
+        while (!reader.End)
+        {
+            ReadUpgradedField(NumberList.Read(ref reader));
+        }
     }
+
+    /// <summary>Writes the fields that format 4 adds, each as a <see cref="NumberList"/> that starts with a tag.
+    /// </summary>
+    protected virtual void WriteUpgradedFields(ref MessagePackWriter writer)
+    {
+    }
+
+    /// <summary>Reads one such field. A field that was not stored keeps its default.</summary>
+    protected virtual void ReadUpgradedField(long[] field) => throw new NewerFormatException(
+        $"The state has field {field.FirstOrDefault()}, which this release does not know. Upgrade this node.");
 }
 
 /// <summary>A history, and the point at which it branched from the one before.</summary>

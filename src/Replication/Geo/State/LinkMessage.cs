@@ -53,6 +53,7 @@ internal enum LinkCall
 internal sealed record LinkMessage(LinkCall Call, string Link)
 {
     private const byte Version = 1;
+    private const byte UpgradedVersion = 2;
 
     public static LinkMessage Reply { get; } = new(LinkCall.Reply, "");
 
@@ -113,11 +114,15 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
     [JsonIgnore]
     public ReadOnlyMemory<byte> Payload { get; set; }
 
+    /// <summary>Gets or sets whether release 0.2 would misread it. It then has version 2, which 0.2 refuses.</summary>
+    [JsonIgnore]
+    public bool NeedsUpgrade { get; set; }
+
     public static LinkMessage Of(LinkException error) => Reply with { Error = error.Error, ErrorText = error.Message };
 
     public static LinkMessage Decode(ReadOnlyMemory<byte> bytes)
     {
-        if (bytes.Span is not [Version, ..]
+        if (bytes.Span is not [Version or UpgradedVersion, ..]
             || LinkJson.Unframe(bytes[1..], LinkJson.Default.LinkMessage, out var payload) is not
             {
                 Link: { }, Sender: null or { Position.Epochs.Length: > 0 }, Position: null or { Epochs.Length: > 0 },
@@ -125,10 +130,12 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
                 Mesh: null or { IsWellFormed: true },
             } message)
         {
-            throw new LinkException(LinkError.Invalid, $"The link message is malformed or not of version {Version}.");
+            throw new LinkException(
+                LinkError.Invalid, $"The link message is malformed or not of version {Version} or {UpgradedVersion}.");
         }
 
         message.Payload = payload;
+        message.NeedsUpgrade = bytes.Span[0] == UpgradedVersion;
         return message;
     }
 
@@ -138,7 +145,8 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
             ? throw new LinkException(error, reply.ErrorText ?? "")
             : reply;
 
-    public byte[] Encode() => LinkJson.Frame([Version], this, LinkJson.Default.LinkMessage, Payload.Span);
+    public byte[] Encode() =>
+        LinkJson.Frame([NeedsUpgrade ? UpgradedVersion : Version], this, LinkJson.Default.LinkMessage, Payload.Span);
 }
 
 /// <summary>What a cluster tells the other end of a link. In a reply, it comes from a linearizable read.</summary>
@@ -161,9 +169,18 @@ internal sealed record PeerState(GeoRole Role, long Epoch, LinkPosition Position
     public TimeSpan? Rpo { get; init; }
 
     public bool IsPaused { get; init; }
+
+    /// <inheritdoc cref="GroupHead.IsUpgraded"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsUpgraded { get; init; }
 }
 
-internal sealed record GroupProfile(Guid ClusterId, GroupKind Kind, KeyValueLimits Limits);
+internal sealed record GroupProfile(Guid ClusterId, GroupKind Kind, KeyValueLimits Limits)
+{
+    /// <inheritdoc cref="GroupHead.IsUpgraded"/>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsUpgraded { get; init; }
+}
 
 /// <summary>A request about the primary's lease at the arbiter, or in a reply the current owner.</summary>
 internal sealed record ArbiterClaim(ArbiterStep Step, Guid Cluster, long Epoch, TimeSpan Duration);

@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
 using Replication.Primitives;
@@ -8,7 +9,7 @@ using Replication.Transport;
 
 namespace Replication.Kv.Duties;
 
-/// <summary>What a store's group does on its own: turning revisions on, history retention and lease expiry.</summary>
+/// <summary>What a store's group does on its own: format upgrades, history retention and lease expiry.</summary>
 internal sealed class StoreDuties : IGroupDuties
 {
     private readonly HistoryRetention _retention;
@@ -33,9 +34,7 @@ internal sealed class StoreDuties : IGroupDuties
 
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
-        // A leader knows the whole committed state once it has applied an entry of its own term.
-        bool leads = group.Raft.Role == RaftRole.Leader && group.AppliedId.Term == group.Raft.CurrentTerm
-            && !turn.IsStopping;
+        bool leads = FormatGate.Leads(group, turn);
         Instant deadline = Gate.Run(group, turn, leads);
         if (Machine.PublishedHead is { } head)
         {
@@ -48,16 +47,8 @@ internal sealed class StoreDuties : IGroupDuties
 
     public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => Gate.HoldsWrites(group, turn);
 
-    public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message)
-    {
-        if (message is FormatReport report)
-        {
-            Gate.Received(group, turn, from, report);
-            return true;
-        }
-
-        return Gate.Refuses(group, turn, from);
-    }
+    public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
+        Gate.Intercept(group, turn, from, message);
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) =>
         CommandEnvelope.TryReadKnown(payload, out _, out ReadOnlyMemory<byte> body)

@@ -13,6 +13,9 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     /// <summary>Gets whether the node allows revisions for any store.</summary>
     public bool AllowsRevisions { get; init; } = true;
 
+    /// <summary>Gets whether the node keeps its stores readable by release 0.2.</summary>
+    public bool HoldsUpgrade { get; init; }
+
     public double ClockDrift { get; init; } = 0.1;
 
     public long DiskReserveBytes { get; init; }

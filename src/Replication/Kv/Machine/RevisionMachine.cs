@@ -52,7 +52,7 @@ internal sealed class RevisionMachine
     public static RevisionMachine? TryEnable(
         IRevisionEngine engine, in ApplyContext context, in StoreCommand command, LeaseTimers timers)
     {
-        if (command.Kind != StoreCommandKind.Begin
+        if (command.Kind is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade)
             || command.ReadNumbers() is not [long random, long incarnation, long chunkBytes, .. var rest]
             || chunkBytes is < 16 or > VersionPool.ChunkBytes || LimitsOf(rest) is not { } limits)
         {
@@ -69,6 +69,7 @@ internal sealed class RevisionMachine
             ChunkBytes = (int)chunkBytes,
             Epochs = [new HistoryEpoch(HistoryIds.First(random), 0, default)],
             Incarnation = incarnation,
+            IsUpgraded = command.Kind == StoreCommandKind.Upgrade,
             Limits = limits,
             TentativeFloor = context.Id.Index.Value,
         };
@@ -162,7 +163,8 @@ internal sealed class RevisionMachine
                 // A fenced store keeps its history for the divergence report.
                 _history.Trim(context.Timestamp, Head.Geo.Role == GeoRole.Fenced ? long.MaxValue : maxAge);
                 break;
-            case (StoreCommandKind.Begin, [long random, long incarnation, ..]):
+            case (StoreCommandKind.Begin or StoreCommandKind.Upgrade, [long random, long incarnation, ..]):
+                Head.IsUpgraded |= kind == StoreCommandKind.Upgrade;
                 BeginEpoch(random, incarnation);
                 break;
             default:

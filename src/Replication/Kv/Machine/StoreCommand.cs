@@ -1,6 +1,7 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
+using Replication.Groups.Formats;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
 using Replication.StateMachines;
@@ -48,10 +49,14 @@ internal enum StoreCommandKind : byte
 
     /// <summary>Applies the retention policy: maximum age, limits.</summary>
     Retain = 13,
+
+    /// <summary>Like <see cref="Begin"/>, and moves the store to format 4.</summary>
+    Upgrade = 28,
 }
 
 /// <summary>A command of format 2, in MessagePack: format, kind, flags, the position that it follows (timestamp,
-/// history id, revision), then the body. Durations are milliseconds.</summary>
+/// history id, revision), then the body. Durations are milliseconds. The kinds that release 0.2 lacks have format 4.
+/// </summary>
 internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemory<byte> Body)
 {
     public const byte Format = 2;
@@ -63,9 +68,11 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     /// <summary>Gets the revision that the store must include, and the timestamp that the entry must exceed.</summary>
     public StorePosition After { get; init; }
 
-    public bool IsKnown => Kind <= StoreCommandKind.Retain;
+    public bool IsKnown => !NeedsUpgrade || Enum.IsDefined(Kind);
 
-    public bool MayTakeLong => HasRanges || Kind >= StoreCommandKind.Revoke;
+    public bool NeedsUpgrade => Kind > StoreCommandKind.Retain;
+
+    public bool MayTakeLong => HasRanges || Kind is >= StoreCommandKind.Revoke and not StoreCommandKind.Upgrade;
 
     /// <summary>Tells whether a command of any format changes keys or leases on behalf of this cluster.</summary>
     public static bool NeedsPrimary(ReadOnlyMemory<byte> command) => command.Span is [KeyValueFormat.Version, ..]
@@ -86,7 +93,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public static bool TryRead(ReadOnlyMemory<byte> bytes, out StoreCommand command)
     {
         command = default;
-        return bytes.Span is [Format, ..] && TryReadFields(bytes[1..], ref command);
+        return bytes.Span is [Format or GroupFormat.Upgraded, ..] && TryReadFields(bytes[1..], ref command);
     }
 
     /// <summary>Reads the body as numbers; null if it is malformed.</summary>
@@ -109,7 +116,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
         ArrayBufferWriter<byte> header = new(64);
         MessagePackWriter writer = new(header);
         envelope.Write(ref writer);
-        writer.Write(Format);
+        writer.Write(NeedsUpgrade ? GroupFormat.Upgraded : Format);
         writer.Write((byte)Kind);
         writer.Write((IsTentative ? 1 : 0) | (HasRanges ? 2 : 0));
         writer.Write(After.Timestamp.Value);

@@ -1,6 +1,7 @@
 using System.Text;
 using Replication.Errors;
 using Replication.Geo.Shell;
+using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Kv.Duties;
 using Replication.Kv.History;
@@ -13,11 +14,7 @@ namespace Replication.Kv.Shell;
 /// <summary>This node's replica of a store, as the store's readers and writers share it. Thread-safe.</summary>
 internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, NodeId node, StoreDuties? duties)
 {
-    private const int GateWaits = 20;
-
-    private static readonly TimeSpan GateDelay = TimeSpan.FromMilliseconds(50);
-
-    private volatile bool _hasWaited;
+    public FormatWait Formats { get; } = new(group, duties?.Gate);
 
     public GroupClient Group => group;
 
@@ -105,26 +102,16 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
     }
 
     /// <summary>Gets the head. Waits briefly if the store is about to get revisions.</summary>
-    public async ValueTask<StoreHead> RequireHeadAsync(CancellationToken cancellationToken)
-    {
-        if (Head is null && duties is not null)
-        {
-            await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
-            for (int i = 0; i < GateWaits && Head is null && duties.Gate.IsWilling && !_hasWaited; i++)
-            {
-                await group.DelayAsync(GateDelay, cancellationToken).ConfigureAwait(false);
-            }
+    public async ValueTask<StoreHead> RequireHeadAsync(CancellationToken cancellationToken) => Head
+        ?? (await Formats.ReachAsync(GroupFormat.Revisions, cancellationToken).ConfigureAwait(false)
+            ? Head!
+            : throw NoRevisions());
 
-            // An upgrade can take days, so later calls fail at once.
-            _hasWaited = true;
-            if (Head is null)
-            {
-                await CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
-            }
-        }
-
-        return Head ?? throw NoRevisions();
-    }
+    /// <summary>Gets the head of an upgraded store, for a feature of release 0.3 such as "a deadline".</summary>
+    public async ValueTask<StoreHead> RequireUpgradeAsync(string feature, CancellationToken cancellationToken) =>
+        await Formats.ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false)
+            ? Head!
+            : throw new KeyValueStoreException(StoreError.UpgradePending, Formats.Explain(feature));
 
     /// <summary>Gets a head that includes a position, catching up first if this node is behind it.</summary>
     public async ValueTask<StoreHead> ReachAsync(
@@ -164,15 +151,8 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
         return found;
     }
 
-    public KeyValueStoreException NoRevisions()
-    {
-        // A leader that does not poll is itself the obstacle.
-        IReadOnlyList<long> nodes = duties?.Gate.WaitingFor ?? [node.Value];
-        nodes = nodes.Count > 0 ? nodes : [group.Status.Raft.Leader.Value];
-        return new(
-            StoreError.RevisionsUnavailable,
-            $"Store '{Name}' has no revisions yet, and this operation needs them. It is waiting for "
-            + $"{(nodes.Count == 1 ? "node" : "nodes")} {string.Join(", ", nodes)}. Every member must be running and "
-            + "upgraded, use the built-in engine, and have EnableRevisions set.");
-    }
+    public KeyValueStoreException NoRevisions() => new(
+        StoreError.RevisionsUnavailable,
+        $"Store '{Name}' has no revisions yet, and this operation needs them. It is waiting for {Formats.Missing}. "
+        + "Every member must be running and upgraded, use the built-in engine, and have EnableRevisions set.");
 }

@@ -1,68 +1,33 @@
-using Replication.Diagnostics;
-using Replication.Geo.Shell;
 using Replication.Groups;
-using Replication.Groups.Proposals;
+using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Transport;
 
 namespace Replication.Log.Links;
 
-/// <summary>Starts a new epoch of a linked log after a quorum recovery, and keeps older releases from joining it.
-/// </summary>
-internal sealed class LogDuties(LogStateMachine machine, Func<int> incarnation, long entropy) : IGroupDuties
+/// <summary>The format gate of a log, which is all that a log's group does on its own.</summary>
+internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> incarnation, long entropy)
+    : FormatGate(node), IGroupDuties
 {
-    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+    public bool HoldsUpgrade { get; init; }
 
-    private readonly LeaderProposer _proposer = new() { GoesFirst = true };
-    private Instant _warnAt;
-    private bool _isHolding;
+    public override int Format => machine.PublishedHead?.Format ?? GroupFormat.First;
 
-    public Instant Run(ReplicaGroup group, TurnContext turn)
-    {
-        if (_isHolding && !HoldsWrites(group, turn))
-        {
-            group.Slot.Wake();
-        }
+    protected override int AllowedFormat =>
+        HoldsUpgrade || machine.LinkEngine is null ? GroupFormat.First : GroupFormat.Upgraded;
 
-        if (machine.PublishedHead is not { } head || head.Incarnation >= incarnation()
-            || group.Raft.Role != RaftRole.Leader || !HasAppliedAll(group) || turn.IsStopping)
-        {
-            return Instant.Never;
-        }
+    protected override int NextFormat => GroupFormat.Upgraded;
 
-        if (turn.Now >= _proposer.ReadyAt)
-        {
-            _proposer.Propose(group, new LogUpkeep(incarnation(), entropy).ToPayload());
-        }
+    protected override bool IsNew => machine.LinkEngine is { PublishedTimestamp.Value: 0 };
 
-        return _proposer.ReadyAt;
-    }
+    protected override bool IsRecovered => (machine.PublishedHead?.Incarnation ?? 1) < incarnation();
 
-    // Without a head, the first link may be among the entries that are not applied yet.
-    public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => _isHolding = machine.PublishedHead is { } head
-        ? head.Incarnation < incarnation()
-        : !HasAppliedAll(group) && incarnation() > 1;
-
-    // An ignored learner never becomes a voter.
-    public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message)
-    {
-        bool isTooOld = machine.PublishedHead is not null && group.Raft.Role == RaftRole.Leader
-            && !group.Raft.Membership.IsVoter(from) && group.Raft.Membership.Find(from) is not null
-            && turn.Transport.ProtocolVersionOf(from) < LinkEnvironment.ProtocolVersion;
-        if (isTooOld && turn.Now >= _warnAt)
-        {
-            _warnAt = turn.Now + WarningInterval;
-            turn.Logger.LinkFails(
-                group.Name, $"Node {from} is ignored: it is unreachable or too old for links. Upgrade or remove it.");
-        }
-
-        return isTooOld;
-    }
+    public Instant Run(ReplicaGroup group, TurnContext turn) => Run(group, turn, Leads(group, turn));
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 
-    private static bool HasAppliedAll(ReplicaGroup group) => group.AppliedId.Term == group.Raft.CurrentTerm;
+    protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format) =>
+        new LogUpkeep(incarnation(), entropy) { Upgrades = format == GroupFormat.Upgraded }.ToPayload();
 }

@@ -8,7 +8,7 @@ using Replication.Primitives;
 
 namespace Replication.Log.Links;
 
-/// <summary>The replicated metadata of a log from its first link on. Until then a log has none.</summary>
+/// <summary>The replicated metadata of a log from its upgrade or first link on. Until then it has none.</summary>
 internal sealed record LogHead : GroupHead
 {
     public LogBounds Bounds
@@ -23,19 +23,19 @@ internal sealed record LogHead : GroupHead
 
     public override long? FirstKept => Bounds.First;
 
-    public override int Format => LinkCommand.Format;
+    public static LogHead Create(LogBounds bounds, HybridTimestamp now, long incarnation, long random) => new()
+    {
+        Bounds = bounds,
+        WrittenThrough = now.Value,
+        Incarnation = incarnation,
+        Epochs = [new HistoryEpoch(HistoryIds.First(random), 0, default)],
+    };
 
     /// <summary>Creates the head for a command that adds a first link; null for any other command.</summary>
     /// <remarks>In a cluster that was recovered earlier, the leader then adds an epoch, which does no harm.</remarks>
     public static LogHead? TryCreate(LinkCommand? command, LogBounds bounds, HybridTimestamp now) =>
         command is { Step: LinkStep.SetState or LinkStep.Attach, State.Links: [{ Id: long random }] }
-            ? new()
-            {
-                Bounds = bounds,
-                WrittenThrough = now.Value,
-                Incarnation = 1,
-                Epochs = [new HistoryEpoch(HistoryIds.First(random), 0, default)],
-            }
+            ? Create(bounds, now, incarnation: 1, random)
             : null;
 
     public static LogHead Decode(ReadOnlyMemory<byte> bytes)

@@ -1,24 +1,31 @@
 using Replication.Codecs;
-using Replication.Geo.State;
+using Replication.Groups.Formats;
 using Replication.StateMachines;
 
 namespace Replication.Log.Links;
 
-/// <summary>The leader's own command for a linked log in any role. It frees trimmed records, and starts an epoch if the
-/// incarnation is new. Format 3: the format, a kind above the link steps, and two numbers of 8 bytes.</summary>
+/// <summary>The leader's own command for a log in any role. It frees trimmed records, and starts an epoch if the
+/// incarnation is new. Its bytes: the format, a kind above the link steps, and two numbers of 8 bytes.</summary>
 internal readonly record struct LogUpkeep(long Incarnation, long Random)
 {
     private const byte Kind = 127;
     private const int NumberBytes = 2 * sizeof(long);
 
+    /// <summary>Gets whether it moves the log to format 4, which is then its own format too.</summary>
+    public bool Upgrades { get; init; }
+
     public static LogUpkeep? TryRead(ReadOnlySpan<byte> command) =>
-        command is [LinkCommand.Format, Kind, .. { Length: NumberBytes } numbers]
+        command is [GroupFormat.Links or GroupFormat.Upgraded, Kind, .. { Length: NumberBytes } numbers]
             ? new(LittleEndian.At(numbers, 0), LittleEndian.At(numbers, 1))
+            {
+                Upgrades = command[0] == GroupFormat.Upgraded,
+            }
             : null;
 
     public byte[] ToPayload()
     {
-        byte[] payload = [.. CommandEnvelope.Plain, LinkCommand.Format, Kind, .. new byte[NumberBytes]];
+        byte format = Upgrades ? GroupFormat.Upgraded : GroupFormat.Links;
+        byte[] payload = [.. CommandEnvelope.Plain, format, Kind, .. new byte[NumberBytes]];
         Span<byte> numbers = payload.AsSpan(^NumberBytes);
         LittleEndian.Write(ref numbers, Incarnation, Random);
         return payload;

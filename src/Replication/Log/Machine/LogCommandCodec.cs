@@ -89,7 +89,7 @@ internal static class LogCommandCodec
         {
             throw new NewerFormatException(
                 $"An entry holds a log command of format {command[0]} that this node cannot apply. Upgrade "
-                + "this node; a linked log also needs the built-in engine.");
+                + "this node; formats above 1 also need the built-in engine.");
         }
 
         if (command.Length <= HeadBytes)
@@ -107,7 +107,7 @@ internal static class LogCommandCodec
         };
     }
 
-    /// <summary>Writes a result. A linked log adds its history id and its last position.</summary>
+    /// <summary>Writes a result. A log with a head adds its history id and its last position.</summary>
     public static void WriteResult(IBufferWriter<byte> destination, LogStatus status, long position, LogHead? head)
     {
         var writer = new MessagePackWriter(destination);

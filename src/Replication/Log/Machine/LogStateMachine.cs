@@ -67,7 +67,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <summary>Gets the guard for the group; null if the engine cannot have links.</summary>
     public PrimaryGuard? Guard { get; }
 
-    /// <summary>Gets the published head; null if the log never had a link. Thread-safe.</summary>
+    /// <summary>Gets the published head; null in format 1. Thread-safe.</summary>
     public LogHead? PublishedHead => (LogHead?)LinkEngine?.PublishedMetadata;
 
     /// <summary>Gets or sets what to call after each publish, on the applier.</summary>
@@ -205,6 +205,12 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         Engine.Apply(context, []);
         if (LogUpkeep.TryRead(command) is { } upkeep)
         {
+            if (upkeep.Upgrades)
+            {
+                _head ??= LogHead.Create(_state, context.Timestamp, upkeep.Incarnation, upkeep.Random);
+                _head.IsUpgraded = true;
+            }
+
             // A recovered standby still holds a prefix of its source's history.
             if (_head is { IsPrimary: true } && upkeep.Incarnation > _head.Incarnation)
             {
@@ -215,9 +221,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         }
         else if ((_head ?? LogHead.TryCreate(LinkCommand.TryRead(command), _state, context.Timestamp)) is { } head)
         {
-            // A first link that is refused leaves the log in format 1.
+            // A first link that is refused leaves the log in its format.
             new LogLinkMachine(LinkEngine, head).Execute(context, command, result);
-            (_head, _state) = (head.Geo.Version > 0 ? head : null, head.Bounds);
+            (_head, _state) = (head.Geo.Version > 0 ? head : _head, head.Bounds);
         }
 
         if (_head is not null)

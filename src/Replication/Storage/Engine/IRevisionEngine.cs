@@ -53,7 +53,7 @@ internal interface IRevisionEngine : IKeyValueEngine
 /// <summary>State of the engine's owner. It does not change once the engine has it.</summary>
 internal interface IEngineMetadata
 {
-    /// <summary>Gets the format to write: 2, or 3 if the staging key space may be in use.</summary>
+    /// <summary>Gets the format to write: 2, or at least 3 if the staging key space may be in use.</summary>
     int Format { get; }
 
     byte[] Encode();

@@ -39,7 +39,7 @@ public sealed class EngineDamageTests
         using (IFile file = disk.Open(path, FileOpenMode.Existing))
         {
             file.Read(0, bytes);
-            BinaryPrimitives.WriteUInt32LittleEndian(bytes, CheckpointForm.LinksVersion + 1);
+            BinaryPrimitives.WriteUInt32LittleEndian(bytes, CheckpointForm.NewestVersion + 1);
             uint sum = ~Crc32C.Append(Crc32C.Append(~0u, bytes.AsSpan(0, 4)), bytes.AsSpan(8));
             BinaryPrimitives.WriteUInt32LittleEndian(bytes.AsSpan(4), sum);
             file.Write(0, bytes);

@@ -7,7 +7,7 @@ using Replication.Storage.Records;
 namespace Replication.Storage.Engine.Checkpoints;
 
 /// <summary>The bytes of a checkpoint file: format version (4 bytes), CRC-32C of the other bytes (4), fixed fields,
-/// void ranges, attachment, from format 2 the metadata, and in format 3 the swap flag (1).</summary>
+/// void ranges, attachment, from format 2 the metadata, and from format 3 the swap flag (1).</summary>
 internal static class CheckpointForm
 {
     /// <summary>The format of the file and of the records in the value log.</summary>
@@ -19,6 +19,9 @@ internal static class CheckpointForm
     /// <summary>The format of a group with links.</summary>
     public const uint LinksVersion = 3;
 
+    /// <summary>Differs from format 3 only in its metadata and system rows.</summary>
+    public const uint NewestVersion = 4;
+
     private const int SumOffset = 4;
     private const int BodyOffset = 8;
     private const int FixedBytes = BodyOffset + (7 * sizeof(long)) + (2 * sizeof(int));
@@ -26,7 +29,7 @@ internal static class CheckpointForm
     public static byte[] Write(Checkpoint checkpoint)
     {
         byte[] file = new byte[FixedBytes + (checkpoint.Voids.Count * 2 * sizeof(long)) + checkpoint.Attachment.Length
-            + checkpoint.Metadata.Length + (checkpoint.Format == LinksVersion ? 1 : 0)];
+            + checkpoint.Metadata.Length + (checkpoint.Format >= LinksVersion ? 1 : 0)];
         file[^1] = checkpoint.IsSwapped ? (byte)1 : (byte)0;
         BinaryPrimitives.WriteInt32LittleEndian(file, checkpoint.Format);
         long[] numbers =
@@ -70,10 +73,10 @@ internal static class CheckpointForm
         }
 
         uint format = BinaryPrimitives.ReadUInt32LittleEndian(file);
-        if (format is < FormatVersion or > LinksVersion)
+        if (format is < FormatVersion or > NewestVersion)
         {
             throw new DataDirectoryException(
-                $"{path} has format version {format}; this release reads versions up to {LinksVersion}. Use the "
+                $"{path} has format version {format}; this release reads versions up to {NewestVersion}. Use the "
                 + "release that wrote it, or a later one.");
         }
 
@@ -107,9 +110,9 @@ internal static class CheckpointForm
         {
             Voids = ranges,
             Attachment = rest[..attachment].ToArray(),
-            Metadata = rest[attachment..^(format == LinksVersion ? 1 : 0)].ToArray(),
+            Metadata = rest[attachment..^(format >= LinksVersion ? 1 : 0)].ToArray(),
             Format = (int)format,
-            IsSwapped = format == LinksVersion && rest[^1] != 0,
+            IsSwapped = format >= LinksVersion && rest[^1] != 0,
         };
     }
 

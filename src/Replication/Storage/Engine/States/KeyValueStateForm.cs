@@ -22,7 +22,7 @@ internal enum KeyValueStateKind
 internal static class KeyValueStateForm
 {
     public const int Version = 1;
-    public const int LinksVersion = 3;
+    public const int NewestVersion = 4;
     public const int HeaderBytes = 24;
     public const int RecordHeadBytes = 24;
 
@@ -31,6 +31,9 @@ internal static class KeyValueStateForm
 
     /// <summary>Gets how every state begins, so that no other content passes for one.</summary>
     public static ReadOnlySpan<byte> Mark => "KeyValue"u8;
+
+    /// <summary>Gets the key spaces that a format stores. Formats 2 and 3 add one each.</summary>
+    public static KeySpace[] SpacesOf(int version) => [.. Enum.GetValues<KeySpace>().Take(version)];
 
     /// <summary>Writes a state.</summary>
     /// <param name="destination">Where to.</param>
@@ -56,7 +59,7 @@ internal static class KeyValueStateForm
         destination.Write(head[..sizeof(int)]);
         destination.Write(metadata);
         var spaces = (EngineSnapshot)state;
-        foreach (KeySpace space in Enum.GetValues<KeySpace>()[..version])
+        foreach (KeySpace space in SpacesOf(version))
         {
             WriteRecords(destination, spaces.Versions(space, default, default).Select(spaces.RecordOf), true);
         }

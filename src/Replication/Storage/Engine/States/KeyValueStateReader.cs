@@ -35,11 +35,11 @@ internal sealed class KeyValueStateReader
         }
 
         int version = BinaryPrimitives.ReadInt32LittleEndian(header[8..]);
-        if (version is < KeyValueStateForm.Version or > KeyValueStateForm.LinksVersion)
+        if (version is < KeyValueStateForm.Version or > KeyValueStateForm.NewestVersion)
         {
             throw new NewerFormatException(
                 $"{path} holds a state of format {version}; this release supports formats up to "
-                + $"{KeyValueStateForm.LinksVersion}. Upgrade this node.");
+                + $"{KeyValueStateForm.NewestVersion}. Upgrade this node.");
         }
 
         var found = (KeyValueStateKind)BinaryPrimitives.ReadInt32LittleEndian(header[12..]);
@@ -49,7 +49,7 @@ internal sealed class KeyValueStateReader
         }
 
         Timestamp = new HybridTimestamp(BinaryPrimitives.ReadInt64LittleEndian(header[16..]));
-        _spaces = Enum.GetValues<KeySpace>()[..version];
+        _spaces = KeyValueStateForm.SpacesOf(version);
         if (version > KeyValueStateForm.Version)
         {
             Fill(header[..sizeof(int)]);

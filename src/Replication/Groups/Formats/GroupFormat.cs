@@ -1,0 +1,22 @@
+namespace Replication.Groups.Formats;
+
+/// <summary>The format versions of a store's or log's commands and state.</summary>
+internal static class GroupFormat
+{
+    public const byte First = 1;
+    public const byte Revisions = 2;
+    public const byte Links = 3;
+
+    /// <summary>The format of release 0.3.</summary>
+    public const byte Upgraded = 4;
+
+    /// <summary>Gets the first peer protocol version whose nodes support a format.</summary>
+    public static int ProtocolOf(int format) => format switch
+    {
+        First => 1,
+        Revisions => 3,
+        Links => 4,
+        Upgraded => 6,
+        _ => throw new ArgumentOutOfRangeException(nameof(format), format, "The format is unknown."),
+    };
+}

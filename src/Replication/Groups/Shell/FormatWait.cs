@@ -1,0 +1,50 @@
+using Replication.Groups.Formats;
+
+namespace Replication.Groups.Shell;
+
+/// <summary>Lets a call wait briefly for a group that is about to move to a newer format. Thread-safe.</summary>
+internal sealed class FormatWait(GroupClient group, FormatGate? gate)
+{
+    private const int Waits = 20;
+
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(50);
+
+    private volatile bool _hasWaited;
+
+    /// <summary>Gets the nodes that have not agreed, as text.</summary>
+    public string Missing => gate?.NameMissing(group.Status.Raft.Leader) ?? "this node";
+
+    /// <summary>Returns whether this node has applied the entry that moves the group to a format.</summary>
+    public async ValueTask<bool> ReachAsync(int format, CancellationToken cancellationToken)
+    {
+        if (gate?.Format < format)
+        {
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            for (int i = 0; i < Waits && gate.Format < format && gate.IsWilling && !_hasWaited; i++)
+            {
+                await group.DelayAsync(Delay, cancellationToken).ConfigureAwait(false);
+            }
+
+            if (gate.Format < format)
+            {
+                // An upgrade can take days, so later calls fail at once.
+                _hasWaited = true;
+                await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        return gate?.Format >= format;
+    }
+
+    /// <summary>Says why a feature of release 0.3, such as "a deadline", is refused.</summary>
+    public string Explain(string feature) =>
+        $"'{group.Name}' has not finished its upgrade to release 0.3, which {feature} needs. It is waiting for "
+        + $"{Missing}. Every member must be running and upgraded, use the built-in engine, and not hold the upgrade "
+        + "(HoldUpgrade, or EnableRevisions set to false).";
+
+    private async ValueTask CatchUpAsync(CancellationToken cancellationToken)
+    {
+        group.ThrowIfUnreadable();
+        await group.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+    }
+}
