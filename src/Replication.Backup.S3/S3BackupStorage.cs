@@ -1,3 +1,4 @@
+using System.Net;
 using System.Runtime.InteropServices;
 using Amazon;
 using Amazon.Runtime;
@@ -10,6 +11,10 @@ namespace Replication.Backup.S3;
 public sealed class S3BackupStorage : IBackupStorage, IDisposable
 {
     private const string Scheme = "s3://";
+    private const string UploadIdHeader = "x-amz-meta-upload-id";
+    private const int MaxRetries = 3;
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(4);
 
     private readonly AmazonS3Client _client;
@@ -77,20 +82,39 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
         }, cancellationToken);
 
     /// <inheritdoc/>
-    public Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default)
+    public async Task CreateAsync(
+        string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default)
     {
+        cancellationToken.ThrowIfCancellationRequested();
         ArraySegment<byte> bytes = MemoryMarshal.TryGetArray(content, out var array) ? array : content.ToArray();
-        PutObjectRequest request = new()
+
+        // Equal content would not prove who created an object: two backups of an idle store can have the same bytes.
+        string upload = Guid.NewGuid().ToString("N");
+        try
+        {
+            await CallAsync("create", name, token => _client.PutObjectAsync(NewRequest(), token), cancellationToken)
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is BackupException or OperationCanceledException)
+        {
+            // Only the reply may have been lost. The SDK's retry is then refused because of this call's own object.
+            if (!await IsStoredAsync(name, upload).ConfigureAwait(false))
+            {
+                throw;
+            }
+        }
+
+        PutObjectRequest NewRequest() => new()
         {
             BucketName = _bucket,
             Key = _prefix + name,
             InputStream = new MemoryStream(bytes.Array!, bytes.Offset, bytes.Count, writable: false),
             IfNoneMatch = "*",
+            Metadata = { [UploadIdHeader] = upload },
 
             // The signature then covers the whole body, which more compatible services accept than signed chunks.
             UseChunkEncoding = false,
         };
-        return CallAsync("create", name, token => _client.PutObjectAsync(request, token), cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -127,6 +151,40 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
         };
     }
 
+    // The SDK retries neither a response that breaks off nor a conditional write that meets another request.
+    private static async Task<T> RetryAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken token)
+    {
+        for (int retries = 0; ; retries++)
+        {
+            try
+            {
+                return await call(token).ConfigureAwait(false);
+            }
+            catch (Exception error) when (retries < MaxRetries
+                && error is IOException or AmazonS3Exception { StatusCode: HttpStatusCode.Conflict })
+            {
+                await Task.Delay(RetryDelay * (1 << retries), token).ConfigureAwait(false);
+            }
+        }
+    }
+
+    // Also runs after a cancellation, so that the caller knows which files to remove.
+    private async Task<bool> IsStoredAsync(string name, string upload)
+    {
+        using CancellationTokenSource timeout = new(CheckTimeout);
+        try
+        {
+            using GetObjectResponse found = await CallAsync(
+                "read", name, token => _client.GetObjectAsync(_bucket, _prefix + name, token), timeout.Token)
+                .ConfigureAwait(false);
+            return found.Metadata[UploadIdHeader] == upload;
+        }
+        catch (Exception error) when (error is BackupException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
     private async Task<T> CallAsync<T>(
         string verb, string name, Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
     {
@@ -134,15 +192,18 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
         end.CancelAfter(RequestTimeout);
         try
         {
-            return await call(end.Token).ConfigureAwait(false);
+            return await RetryAsync(call, end.Token).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is AmazonServiceException or AmazonClientException or HttpRequestException
-            or IOException or TimeoutException or OperationCanceledException)
+        catch (Exception error) when (error is not (OutOfMemoryException or ObjectDisposedException))
         {
+            // The SDK looks up credentials within the call, and its providers share no exception type.
             cancellationToken.ThrowIfCancellationRequested();
+            string cause = error.GetBaseException().Message;
             string reason = end.IsCancellationRequested ? $"No response within {RequestTimeout}."
                 : error is AmazonS3Exception { ErrorCode: "PreconditionFailed" } ? "The file already exists."
-                : error.Message;
+                : error.Message.Contains(cause, StringComparison.Ordinal)
+                    ? error.Message
+                    : $"{error.Message} {cause}";
             throw new BackupException(BackupError.Unavailable, $"Cannot {verb} '{this}{name}': {reason}", error);
         }
     }

@@ -25,7 +25,7 @@ internal static class BackupCommands
         CommandLine.Flag("--incremental", "copy only the changes of stores since the location's newest backup");
 
     private static readonly Option<TimeSpan?> Hold = CommandLine.Option<TimeSpan?>(
-        "--hold", "DURATION", "keep history this long for the next incremental backup, from 0s to 1d (1d)",
+        "--hold", "DURATION", "keep history this long for the next incremental backup, from 0s to 30d (8d)",
         text => Quantities.Duration(text));
 
     private static readonly Option<int?> Number =
@@ -79,12 +79,6 @@ internal static class BackupCommands
         BackupInfo backup = await RunAsync(parsed, parsed.GetValue(To)!, "Backing up", (storage, stop) =>
             context.Client.BackupAsync(storage, options, stop));
         Print(parsed, [backup]);
-        foreach (GroupBackupInfo group in backup.Groups.Where(
-            group => options.HoldDuration > TimeSpan.Zero && group is { IsHistoryHeld: false, Position.Revision: > 0 }))
-        {
-            await Console.Error.WriteLineAsync(DataText.Printable(
-                $"Store '{group.Name}' could not hold its history. The next backup may have to be a full one."));
-        }
     }
 
     private static async Task<ExitCode> VerifyAsync(ParseResult parsed)
@@ -117,9 +111,17 @@ internal static class BackupCommands
             parsed, parsed.GetValue(Location)!, "Restoring", (storage, stop) => BackupArchive.RestoreAsync(
                 storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
         PrintRows(parsed, [.. groups.Select(group => RowOf(group.Name, group.Kind, group.Position))]);
+        Warn(groups.SelectMany(group => group.Warnings));
         await Console.Error.WriteLineAsync(
-            $"Restored. Start the node, then add members: replication run --node-id {node.NodeId} --cluster-id "
-            + $"{settings.Host.ClusterId} --data-directory {settings.DataDirectory}");
+            $"Restored backup {groups[0].Backup}. Start the node, then add members: replication run --node-id "
+            + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}");
+        if (groups.Where(group => !group.IsInCatalog).Select(group => group.Name).ToArray() is [_, ..] names)
+        {
+            await Console.Error.WriteLineAsync(DataText.Printable(
+                "New members must define these groups (--stores, --logs), which are not in the catalog: "
+                + string.Join(", ", names)));
+        }
+
         return ExitCode.Stopped;
     }
 
@@ -181,8 +183,19 @@ internal static class BackupCommands
         }
     }
 
-    private static void Print(ParseResult parsed, IReadOnlyList<BackupInfo> backups) =>
+    private static void Print(ParseResult parsed, IReadOnlyList<BackupInfo> backups)
+    {
         PrintRows(parsed, [.. backups.SelectMany(backup => backup.Groups, RowOf)]);
+        Warn(backups.SelectMany(backup => backup.Warnings, (backup, text) => $"backup {backup.Number}: {text}"));
+    }
+
+    private static void Warn(IEnumerable<string> warnings)
+    {
+        foreach (string warning in warnings.Distinct())
+        {
+            Console.Error.WriteLine(DataText.Printable($"Warning: {warning}"));
+        }
+    }
 
     private static JsonObject RowOf(BackupInfo backup, GroupBackupInfo group)
     {

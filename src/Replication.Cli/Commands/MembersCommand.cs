@@ -62,7 +62,8 @@ internal static class MembersCommand
             throw new NodeException(
                 ExitCode.NotDone,
                 $"Group {group} did not change as asked within {members.Timeout}; its members are now {now.Members}. "
-                    + "Check that the new nodes were created with init --join true and are running, and that all "
+                    + "Check that the new nodes were created with init --join true and are running, that they "
+                    + "define this group (--stores, --logs) unless it is in the catalog, and that all "
                     + $"nodes can reach each other. Then run the same command again. {e.Message}",
                 e);
         }

@@ -32,7 +32,7 @@ internal sealed class BackupService(
         }
 
         IBackupSource host = source() ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified);
-        var hold = TimeSpan.FromMilliseconds(Math.Min(request.HoldMs, RevisionMachine.MaxHoldMilliseconds));
+        var hold = TimeSpan.FromMilliseconds(Math.Min(request.HoldMs, RevisionMachine.MaxUpgradedHoldMilliseconds));
         using var end = CancellationTokenSource.CreateLinkedTokenSource(context.WorkToken());
         try
         {

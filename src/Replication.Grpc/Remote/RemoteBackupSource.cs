@@ -14,6 +14,12 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         client.GetGroupsAsync(cancellationToken);
 
+    public async Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken) =>
+    [
+        .. (await client.ListStoresAsync(cancellationToken).ConfigureAwait(false))
+            .Where(store => store.IsInCatalog).Select(store => store.Name),
+    ];
+
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
         client.KeyValueStore(store).HoldHistoryAsync(holdId, 0, TimeSpan.Zero, cancellationToken);
 

@@ -21,6 +21,7 @@ public static class BackupArchive
     {
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
         SortedDictionary<int, BackupInfo> verified = [];
+        BackupRanking ranking = new(location, []);
         int[] wanted = backup is { } one ? [one] : [location.LastNumber, .. location.Complete.OrderDescending()];
         foreach (int number in wanted.Where(number => !verified.ContainsKey(number)))
         {
@@ -31,7 +32,10 @@ public static class BackupArchive
                     await location.ReadAsync(file).ConfigureAwait(false);
                 }
 
-                verified[manifest.Number] = manifest.ToInfo();
+                List<string> warnings = await ranking.WarningsForAsync(manifest).ConfigureAwait(false);
+                string? better = await ranking.FindBetterAsync(manifest).ConfigureAwait(false);
+                verified[manifest.Number] =
+                    manifest.ToInfo() with { Warnings = better is null ? warnings : [.. warnings, better] };
             }
         }
 
@@ -58,10 +62,14 @@ public static class BackupArchive
         ArgumentNullException.ThrowIfNull(node);
         options ??= new();
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
-        List<Manifest> chain =
-            await location.ReadChainAsync(options.Backup ?? location.LastNumber).ConfigureAwait(false);
-        RestorePlan[] plans = RestorePlan.Create(chain, options);
-        return await BlockingStream.RunAsync(
+        RestoreChoice choice = await RestoreChoice.MakeAsync(location, options).ConfigureAwait(false);
+        RestorePlan[] plans = choice.Plans;
+        List<RestoredGroup> restored = await BlockingStream.RunAsync(
             () => new DirectoryRestore(location, directory, options).Run(clusterId, node, plans)).ConfigureAwait(false);
+        return restored.ConvertAll(group => group with
+        {
+            Backup = choice.Backup.Number,
+            Warnings = [.. choice.Warnings, .. group.Warnings],
+        });
     }
 }

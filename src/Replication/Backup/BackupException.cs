@@ -11,6 +11,9 @@ public sealed class BackupException(BackupError error, string message, Exception
 
     /// <summary>Gets the name of the damaged or missing file; null for other errors.</summary>
     public string? File { get; internal init; }
+
+    /// <summary>Gets whether a backup lacks the wanted group, revision or time, which another may have.</summary>
+    internal bool IsOutOfRange { get; init; }
 }
 
 /// <summary>Why a backup operation failed.</summary>

@@ -7,7 +7,12 @@ namespace Replication.Backup;
 /// <param name="Number">Its number within its location, from 1.</param>
 /// <param name="CreatedAt">When it was finished.</param>
 /// <param name="Groups">Its groups, ordered by name.</param>
-public sealed record BackupInfo(int Number, DateTimeOffset CreatedAt, IReadOnlyList<GroupBackupInfo> Groups);
+public sealed record BackupInfo(int Number, DateTimeOffset CreatedAt, IReadOnlyList<GroupBackupInfo> Groups)
+{
+    /// <summary>Gets why the backup may not be current or complete, or why the next may have to be a full one.
+    /// </summary>
+    public IReadOnlyList<string> Warnings { get; init; } = [];
+}
 
 /// <summary>A group in a backup.</summary>
 /// <param name="Name">The group's name.</param>
@@ -23,4 +28,14 @@ public sealed record GroupBackupInfo(
 /// <param name="Name">The group's name.</param>
 /// <param name="Kind">The group's kind.</param>
 /// <param name="Position">The revision, with the new history id. Without revisions, only the timestamp is set.</param>
-public sealed record RestoredGroup(string Name, GroupKind Kind, StorePosition Position);
+public sealed record RestoredGroup(string Name, GroupKind Kind, StorePosition Position)
+{
+    /// <summary>Gets the number of the backup that the restore chose.</summary>
+    public int Backup { get; init; }
+
+    /// <summary>Gets whether the restored catalog lists the group. Otherwise, new members must define it.</summary>
+    public bool IsInCatalog { get; init; }
+
+    /// <summary>Gets what the operator should know before using the data. Groups can share a warning.</summary>
+    public IReadOnlyList<string> Warnings { get; init; } = [];
+}

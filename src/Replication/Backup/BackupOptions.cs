@@ -3,14 +3,15 @@ namespace Replication.Backup;
 /// <summary>What to back up.</summary>
 public sealed class BackupOptions
 {
-    /// <summary>Gets or sets the group names. Empty, the default, means all groups of the contacted node.</summary>
+    /// <summary>Gets or sets the group names. Empty, the default, means all groups of the contacted node and
+    /// of the catalog.</summary>
     public IReadOnlyList<string> Groups { get; set; } = [];
 
     /// <summary>Gets or sets whether to copy only the changes of stores that are in the location's newest backup.
     /// Everything else is copied in full. The default is false.</summary>
     public bool Incremental { get; set; }
 
-    /// <summary>Gets or sets how long stores hold their history for the next incremental backup, from zero to the
-    /// default of one day.</summary>
-    public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(1);
+    /// <summary>Gets or sets how long stores hold their history for the next incremental backup, from zero to 30
+    /// days. The default is 8 days. A store holds it for at most a day until it is upgraded to release 0.3.</summary>
+    public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(8);
 }

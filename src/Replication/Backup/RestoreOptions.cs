@@ -7,7 +7,8 @@ namespace Replication.Backup;
 /// <summary>What to restore. The defaults restore all of the newest backup.</summary>
 public sealed class RestoreOptions
 {
-    /// <summary>Gets or sets the number of the backup; null for the newest.</summary>
+    /// <summary>Gets or sets the number of the backup; null for the newest that has the wanted groups and point,
+    /// and that no older backup supersedes.</summary>
     public int? Backup { get; set; }
 
     /// <summary>Gets or sets the group names; empty for all.</summary>

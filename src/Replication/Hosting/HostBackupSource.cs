@@ -2,10 +2,13 @@ using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Errors;
+using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Groups.Shell;
+using Replication.Hosting.Cataloging;
 using Replication.Kv.History;
+using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
@@ -18,7 +21,8 @@ using Replication.Storage.Snapshots;
 namespace Replication.Hosting;
 
 /// <summary>Exports a host's groups. A slow receiver delays neither writes nor checkpoints. Thread-safe.</summary>
-internal sealed class HostBackupSource(HostedGroups groups, DataDirectory directory) : IBackupSource
+internal sealed class HostBackupSource(HostedGroups groups, DataDirectory directory, CatalogCalls catalog)
+    : IBackupSource
 {
     private const int MaxExports = 4;
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(10);
@@ -28,6 +32,13 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
 
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         Task.FromResult(groups.Names);
+
+    public async Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken)
+    {
+        IReadOnlyList<StoreInfo> stores =
+            groups.Catalog is null ? [] : await catalog.ListAsync(cancellationToken).ConfigureAwait(false);
+        return [.. stores.Where(store => store.IsInCatalog).Select(store => store.Name)];
+    }
 
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
         groups.Find(store)?.Store?.HoldHistoryAsync(holdId, 0, TimeSpan.Zero, cancellationToken) ?? default;
@@ -65,10 +76,16 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
     {
         try
         {
-            long revision = group.Duties!.Machine.PublishedHead?.Revision ?? 1;
-            await group.Store!.HoldHistoryAsync(request.HoldId, revision, request.Hold, token).ConfigureAwait(false);
+            StoreHead? head = group.Duties!.Machine.PublishedHead;
+            var day = TimeSpan.FromMilliseconds(RevisionMachine.MaxHoldMilliseconds);
+            TimeSpan hold = head is { IsUpgraded: true } || request.Hold < day ? request.Hold : day;
+            await group.Store!.HoldHistoryAsync(request.HoldId, head?.Revision ?? 1, hold, token).ConfigureAwait(false);
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
-            return request.Hold > TimeSpan.Zero;
+
+            // A store that was upgraded meanwhile can grant the whole duration.
+            return hold < request.Hold && group.Duties.Machine.PublishedHead is { IsUpgraded: true }
+                ? await TryHoldAsync(group, request, token).ConfigureAwait(false)
+                : hold > TimeSpan.Zero;
         }
         catch (ReplicationException)
         {
@@ -80,6 +97,7 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
     private async Task<GroupState> ExportEngineAsync(
         HostedGroup group, ExportRequest request, BlockingStream.Writer output, CancellationToken token)
     {
+        GeoRole? confirmed = await SourceCheck.ConfirmAsync(group.Links, token).ConfigureAwait(false);
         bool isHeld = group.Store is not null && await TryHoldAsync(group, request, token).ConfigureAwait(false);
 
         // Not cancellable, because an abandoned snapshot would never be disposed.
@@ -92,7 +110,12 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
                 BackupError.Unavailable, $"Standby '{group.Name}' is still copying its first snapshot. Retry later.");
         }
 
-        GroupState state = StateOf(group, snapshot.Id, head?.ClockAt(snapshot.Timestamp) ?? snapshot.Timestamp);
+        GroupState state = StateOf(group, snapshot.Id, head?.ClockAt(snapshot.Timestamp) ?? snapshot.Timestamp) with
+        {
+            IsUpgraded = head is { IsUpgraded: true },
+            IsInCatalog = group.Record.IsFromCatalog || groups.CatalogMachine.State.Groups.ContainsKey(group.Name),
+            Origin = head is null ? null : CopyOrigin.Of(head) with { IsCurrent = head.Geo.Role == confirmed },
+        };
         KeyValueStateKind kind = group.Store is null ? KeyValueStateKind.Log : KeyValueStateKind.Store;
         await WriteAsync(output, request, snapshot, () => KeyValueStateForm.Write(output, kind, snapshot))
             .ConfigureAwait(false);

@@ -47,7 +47,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         _changes = changes;
         _catalog = new(new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")));
         runtime.Router.CatalogReceived = _catalog.Received;
-        BackupSource = new HostBackupSource(groups, definition.Directory);
+        BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls);
         _closed = new Lazy<Task>(CloseAsync);
     }
 
@@ -235,9 +235,18 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the backup and removes its files.</param>
     /// <returns>The backup. It includes every write acknowledged before the call.</returns>
     /// <exception cref="Errors.ReplicationException">No backup was made; see <see cref="BackupException"/>.</exception>
-    public Task<BackupInfo> BackupAsync(
-        IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default) =>
-        BackupWriter.CreateAsync(BackupSource, storage, options ?? new(), _definition.TimeProvider, cancellationToken);
+    public async Task<BackupInfo> BackupAsync(
+        IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        BackupInfo backup = await BackupWriter.CreateAsync(
+            BackupSource, storage, options ?? new(), _definition.TimeProvider, cancellationToken).ConfigureAwait(false);
+        foreach (string warning in backup.Warnings)
+        {
+            _definition.LoggerFactory.CreateLogger("Replication").BackupWarning(backup.Number, warning);
+        }
+
+        return backup;
+    }
 
     internal IBackupSource BackupSource { get; }
 

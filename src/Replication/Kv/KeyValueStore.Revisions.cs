@@ -100,8 +100,13 @@ public sealed partial class KeyValueStore
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
-            duration, TimeSpan.FromMilliseconds(RevisionMachine.MaxHoldMilliseconds));
+            duration, TimeSpan.FromMilliseconds(RevisionMachine.MaxUpgradedHoldMilliseconds));
         long milliseconds = (long)Math.Ceiling(duration.TotalMilliseconds);
+        if (milliseconds > RevisionMachine.MaxHoldMilliseconds)
+        {
+            await _replica.RequireUpgradeAsync("a hold of more than 1 day", cancellationToken).ConfigureAwait(false);
+        }
+
         var command = StoreCommand.Of(StoreCommandKind.Hold, holdId, revision, milliseconds);
         await _writer.ExecuteAsync(command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
     }

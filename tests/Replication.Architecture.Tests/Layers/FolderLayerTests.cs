@@ -31,7 +31,8 @@ public sealed partial class FolderLayerTests
         ["Replication.Groups"] = Seams,
         ["Replication.Healing"] = Groups,
         ["Replication.Catalog"] = Seams,
-        ["Replication.Backup"] = [.. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo"],
+        ["Replication.Backup"] =
+            [.. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog"],
         ["Replication.Kv"] =
         [
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",

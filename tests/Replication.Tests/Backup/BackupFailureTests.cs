@@ -65,8 +65,8 @@ public sealed class BackupFailureTests : BackupTestBase
         await WriteTwoBackupsAsync();
         (string, RestoreOptions)[] cases =
         [
-            ("revisions 3 to 5", new() { Revision = 2 }), ("revisions 3 to 5", new() { Revision = 6 }),
-            ("revisions 3 to 5", new() { Timestamp = new(long.MaxValue) }), ("from 2 to", new() { Epoch = 1 }),
+            ("revisions 1 to 5", new() { Revision = 0 }), ("revisions 1 to 5", new() { Revision = 6 }),
+            ("revisions 1 to 5", new() { Timestamp = new(long.MaxValue) }), ("from 2 to", new() { Epoch = 1 }),
             ("no backup 3", new() { Backup = 3 }), ("no group 'x'", new() { Groups = ["x"] }),
             ("one store", new() { Groups = ["log"], Revision = 3 }), ("oldest copy", new() { Timestamp = new(1) }),
         ];
@@ -81,13 +81,14 @@ public sealed class BackupFailureTests : BackupTestBase
         await Assert.ThrowsAsync<DataDirectoryException>(() => RestoreToAsync(disk, new() { Backup = 1 }));
         Assert.Equal("b", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
 
-        await File.WriteAllTextAsync(manifest, """{"format":2}""");
-        await FailsAsync(BackupError.Invalid, "has format 2", BackupArchive.VerifyAsync(Location));
+        await File.WriteAllTextAsync(manifest, """{"format":3}""");
+        await FailsAsync(BackupError.Invalid, "has format 3", BackupArchive.VerifyAsync(Location));
     }
 
     [Fact]
     public async Task A_restore_that_stops_at_any_flush_starts_whole_or_not_at_all()
     {
+        await Source.CreateStoreAsync("listed");
         await WriteTwoBackupsAsync();
         for (int stopAt = 0; ; stopAt++)
         {

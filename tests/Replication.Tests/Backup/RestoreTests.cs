@@ -40,6 +40,9 @@ public sealed class RestoreTests : BackupTestBase
         Assert.Equal(3, (await host.ReplicatedLog("log").AppendAsync(HostCluster.Bytes("c"))).Position);
         Assert.Equal("abc"u8.ToArray(), await LogOfAsync(host));
         Assert.Equal("ab"u8.ToArray(), await CommandsOfAsync(host, "machine"));
+
+        ReplicaHost rewound = await RestoreAsync(new() { Revision = 2 });
+        Assert.Equal(["a leased 2 2 1 1"], await DumpAsync(rewound.KeyValueStore("kv")));
     }
 
     [Fact]

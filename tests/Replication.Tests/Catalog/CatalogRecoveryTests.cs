@@ -94,7 +94,7 @@ public sealed class CatalogRecoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_restore_has_the_stores_but_no_catalog_until_they_are_added()
+    public async Task A_restore_keeps_the_catalog_and_new_members_get_its_groups()
     {
         DirectoryBackupStorage storage = new(_root);
         await using (HostCluster source = await CatalogCluster.StartAsync(Member(1)))
@@ -110,6 +110,7 @@ public sealed class CatalogRecoveryTests : IDisposable
             BackupException error = await Assert.ThrowsAsync<BackupException>(
                 () => host.BackupAsync(storage, new() { Incremental = true }));
             Assert.Contains("take a full backup", error.Message, StringComparison.Ordinal);
+            await host.CreateStoreAsync("log", GroupKind.ReplicatedLog);
             await host.BackupAsync(storage);
         }
 
@@ -117,15 +118,17 @@ public sealed class CatalogRecoveryTests : IDisposable
         await BackupArchive.RestoreAsync(storage, disk, ClusterId, Member(1));
         await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
         ReplicaHost one = await cluster.StartNodeAsync(1, disk);
-        Assert.Equal("a audit orders", await ListAsync(one));
+        Assert.Equal("a* audit log* orders", await ListAsync(one));
 
-        await CreateAsync(one, "a");
         ReplicaHost two = await cluster.StartJoinerAsync(2);
         await ChangeAllAsync(one, new() { Voters = [Member(2)] });
 
-        Assert.Equal("a* audit orders", await ListAsync(two));
+        Assert.Equal("a* audit log* orders", await ListAsync(two));
         Assert.Equal(["new"], await RetryAsync(() =>
             two.KeyValueStore("a").EnumerateAsync("").Select(item => item.KeyAsString()).ToArrayAsync().AsTask()));
+        Assert.True(await DeleteAsync(two, "a"));
+        await CreateAsync(two, "a");
+        Assert.Null(await RetryAsync(() => two.KeyValueStore("a").GetStringAsync("new")));
     }
 
     [Theory]

@@ -95,7 +95,7 @@ internal static class RevisionCases
         await RefusedAsync(StoreError.Compacted, () => store.CompactAsync(3).AsTask());
         await RefusedAsync(StoreError.FutureRevision, () => store.CompactAsync(6).AsTask());
         await InvalidAsync(() => store.CompactAsync(-1).AsTask());
-        await InvalidAsync(() => store.HoldHistoryAsync(1, 4, 25 * Hour).AsTask());
+        await InvalidAsync(() => store.HoldHistoryAsync(1, 4, 31 * 24 * Hour).AsTask());
         Expect.Equal("a=4", await store.DumpAsync(ReadConsistency.Snapshot(4)));
         Expect.Equal("4:a=4 5:a=5", Show((await store.ReadChangesAsync(AllChanges with { FromRevision = 4 })).Changes));
         await store.ExpectStateAsync(5, "a=5");

@@ -1,6 +1,5 @@
 using System.Buffers;
 using Replication.Backup.Format;
-using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 
@@ -16,13 +15,14 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
     private readonly int _number = location.LastNumber + 1;
     private readonly ArrayBufferWriter<byte> _buffer = new(FileBytes);
     private readonly List<DataFile> _files = [];
+    private readonly BackupRanking _ranking = new(location, []);
 
     public static async Task<BackupInfo> CreateAsync(
         IBackupSource source, IBackupStorage storage, BackupOptions options, TimeProvider time, CancellationToken token)
     {
-        if (options.HoldDuration.TotalMilliseconds is < 0 or > RevisionMachine.MaxHoldMilliseconds)
+        if (options.HoldDuration.TotalMilliseconds is < 0 or > RevisionMachine.MaxUpgradedHoldMilliseconds)
         {
-            throw new ArgumentException($"The hold is {options.HoldDuration}; it must be from 0 to 1 day.");
+            throw new ArgumentException($"The hold is {options.HoldDuration}; it must be from 0 to 30 days.");
         }
 
         BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
@@ -40,47 +40,83 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
         }
     }
 
+    private static IEnumerable<string> HoldWarnings(Manifest manifest, TimeSpan hold)
+    {
+        foreach (GroupState store in manifest.Groups.Select(copy => copy.State).Where(state => state.HistoryId != 0))
+        {
+            if (!store.IsHeld && hold > TimeSpan.Zero)
+            {
+                yield return $"Store '{store.Name}' could not hold its history. The next backup may have to be a full "
+                    + "one.";
+            }
+            else if (!store.IsUpgraded && hold.TotalMilliseconds > RevisionMachine.MaxHoldMilliseconds)
+            {
+                yield return $"Store '{store.Name}' holds its history for only 1 day until it is upgraded to release "
+                    + "0.3. Take the next incremental backup within that time.";
+            }
+        }
+    }
+
     private async Task<BackupInfo> RunAsync(BackupOptions options, TimeProvider time, CancellationToken token)
     {
-        Manifest? previous = await ReadPreviousAsync(options.Incremental).ConfigureAwait(false);
-        IReadOnlyList<string> wanted =
-            options.Groups.Count > 0 ? options.Groups : await source.GetGroupsAsync(token).ConfigureAwait(false);
-        string[] names = wanted.Count > 0 ? [.. wanted.Distinct().Order(StringComparer.Ordinal)]
-            : throw new BackupException(BackupError.Invalid, "The node has no groups to back up.");
+        Manifest? newest = options.Incremental && location.Complete.Any()
+            ? await location.ReadManifestAsync(location.Complete.Max()).ConfigureAwait(false)
+            : await location.ReadBeforeAsync(_number).FirstOrDefaultAsync(token).ConfigureAwait(false);
+        Manifest? previous =
+            newest is null ? null : await _ranking.ListPreferredAsync(newest).FirstAsync(token).ConfigureAwait(false);
+
+        // Only an increment needs an intact chain, because a full backup is the remedy for a damaged one.
+        Manifest? basis = options.Incremental && previous is not null
+            ? (await location.ReadChainAsync(previous.Number).ConfigureAwait(false))[^1]
+            : null;
+        GroupSelection selection = await GroupSelection.ReadAsync(source, options.Groups, token).ConfigureAwait(false);
+        List<string> started = [];
         List<GroupCopy> groups = [];
+        Manifest manifest;
+        string? better;
+        List<string> warnings;
         try
         {
-            foreach (string name in names)
+            foreach (string name in selection.Names)
             {
-                GroupState? after = options.Incremental ? previous?.Find(name)?.State : null;
-                ExportRequest request =
-                    new(name, _id, options.HoldDuration, after?.HistoryId ?? 0, after?.Revision ?? 0);
-                groups.Add(await CopyAsync(request, token).ConfigureAwait(false));
+                started.Add(name);
+                if (await CopyAsync(name, selection, basis, options.HoldDuration, token).ConfigureAwait(false)
+                    is { } copy)
+                {
+                    groups.Add(copy);
+                }
             }
 
             RequireSameSource(previous, groups);
+            ParentBackup? parent = groups.Exists(group => group.IsIncremental) ? new(basis!.Number, basis.Id) : null;
+            manifest = new(_number, _id, time.GetUtcNow(), parent, [.. groups])
+            {
+                Omissions = [.. selection.FindOmissions(groups.ConvertAll(group => group.State.Name), previous)],
+            };
+            better = await _ranking.FindBetterAsync(manifest).ConfigureAwait(false);
+            warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
+            token.ThrowIfCancellationRequested();
         }
         catch
         {
-            // The first file goes last, because it keeps another writer from using this number.
-            await CleanUpAsync(Enumerable.Reverse(_files), (file, end) => new(storage.DeleteAsync(file.Name, end)))
-                .ConfigureAwait(false);
-            await ReleaseAsync(names.Take(groups.Count + 1), _id).ConfigureAwait(false);
+            await RemoveFilesAsync().ConfigureAwait(false);
+            await ReleaseAsync(started, _id).ConfigureAwait(false);
             throw;
         }
 
         // If this write fails, it may still have taken effect, so the files and both backups' holds stay.
-        ParentBackup? parent = groups.Exists(group => group.IsIncremental) ? new(previous!.Number, previous.Id) : null;
-        Manifest manifest = new(_number, _id, time.GetUtcNow(), parent, [.. groups]);
-        await location.WriteAsync(manifest).ConfigureAwait(false);
-        if (previous is not null)
-        {
-            var held = previous.Groups.Where(group => group.State.IsHeld).Select(group => group.State.Name);
-            await ReleaseAsync(held, previous.Id).ConfigureAwait(false);
-        }
-
-        return manifest.ToInfo();
+        await location.WriteAsync(manifest with { IsPreferred = better is null }).ConfigureAwait(false);
+        await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
+        await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
+        warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
+        return manifest.ToInfo() with { Warnings = warnings };
     }
+
+    // The first file goes last, because it keeps another writer from using this number. With it, the file after the
+    // last confirmed one can only be this writer's too, and its reply may have been lost.
+    private Task RemoveFilesAsync() => CleanUpAsync(
+        Enumerable.Range(1, _files.Count == 0 ? 0 : _files.Count + 1).Reverse(),
+        (part, end) => new(storage.DeleteAsync(BackupLocation.DataName(_number, part), end)));
 
     // A restore takes the newest backup, so one from the wrong cluster would hide the right ones.
     private void RequireSameSource(Manifest? previous, List<GroupCopy> groups)
@@ -104,26 +140,40 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
     private Task ReleaseAsync(IEnumerable<string> stores, long holdId) =>
         CleanUpAsync(stores, (store, end) => source.ReleaseAsync(store, holdId, end));
 
-    private async Task<Manifest?> ReadPreviousAsync(bool isNeeded)
-    {
-        try
-        {
-            return location.Complete.DefaultIfEmpty().Max() is not (> 0 and int number) ? null
-                : isNeeded ? (await location.ReadChainAsync(number).ConfigureAwait(false))[^1]
-                : await location.ReadManifestAsync(number).ConfigureAwait(false);
-        }
-        catch (ReplicationException) when (!isNeeded)
-        {
-            // A full backup is the remedy for a damaged one.
-            return null;
-        }
-    }
+    private Task ReleaseAsync(Manifest? backup) => backup is null ? Task.CompletedTask
+        : ReleaseAsync(backup.Groups.Where(group => group.State.IsHeld).Select(group => group.State.Name), backup.Id);
 
-    private async Task<GroupCopy> CopyAsync(ExportRequest request, CancellationToken token)
+    // Returns null for a group of the catalog that no contacted node hosts.
+    private async Task<GroupCopy?> CopyAsync(
+        string name, GroupSelection selection, Manifest? basis, TimeSpan hold, CancellationToken token)
     {
         int first = _files.Count;
-        GroupState state = await source.ExportAsync(request, AppendAsync, token).ConfigureAwait(false);
+        GroupState? after = basis?.Find(name)?.State;
+        ExportRequest request = new(name, _id, hold, after?.HistoryId ?? 0, after?.Revision ?? 0);
+        GroupState state;
+        try
+        {
+            state = await source.ExportAsync(request, AppendAsync, token).ConfigureAwait(false);
+        }
+        catch (BackupException error) when (error.Error == BackupError.Invalid && !selection.Required.Contains(name))
+        {
+            return null;
+        }
+
+        // An edge has the primary's history id and revisions, but only some of its changes.
+        if (request.HistoryId != 0 && state.Origin is { } now
+            && await location.ReadOriginAsync(basis!, name).ConfigureAwait(false) is { } before
+            && !now.Prefix.AsSpan().SequenceEqual(before.Prefix))
+        {
+            throw new BackupException(
+                BackupError.FullBackupRequired,
+                $"Backup {basis!.Number} has {before.DescribeKeys()} of store '{name}', but this cluster has "
+                + $"{now.DescribeKeys()}, so an incremental backup would leave a gap. Check the endpoints, or take a "
+                + "full backup. An edge needs a location of its own.");
+        }
+
         await FlushAsync().ConfigureAwait(false);
+        state = state with { IsInCatalog = selection.Listed?.Contains(name) ?? state.IsInCatalog };
         return new GroupCopy(state, IsIncremental: request.HistoryId != 0, [.. _files.Skip(first)]);
     }
 

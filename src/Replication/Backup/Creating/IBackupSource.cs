@@ -7,6 +7,9 @@ internal interface IBackupSource
 {
     Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken);
 
+    /// <summary>Lists the groups in the catalog, linearizably.</summary>
+    Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken);
+
     /// <summary>Streams a group, including every write acknowledged before the call.</summary>
     Task<GroupState> ExportAsync(
         ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken cancellationToken);

@@ -4,6 +4,8 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Replication.Kv.History;
+using Replication.Storage.Engine.States;
 
 namespace Replication.Backup.Format;
 
@@ -11,6 +13,9 @@ namespace Replication.Backup.Format;
 internal sealed partial class BackupLocation(
     IBackupStorage storage, HashSet<string> names, CancellationToken cancellationToken)
 {
+    private readonly Dictionary<int, Manifest> _manifests = [];
+    private readonly Dictionary<string, CopyOrigin> _origins = [];
+
     /// <summary>Gets the highest number in use, also by an incomplete backup; 0 if there is none.</summary>
     public int LastNumber => Numbers.DefaultIfEmpty().Max();
 
@@ -20,7 +25,8 @@ internal sealed partial class BackupLocation(
     private int[] Numbers => field ??=
     [
         .. names.Select(name => NumberedName().Match(name)).Where(match => match.Success)
-            .Select(match => int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture)).Distinct(),
+            .Select(match => int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture)).Distinct()
+            .OrderDescending(),
     ];
 
     public static async Task<BackupLocation> OpenAsync(IBackupStorage storage, CancellationToken cancellationToken)
@@ -29,9 +35,11 @@ internal sealed partial class BackupLocation(
         return new(storage, [.. await storage.ListAsync(cancellationToken).ConfigureAwait(false)], cancellationToken);
     }
 
+    public static string DataName(int backup, int part) => $"backup-{backup:D6}.{part:D6}.data";
+
     public async Task<DataFile> WriteAsync(int backup, int part, ReadOnlyMemory<byte> content)
     {
-        DataFile file = new($"backup-{backup:D6}.{part:D6}.data", content.Length, HashOf(content.Span));
+        DataFile file = new(DataName(backup, part), content.Length, HashOf(content.Span));
         await storage.CreateAsync(file.Name, content, cancellationToken).ConfigureAwait(false);
         return file;
     }
@@ -40,7 +48,7 @@ internal sealed partial class BackupLocation(
     public Task WriteAsync(Manifest manifest)
     {
         byte[] body = JsonSerializer.SerializeToUtf8Bytes(manifest, ManifestJson.Default.Manifest);
-        string head = $$"""{"format":{{Manifest.Format}},"sha256":"{{HashOf(body)}}","backup":""";
+        string head = $$"""{"format":{{manifest.Format}},"sha256":"{{HashOf(body)}}","backup":""";
         byte[] content = [.. Encoding.UTF8.GetBytes(head), .. body, .. "}"u8];
         return storage.CreateAsync(ManifestName(manifest.Number), content, cancellationToken);
     }
@@ -81,27 +89,91 @@ internal sealed partial class BackupLocation(
             : chain;
     }
 
+    /// <summary>Reads the intact manifests before a number, newest first.</summary>
+    public async IAsyncEnumerable<Manifest> ReadBeforeAsync(int number)
+    {
+        foreach (int older in Numbers.Where(each => each < number && names.Contains(ManifestName(each))))
+        {
+            Manifest manifest;
+            try
+            {
+                manifest = await ReadManifestAsync(older).ConfigureAwait(false);
+            }
+            catch (BackupException error) when (error.Error != BackupError.Unavailable)
+            {
+                // A damaged backup must not block the others. Verifying reports it.
+                continue;
+            }
+
+            yield return manifest;
+        }
+    }
+
+    /// <summary>Gets the origin of a group; null if unknown. Release 0.2 recorded none, so for its stores this reads
+    /// the head of their last full copy.</summary>
+    public async Task<CopyOrigin?> ReadOriginAsync(Manifest backup, string group)
+    {
+        GroupState state = backup.Find(group)!.State;
+        if (state.Origin is not null || state.HistoryId == 0)
+        {
+            return state.Origin;
+        }
+
+        try
+        {
+            while (backup.Find(group) is { IsIncremental: true } && backup.Parent?.Number < backup.Number)
+            {
+                backup = await ReadManifestAsync(backup.Parent!.Number).ConfigureAwait(false);
+            }
+
+            if (backup.Find(group) is not { IsIncremental: false, Files: [var file, ..] })
+            {
+                return null;
+            }
+
+            if (!_origins.TryGetValue(file.Name, out CopyOrigin? origin))
+            {
+                using MemoryStream data = new(await ReadAsync(file).ConfigureAwait(false));
+                KeyValueStateReader reader = new(data, file.Name, KeyValueStateKind.Store, default);
+                _origins[file.Name] = origin = CopyOrigin.Of(StoreHead.Decode(reader.Metadata));
+            }
+
+            return origin;
+        }
+        catch (BackupException error) when (error.Error == BackupError.Damaged)
+        {
+            // Restoring this copy reports the damage.
+            return null;
+        }
+    }
+
     public async Task<Manifest> ReadManifestAsync(int number)
     {
+        if (_manifests.TryGetValue(number, out Manifest? known))
+        {
+            return known;
+        }
+
         string name = ManifestName(number);
         byte[] content = await storage.ReadAsync(name, cancellationToken).ConfigureAwait(false)
             ?? throw Damaged(name, $"is missing, so backup {number} is incomplete");
         try
         {
             using JsonDocument document = JsonDocument.Parse(content);
-            if (document.RootElement.GetProperty("format").GetInt32() is not Manifest.Format and int format)
+            int format = document.RootElement.GetProperty("format").GetInt32();
+            if (format is < 1 or > Manifest.NewestFormat)
             {
                 throw new BackupException(
                     BackupError.Invalid,
-                    $"'{name}' in '{storage}' has format {format}; this release reads format {Manifest.Format}. "
-                    + "Use the release that wrote it, or a later one.");
+                    $"'{name}' in '{storage}' has format {format}; this release reads formats 1 to "
+                    + $"{Manifest.NewestFormat}. Use the release that wrote it, or a later one.");
             }
 
             JsonElement body = document.RootElement.GetProperty("backup");
             return !document.RootElement.GetProperty("sha256").ValueEquals(HashOf(JsonMarshal.GetRawUtf8Value(body)))
                 ? throw Damaged(name, "does not match its checksum")
                 : body.Deserialize(ManifestJson.Default.Manifest) is { } manifest && manifest.Number == number
-                    ? manifest
+                    ? _manifests[number] = manifest
                     : throw Damaged(name, "belongs to another backup");
         }
         catch (Exception e)

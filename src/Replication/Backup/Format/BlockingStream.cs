@@ -19,13 +19,18 @@ internal static class BlockingStream
 
         public override bool CanWrite => false;
 
+        /// <summary>Skips some bytes if the current file continues with them.</summary>
+        public bool TrySkip(ReadOnlySpan<byte> mark)
+        {
+            Fill();
+            bool isPresent = _rest.Span.StartsWith(mark);
+            _rest = isPresent ? _rest[mark.Length..] : _rest;
+            return isPresent;
+        }
+
         public override int Read(Span<byte> buffer)
         {
-            while (_rest.IsEmpty && _next < files.Length)
-            {
-                _rest = location.ReadAsync(files[_next++]).GetAwaiter().GetResult();
-            }
-
+            Fill();
             int count = Math.Min(buffer.Length, _rest.Length);
             _rest.Span[..count].CopyTo(buffer);
             _rest = _rest[count..];
@@ -35,6 +40,14 @@ internal static class BlockingStream
         public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
         public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+        private void Fill()
+        {
+            while (_rest.IsEmpty && _next < files.Length)
+            {
+                _rest = location.ReadAsync(files[_next++]).GetAwaiter().GetResult();
+            }
+        }
     }
 
     /// <summary>Passes what is written on in chunks, which are valid until the receiver's task ends.</summary>

@@ -10,6 +10,10 @@ internal static class ChangeFrames
 {
     private const int MaxFrameBytes = 4 * StoreLimits.MaxEntryBytes;
 
+    /// <summary>Gets what precedes the frames of an upgraded store. It is no valid length, so release 0.2 refuses the
+    /// data even if its own client wrote the manifest.</summary>
+    public static ReadOnlySpan<byte> Format2Mark => [2, 0, 0, 0xFF];
+
     /// <summary>Writes a frame. An empty one ends the data.</summary>
     public static void Write(Stream destination, List<ShippedChange> changes)
     {

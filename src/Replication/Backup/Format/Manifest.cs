@@ -12,7 +12,18 @@ namespace Replication.Backup.Format;
 /// <param name="Groups">The groups, ordered by name.</param>
 internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, ParentBackup? Parent, GroupCopy[] Groups)
 {
-    public const int Format = 1;
+    public const int NewestFormat = 2;
+
+    /// <summary>Gets whether no older backup superseded this one when it was taken. Release 0.2 did not check.
+    /// </summary>
+    public bool IsPreferred { get; init; }
+
+    /// <summary>Gets the warnings about groups that it lacks.</summary>
+    public string[]? Omissions { get; init; }
+
+    /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, and ignores unknown properties.</summary>
+    [JsonIgnore]
+    public int Format => Array.Exists(Groups, group => group.State.IsUpgraded) ? NewestFormat : 1;
 
     public GroupCopy? Find(string name) => Array.Find(Groups, group => group.State.Name == name);
 
@@ -33,9 +44,22 @@ internal sealed record GroupState(
     string Name, GroupKind Kind, string MachineType, int Incarnation, long Term, long Index, long Timestamp,
     long HistoryId = 0, long Revision = 0, bool IsHeld = false)
 {
+    private static readonly DateTimeOffset IncarnationBase = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    /// <summary>Gets whether the group had format 4.</summary>
+    public bool IsUpgraded { get; init; }
+
+    public bool IsInCatalog { get; init; }
+
+    /// <summary>Gets the source of a group that has a history; null otherwise, and from release 0.2.</summary>
+    public CopyOrigin? Origin { get; init; }
+
     [JsonIgnore]
     public StorePosition Position =>
         new(HistoryId == 0 ? 0 : GroupId.FromName(Name).Value, HistoryId, Revision, new(Timestamp));
+
+    /// <summary>Gets the lowest incarnation of a cluster that is restored at a time.</summary>
+    public static int IncarnationAt(DateTimeOffset time) => (int)(time - IncarnationBase).TotalSeconds;
 }
 
 [JsonSourceGenerationOptions(

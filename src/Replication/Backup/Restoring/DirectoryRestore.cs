@@ -1,5 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Errors;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -14,8 +15,6 @@ namespace Replication.Backup.Restoring;
 /// The identity file is written last: without it, a directory can neither be started nor initialized.</summary>
 internal sealed class DirectoryRestore(BackupLocation location, IFileSystem files, RestoreOptions options)
 {
-    private static readonly DateTimeOffset IncarnationBase = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
-
     public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans)
     {
         InMemoryFileSystem draft = new();
@@ -23,7 +22,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
 
         // The old cluster may have been recovered or restored since the backup, so the next number may be in use.
         int incarnation = Math.Max(
-            plans.Max(plan => plan.Last.Incarnation) + 1, (int)(DateTimeOffset.UtcNow - IncarnationBase).TotalSeconds);
+            plans.Max(plan => plan.Last.Incarnation) + 1, GroupState.IncarnationAt(DateTimeOffset.UtcNow));
         RequireEmpty();
         using IDisposable locked = files.Lock(DirectoryLayout.Lock);
         RequireEmpty();
@@ -47,7 +46,8 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         foreach (RestorePlan plan in plans)
         {
             (GroupState state, GroupId id) = (plan.Last, GroupId.FromName(plan.Last.Name));
-            restored.Add(new(state.Name, state.Kind, restore.Run(plan, out LogId last)));
+            StorePosition position = restore.Run(plan, out LogId last);
+            restored.Add(new(state.Name, state.Kind, position) { IsInCatalog = state.IsInCatalog });
             batch.SetHardState(id, new HardState(last.Term, NodeId.None));
             batch.Install(id, last, MembershipCodec.Write(members));
 
@@ -58,6 +58,9 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
             }
         }
 
+        CatalogRestore.Write(
+            files, batch, plans.Select(plan => plan.Last), members, identity.Incarnation,
+            restore.AttachmentAt(default));
         GroupKindsFile.Write(files, restored.ToDictionary(
             group => GroupId.FromName(group.Name), group => new RecordedKind(group.Kind, IsCertain: true)));
 

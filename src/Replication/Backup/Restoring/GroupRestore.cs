@@ -51,6 +51,7 @@ internal sealed class GroupRestore(
         }
 
         StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt);
+        HybridTimestamp? rewoundTo = RestorePlan.IsAfterTarget(state, options) ? replay.Rewind() : null;
         foreach (GroupCopy increment in plan.Increments.TakeWhile(_ => !replay.IsAtTarget))
         {
             try
@@ -66,7 +67,7 @@ internal sealed class GroupRestore(
 
         StorePosition position = replay.Finish() with { StoreId = state.Position.StoreId };
         last = engine.CheckpointId;
-        return position;
+        return position with { Timestamp = rewoundTo ?? position.Timestamp };
     }
 
     private static bool IsStoreRow(KeyValueRecord record) => record.Space == KeySpace.System
@@ -101,6 +102,6 @@ internal sealed class GroupRestore(
         return head;
     }
 
-    private ReadOnlyMemory<byte> AttachmentAt(HybridTimestamp timestamp) => SessionedStateMachine.WithSessions(
+    public ReadOnlyMemory<byte> AttachmentAt(HybridTimestamp timestamp) => SessionedStateMachine.WithSessions(
         GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
 }

@@ -18,7 +18,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         string[] all = Array.ConvertAll(chain[^1].Groups, group => group.State.Name);
         if (options.Groups.Except(all).FirstOrDefault() is { } unknown)
         {
-            throw Invalid($"The backup has no group '{unknown}'. Its groups are: {string.Join(", ", all)}.");
+            throw OutOfRange($"The backup has no group '{unknown}'. Its groups are: {string.Join(", ", all)}.");
         }
 
         if (options is { Revision: not null, Timestamp: not null })
@@ -44,13 +44,21 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         return plans;
     }
 
+    /// <summary>Tells whether a copy is from after the wanted revision or time.</summary>
+    public static bool IsAfterTarget(GroupState copy, RestoreOptions options) =>
+        options.Revision < copy.Revision || options.Timestamp?.Value < copy.Timestamp;
+
     private static RestorePlan Of(GroupCopy[] copies, HybridTimestamp? time)
     {
         if (copies[^1].State.HistoryId == 0 && time is { Value: long limit })
         {
-            return new(Array.FindLast(copies, copy => copy.State.Timestamp <= limit) ?? throw Invalid(
-                $"The oldest copy of '{copies[0].State.Name}' is from {Format(copies[0].State.Timestamp)}, after "
-                + $"{Format(limit)}. Leave the group out, or select an older backup."), []);
+            GroupState newest = copies[^1].State;
+            GroupCopy found = Array.FindLast(
+                copies, copy => copy.State.Timestamp <= limit && copy.State.Kind == newest.Kind && !copy.IsIncremental)
+                ?? throw OutOfRange(
+                    $"The oldest copy of '{copies[0].State.Name}' is from {Format(copies[0].State.Timestamp)}, after "
+                    + $"{Format(limit)}. Leave the group out.");
+            return new(found with { State = found.State with { IsInCatalog = newest.IsInCatalog } }, []);
         }
 
         int full = Array.FindLastIndex(copies, copy => !copy.IsIncremental);
@@ -61,14 +69,22 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
 
     private static BackupException Invalid(string message) => new(BackupError.Invalid, message);
 
+    private static BackupException OutOfRange(string message) =>
+        new(BackupError.Invalid, message) { IsOutOfRange = true };
+
     private void Check(RestoreOptions options)
     {
         (GroupState first, HybridTimestamp? time) = (Full.State, options.Timestamp);
+        if (first.Origin is { } history)
+        {
+            first = first with { Revision = history.OldestRevision, Timestamp = history.OldestTimestamp };
+        }
+
         if (options.Revision < first.Revision || options.Revision > Last.Revision || time?.Value < first.Timestamp
             || time?.UnixMilliseconds > Last.Position.Timestamp.UnixMilliseconds)
         {
             string wanted = time is { } given ? Format(given.Value) : $"revision {options.Revision}";
-            throw Invalid(
+            throw OutOfRange(
                 $"Store '{first.Name}' cannot be restored to {wanted}. This backup covers revisions {first.Revision} "
                 + $"to {Last.Revision} ({Format(first.Timestamp)} to {Format(Last.Timestamp)}). Choose a point in "
                 + "that range, or select another backup by its number.");

@@ -12,10 +12,11 @@ using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Backup.Restoring;
 
-/// <summary>Applies incremental backups to a restored store, and starts its new epoch.</summary>
+/// <summary>Rewinds a restored store or applies incremental backups to it, and starts its new epoch.</summary>
 internal sealed class StoreReplay
 {
     private const int CheckpointBytes = 16 << 20;
+    private const int RewindPageBytes = 256 << 10;
 
     private readonly IRevisionEngine _engine;
     private readonly StoreHead _head;
@@ -41,9 +42,35 @@ internal sealed class StoreReplay
 
     public bool IsAtTarget => _isPastTarget || _head.Revision == _options.Revision;
 
-    /// <summary>Applies the changes of one backup, which ends at a revision, as far as the options ask.</summary>
-    public void Apply(Stream frames, long through)
+    /// <summary>Undoes the retained history after the wanted revision or time, newest page first.</summary>
+    /// <returns>The log time of the last revision that remains.</returns>
+    public HybridTimestamp Rewind()
     {
+        (_hasIncrements, _isPastTarget) = (true, true);
+        HistoryMark target = ReadHistory(history =>
+            history.FindLast(mark => mark.Revision <= _options.Revision || mark.Timestamp <= _options.Timestamp));
+        while (_head.EndOffset > target.Offset)
+        {
+            long from = Math.Max(target.Offset, _head.EndOffset - RewindPageBytes);
+            UndoAfter(ReadHistory(history => history.FindLast(mark => mark.Offset <= from)));
+            Publish(withCheckpoint: _engine.UnwrittenBytes > CheckpointBytes);
+        }
+
+        // A standby for a prefix skips revisions.
+        if (_head.Revision < _options.Revision)
+        {
+            _head.Revision = _options.Revision.Value;
+            _history.Append(BeginEntry(default), [], 0);
+        }
+
+        _head.OldestRevision = Math.Min(_head.OldestRevision, _head.Revision);
+        return target.Timestamp;
+    }
+
+    /// <summary>Applies the changes of one backup, which ends at a revision, as far as the options ask.</summary>
+    public void Apply(BlockingStream.Reader frames, long through)
+    {
+        _head.IsUpgraded |= frames.TrySkip(ChangeFrames.Format2Mark);
         _hasIncrements = true;
         while (!IsAtTarget && ChangeFrames.Read(frames) is [_, ..] changes)
         {
@@ -93,6 +120,35 @@ internal sealed class StoreReplay
 
         Publish(withCheckpoint: true);
         return new StorePosition(0, _head.HistoryId, _head.Revision, _engine.AppliedTimestamp);
+    }
+
+    private void UndoAfter(HistoryMark mark)
+    {
+        HistoryMark position = mark;
+        ChangeQuery rest = new(KeyRange.All) { IncludePrevious = true, MaxBytes = int.MaxValue };
+        List<KeyValueChange> changes = ReadHistory(history => history.ReadChanges(ref position, rest));
+
+        // Not BeginEntry, which would trim the history that only a hold had kept.
+        _id = new LogId(_id.Term, _id.Index.Next());
+        _engine.Apply(new ApplyContext(_id, new(_engine.AppliedTimestamp.Value + 1)), []);
+        foreach (KeyValueChange first in changes.DistinctBy(change => change.Item.Key, KeyBytesComparer.Instance))
+        {
+            KeyValueItem old = first.Previous.GetValueOrDefault();
+            ShippedChange back = new(old.ModRevision, default, first.Item.Key, old.Value, first.Previous is null);
+            PendingChange undo = Prepare(back with { Lease = old.LeaseId, LeaseTerm = old.LeaseTerm });
+            _leases.Move(undo, _id.Index);
+            _engine.Write(
+                KeySpace.User, new KeyValueMutation(undo.Key, undo.Value, undo.IsDelete),
+                new KeyRevisions(old.CreateRevision, old.ModRevision, old.ChangeCount, old.LeaseId));
+        }
+
+        _history.Truncate(mark);
+    }
+
+    private T ReadHistory<T>(Func<HistoryReader, T> read)
+    {
+        using EngineSnapshot state = _engine.CaptureApplied();
+        return read(new HistoryReader(state, _head, new HistoryCache(maxIndexBytes: 0)));
     }
 
     private void Commit(ShippedChange[] changes)

@@ -81,6 +81,16 @@ internal sealed class LinkedGroup
         }
     }
 
+    /// <summary>Tells whether this is still the primary, by its arbiter or else by asking every standby.</summary>
+    /// <exception cref="LinkException">A standby cannot be reached.</exception>
+    public async Task<bool> ConfirmPrimaryAsync(CancellationToken cancellationToken)
+    {
+        GeoState state = _replica.State;
+        await Task.WhenAll(state.Links.Where(link => link.IsWhole && state.ArbitratedLink is null)
+            .Select(link => _contacts.ProbeAsync(link, cancellationToken).AsTask())).ConfigureAwait(false);
+        return _replica.Guard.IsActive(_replica.State, _replica.Group.Now);
+    }
+
     /// <summary>On a standby, waits for every write that the primary has acknowledged so far.</summary>
     /// <param name="timestamp">A log time that the primary should reach first, or 0.</param>
     /// <param name="cancellationToken">Ends the wait.</param>

@@ -77,6 +77,22 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         (head.OldestRevision, head.Holds) = (head.Revision, []);
     }
 
+    /// <summary>Drops the revisions after a mark. Only a restore may, because readers cache the stream.</summary>
+    public void Truncate(in HistoryMark last)
+    {
+        long tailChunk = last.Offset / head.ChunkBytes;
+        ReadOnlyMemory<byte> tail =
+            tailChunk == head.TailChunk ? head.Tail : engine.BorrowValue(engine.Row(SystemTable.History, tailChunk)!);
+        head.Tail = tail.ToArray();
+        for (long chunk = tailChunk; chunk < head.TailChunk; chunk++)
+        {
+            engine.DeleteRow(SystemRows.KeyOf(SystemTable.History, chunk));
+        }
+
+        (head.Revision, head.EndOffset) = (last.Revision, last.Offset);
+        _tailBytes = head.TailBytes;
+    }
+
     public StoreError Compact(long revision)
     {
         StoreError error = CheckRetained(revision);

@@ -1,0 +1,89 @@
+using Replication.Kv.History;
+
+namespace Replication.Backup.Format;
+
+/// <summary>Keeps a backup of a stale or partial source from hiding an older backup with better data.</summary>
+/// <param name="location">The backups.</param>
+/// <param name="groups">The groups that matter; empty for all.</param>
+internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<string> groups)
+{
+    /// <summary>Lists a backup and those before it, newest first, without those that an older one supersedes. The
+    /// oldest always remains.</summary>
+    public async IAsyncEnumerable<Manifest> ListPreferredAsync(Manifest newest)
+    {
+        await foreach (Manifest backup in location.ReadBeforeAsync(newest.Number).Prepend(newest).ConfigureAwait(false))
+        {
+            if (await FindBetterAsync(backup).ConfigureAwait(false) is null)
+            {
+                yield return backup;
+            }
+        }
+    }
+
+    /// <summary>Says which older backup supersedes this one, and why; null if none does.</summary>
+    public async Task<string?> FindBetterAsync(Manifest backup)
+    {
+        List<GroupCopy> open = [.. backup.Groups.Where(copy => !backup.IsPreferred && Matters(copy))];
+        await foreach (Manifest older in location.ReadBeforeAsync(backup.Number).TakeWhile(_ => open.Count > 0)
+            .ConfigureAwait(false))
+        {
+            foreach (GroupState state in open.Select(copy => copy.State))
+            {
+                if (await CompareAsync(older, backup, state).ConfigureAwait(false) is { } advantage)
+                {
+                    return $"Backup {older.Number} has {advantage} of '{state.Name}' than backup {backup.Number}, so "
+                        + $"a restore skips backup {backup.Number} unless you select it by its number.";
+                }
+            }
+
+            // A preferred backup was already compared with those before it.
+            open.RemoveAll(copy => older.IsPreferred && older.Find(copy.State.Name) is not null);
+        }
+
+        return null;
+    }
+
+    /// <summary>Says what a backup may lack.</summary>
+    public async Task<List<string>> WarningsForAsync(Manifest backup)
+    {
+        List<string> warnings = [];
+        foreach (string name in backup.Groups.Where(Matters).Select(copy => copy.State.Name))
+        {
+            CopyOrigin? origin = await location.ReadOriginAsync(backup, name).ConfigureAwait(false);
+            warnings.AddRange(origin?.WarningsFor(name) ?? []);
+        }
+
+        return groups.Count > 0 ? warnings : [.. warnings, .. backup.Omissions ?? []];
+    }
+
+    private static (long HistoryId, long Revision) PointOf(GroupState state) =>
+        state.Origin is { } origin ? (origin.HistoryId, origin.Revision) : (state.HistoryId, state.Revision);
+
+    private bool Matters(GroupCopy copy) =>
+        PointOf(copy.State).HistoryId != 0 && (groups.Count == 0 || groups.Contains(copy.State.Name));
+
+    private async Task<string?> CompareAsync(Manifest older, Manifest newer, GroupState state)
+    {
+        (long history, long revision) = PointOf(state);
+        (long oldHistory, long oldRevision) = older.Find(state.Name) is { } copy ? PointOf(copy.State) : default;
+        if (oldHistory == 0 || HistoryIds.LineageOf(oldHistory) != HistoryIds.LineageOf(history))
+        {
+            return null;
+        }
+
+        // A restore abandons earlier histories on purpose, even if it did not know their epochs.
+        bool isRestoredSince = state.Incarnation > GroupState.IncarnationAt(older.CreatedAt);
+        string? lead = HistoryIds.EpochOf(oldHistory) > HistoryIds.EpochOf(history) && !isRestoredSince
+            ? "a later epoch"
+            : oldHistory == history && oldRevision > revision ? "a later state" : null;
+        byte[] prefix = (await location.ReadOriginAsync(newer, state.Name).ConfigureAwait(false))?.Prefix ?? [];
+        if ((lead is null && prefix.Length == 0)
+            || await location.ReadOriginAsync(older, state.Name).ConfigureAwait(false) is not { } before
+            || !prefix.AsSpan().StartsWith(before.Prefix))
+        {
+            return null;
+        }
+
+        return before.Prefix.Length < prefix.Length ? "more keys" : lead;
+    }
+}

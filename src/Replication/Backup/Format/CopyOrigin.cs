@@ -1,0 +1,60 @@
+using System.Text;
+using Replication.Geo;
+using Replication.Geo.State;
+using Replication.Kv.History;
+
+namespace Replication.Backup.Format;
+
+/// <summary>Which part of which history a copy holds. The property names are part of the format.</summary>
+/// <param name="HistoryId">The last history that the source had reached.</param>
+/// <param name="Revision">The store's revision, or the log's last position.</param>
+/// <param name="Role">The source's role.</param>
+/// <param name="Prefix">The keys that an edge holds; empty for all.</param>
+/// <param name="OldestRevision">The oldest revision in a store's retained history.</param>
+/// <param name="OldestTimestamp">The log time at which that history starts.</param>
+internal sealed record CopyOrigin(
+    long HistoryId, long Revision, GeoRole Role, byte[] Prefix, long OldestRevision, long OldestTimestamp)
+{
+    /// <summary>Gets whether the source confirmed with its linked clusters that it was current.</summary>
+    public bool IsCurrent { get; init; }
+
+    /// <summary>Describes a state without asking other clusters, so only a primary counts as current.</summary>
+    public static CopyOrigin Of(GroupHead head)
+    {
+        // A standby learns the source's epochs before it has reached them.
+        HistoryEpoch reached = head.Epochs.LastOrDefault(epoch => epoch.AfterRevision <= head.Revision, head.Epochs[0]);
+        var store = head as StoreHead;
+        return new(
+            reached.HistoryId, head.Revision, head.Geo.Role,
+            head.Geo is { Role: GeoRole.Standby, Source: { } source } ? source.Prefix : [],
+            store?.OldestRevision ?? 0, store?.Start.Timestamp.Value ?? 0)
+        {
+            IsCurrent = head.IsPrimary,
+        };
+    }
+
+    public string DescribeKeys() =>
+        Prefix.Length == 0 ? "all keys" : $"only the prefix '{Encoding.UTF8.GetString(Prefix)}'";
+
+    public IEnumerable<string> WarningsFor(string group)
+    {
+        if (Prefix.Length > 0)
+        {
+            yield return $"'{group}' was copied from an edge, which holds {DescribeKeys()}. Back up the primary to "
+                + "get all keys.";
+        }
+
+        if (!IsCurrent)
+        {
+            yield return $"'{group}' was copied from " + Role switch
+            {
+                GeoRole.Fenced => "a fenced cluster, which lacks the new primary's writes. Back up the new primary.",
+                GeoRole.Draining => "a cluster in a switchover, so it may be stale. Back up the new primary.",
+                GeoRole.Standby => "a standby that was not known to have caught up, so it may be stale. Check the "
+                    + "link, or back up the primary.",
+                _ => "a cluster that was out of contact with a linked cluster or its arbiter. If another cluster "
+                    + "accepted writes meanwhile, they are missing. Check the links.",
+            };
+        }
+    }
+}

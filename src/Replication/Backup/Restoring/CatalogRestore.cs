@@ -1,0 +1,44 @@
+using Replication.Backup.Format;
+using Replication.Catalog;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Snapshots;
+using Replication.Storage.Wal;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>Founds a restored cluster's catalog with the restored groups that the old one listed. Nodes that join
+/// learn from it which groups to host.</summary>
+internal static class CatalogRestore
+{
+    public static void Write(
+        IFileSystem files, WalBatch batch, IEnumerable<GroupState> restored, Membership members, int incarnation,
+        ReadOnlyMemory<byte> attachment)
+    {
+        CatalogChange[] changes =
+        [
+            .. from state in restored
+               where state.IsInCatalog
+               select new CatalogChange(new(GroupId.FromName(state.Name), state.Name, state.Kind), incarnation),
+        ];
+        if (changes.Length == 0)
+        {
+            return;
+        }
+
+        GroupId id = new(Random.Shared.NextInt64(1, long.MaxValue));
+        LogId last = new(new Term(1), new LogIndex(1));
+        string folder = DirectoryLayout.StateOf(id);
+        FilePath.CreateDurableDirectory(files, folder);
+        SnapshotFile.Write(
+            files, FilePath.Combine(folder, SnapshotFileFormat.NameOf(last)), last, attachment,
+            state => state.Write(CatalogCodec.WriteChanges(changes)));
+        files.SyncDirectory(folder);
+        batch.SetHardState(id, new HardState(last.Term, NodeId.None));
+        batch.Install(id, last, MembershipCodec.Write(members));
+        GroupCatalog.Write(files, GroupRecord.OfCatalog(id, members));
+    }
+}

@@ -1,0 +1,95 @@
+using Replication.Backup.Format;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>The backup that a restore uses, and the copies that it reads.</summary>
+internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
+{
+    public IReadOnlyList<string> Warnings { get; private init; } = [];
+
+    public static async Task<RestoreChoice> MakeAsync(BackupLocation location, RestoreOptions options)
+    {
+        BackupRanking ranking = new(location, options.Groups);
+        Manifest newest =
+            (await location.ReadChainAsync(options.Backup ?? location.LastNumber).ConfigureAwait(false))[^1];
+        RestoreChoice choice = options.Backup is null
+            ? await SearchAsync(location, ranking, newest, options).ConfigureAwait(false)
+            : await PlanAsync(location, ranking, newest, options).ConfigureAwait(false);
+        List<string> warnings = await ranking.WarningsForAsync(choice.Backup).ConfigureAwait(false);
+        string? better = await ranking.FindBetterAsync(newest).ConfigureAwait(false);
+        return choice with { Warnings = better is null ? warnings : [better, .. warnings] };
+    }
+
+    // Takes the newest backup that fits the options. If none does, the error is that of the newest.
+    private static async Task<RestoreChoice> SearchAsync(
+        BackupLocation location, BackupRanking ranking, Manifest newest, RestoreOptions options)
+    {
+        (RestoreChoice? found, BackupException? refusal) = (null, null);
+        await foreach (Manifest backup in ranking.ListPreferredAsync(newest).ConfigureAwait(false))
+        {
+            try
+            {
+                if (found is null || found.YieldsTo(backup, options))
+                {
+                    found = await PlanAsync(location, ranking, backup, options).ConfigureAwait(false);
+                }
+            }
+            catch (BackupException error) when (error.IsOutOfRange
+                || (error.Error != BackupError.Unavailable && refusal is not null && found is null))
+            {
+                refusal ??= error;
+            }
+
+            if (found is not null && options.Timestamp is null)
+            {
+                break;
+            }
+        }
+
+        return found ?? throw refusal!;
+    }
+
+    private static async Task<RestoreChoice> PlanAsync(
+        BackupLocation location, BackupRanking ranking, Manifest backup, RestoreOptions options)
+    {
+        List<Manifest> chain = [];
+        foreach (Manifest link in await location.ReadChainAsync(backup.Number).ConfigureAwait(false))
+        {
+            GroupCopy[] copies = [.. link.Groups];
+            for (int i = 0; i < copies.Length; i++)
+            {
+                GroupState state = copies[i].State;
+                if (!copies[i].IsIncremental && RestorePlan.IsAfterTarget(state, options))
+                {
+                    CopyOrigin? origin = await location.ReadOriginAsync(link, state.Name).ConfigureAwait(false);
+                    copies[i] = copies[i] with { State = state with { Origin = origin } };
+                }
+            }
+
+            chain.Add(link with { Groups = copies });
+        }
+
+        // Groups without revisions cannot be rewound, so they may need a copy from before the chain.
+        await foreach (Manifest older in ranking.ListPreferredAsync(chain[0])
+            .TakeWhile(_ => Array.Exists(backup.Groups, NeedsOlderCopy)).ConfigureAwait(false))
+        {
+            if (older.Number < chain[0].Number)
+            {
+                chain.Insert(0, older);
+            }
+        }
+
+        return new(backup, RestorePlan.Create(chain, options));
+
+        bool NeedsOlderCopy(GroupCopy copy) => copy.State.HistoryId == 0 && options.Timestamp is { Value: long time }
+            && !chain.Exists(link => link.Find(copy.State.Name)?.State.Timestamp <= time);
+    }
+
+    // A restore or failover after the wanted time may have dropped writes from before it. A backup of the history that
+    // was live at that time still has them.
+    private bool YieldsTo(Manifest older, RestoreOptions options) =>
+        Array.TrueForAll(Plans, plan => older.Find(plan.Last.Name) is not null)
+        && Array.Exists(Plans, plan => older.Find(plan.Last.Name)!.State is { HistoryId: not 0 } state
+            && state.HistoryId != plan.Last.HistoryId && state.Origin?.IsCurrent != false
+            && state.Timestamp >= options.Timestamp?.Value);
+}

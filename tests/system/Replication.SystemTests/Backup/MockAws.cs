@@ -1,0 +1,129 @@
+using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+
+namespace Replication.SystemTests.Backup;
+
+internal enum S3Fault
+{
+    None,
+    LoseReply,
+    Conflict,
+    BreakOff,
+}
+
+/// <summary>S3 with the bucket "bucket", STS and SSO, on one loopback port.</summary>
+internal sealed class MockAws : IAsyncDisposable
+{
+    private const string UploadId = "x-amz-meta-upload-id";
+
+    private readonly ConcurrentDictionary<string, (byte[] Content, string Upload)> _objects = new();
+    private readonly WebApplication _server;
+
+    private MockAws()
+    {
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        _server = builder.Build();
+        _server.Run(ServeAsync);
+    }
+
+    public string Url => _server.Urls.Single();
+
+    /// <summary>Gets the faults of the next requests for objects.</summary>
+    public ConcurrentQueue<S3Fault> Faults { get; } = new();
+
+    /// <summary>Gets or sets what runs between storing an object and losing the reply.</summary>
+    public Action? Stored { get; set; }
+
+    /// <summary>Gets the authorization of the last listing. A key's id names the call that issued it.</summary>
+    public string Authorization { get; private set; } = "";
+
+    public static async Task<MockAws> StartAsync()
+    {
+        MockAws aws = new();
+        await aws._server.StartAsync();
+        return aws;
+    }
+
+    public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    private static Task FailAsync(HttpContext call, int status, string code)
+    {
+        call.Response.StatusCode = status;
+        return call.Response.WriteAsync($"<Error><Code>{code}</Code></Error>");
+    }
+
+    private async Task ServeAsync(HttpContext call)
+    {
+        DateTimeOffset end = DateTimeOffset.UtcNow.AddHours(1);
+        switch (call.Request.Path.Value?.Trim('/'))
+        {
+            case "" when call.Request.HasFormContentType:
+                string action = $"{(await call.Request.ReadFormAsync())["Action"]}";
+                await call.Response.WriteAsync($"""
+                    <{action}Response><{action}Result><Credentials>
+                    <AccessKeyId>{action}</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+                    <SessionToken>t</SessionToken><Expiration>{end:s}Z</Expiration></Credentials>
+                    <AssumedRoleUser><Arn>arn:aws:sts::111122223333:assumed-role/r/s</Arn></AssumedRoleUser>
+                    </{action}Result></{action}Response>
+                    """);
+                break;
+            case "token":
+                await call.Response.WriteAsync("""{"accessToken":"fresh","refreshToken":"r","expiresIn":3600}""");
+                break;
+            case "federation/credentials" when call.Request.Headers["x-amz-sso_bearer_token"] == "fresh":
+                await call.Response.WriteAsync($$"""
+                    { "roleCredentials": { "accessKeyId": "GetRoleCredentials", "secretAccessKey": "s",
+                      "sessionToken": "t", "expiration": {{end.ToUnixTimeMilliseconds()}} } }
+                    """);
+                break;
+            case "bucket":
+                Authorization = $"{call.Request.Headers.Authorization}";
+                await call.Response.WriteAsync("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+                break;
+            case { } key when key.StartsWith("bucket/", StringComparison.Ordinal):
+                Faults.TryDequeue(out S3Fault fault);
+                await (call.Request.Method == "PUT" ? PutAsync(call, key, fault) : GetAsync(call, key, fault));
+                break;
+            default:
+                await FailAsync(call, 403, "AccessDenied");
+                break;
+        }
+    }
+
+    private async Task PutAsync(HttpContext call, string key, S3Fault fault)
+    {
+        using MemoryStream body = new();
+        await call.Request.Body.CopyToAsync(body);
+        if (fault == S3Fault.Conflict)
+        {
+            await FailAsync(call, 409, "ConditionalRequestConflict");
+        }
+        else if (!_objects.TryAdd(key, (body.ToArray(), $"{call.Request.Headers[UploadId]}")))
+        {
+            await FailAsync(call, 412, "PreconditionFailed");
+        }
+        else if (fault == S3Fault.LoseReply)
+        {
+            Stored?.Invoke();
+            call.Abort();
+        }
+    }
+
+    private async Task GetAsync(HttpContext call, string key, S3Fault fault)
+    {
+        if (!_objects.TryGetValue(key, out var found))
+        {
+            await FailAsync(call, 404, "NoSuchKey");
+            return;
+        }
+
+        // Kestrel closes the connection after a response that is shorter than announced.
+        call.Response.Headers[UploadId] = found.Upload;
+        call.Response.ContentLength = found.Content.Length;
+        await call.Response.Body.WriteAsync(found.Content.AsMemory(fault == S3Fault.BreakOff ? 1 : 0));
+    }
+}

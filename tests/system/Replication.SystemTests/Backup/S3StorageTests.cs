@@ -1,0 +1,89 @@
+using Replication.Backup;
+using Replication.Backup.S3;
+
+namespace Replication.SystemTests.Backup;
+
+public sealed class S3StorageTests : BackupToolTest
+{
+    private const string Role = "role_arn = arn:aws:iam::111122223333:role/backup\n";
+    private const string Account = "sso_account_id = 111122223333\nsso_role_name = backup\n";
+
+    [Fact]
+    public async Task Lost_replies_are_survived_but_another_writers_object_is_not_taken_over()
+    {
+        Environment.SetEnvironmentVariable("AWS_EC2_METADATA_DISABLED", "true");
+        await using MockAws aws = await MockAws.StartAsync();
+        using S3BackupStorage bucket =
+            new("s3://bucket", new() { Endpoint = new(aws.Url), AccessKeyId = "id", SecretAccessKey = "secret" });
+        byte[] content = [1, 2, 3];
+        foreach (S3Fault fault in (S3Fault[])[S3Fault.LoseReply, S3Fault.Conflict])
+        {
+            aws.Faults.Enqueue(fault);
+            await bucket.CreateAsync($"{fault}", content);
+            aws.Faults.Enqueue(S3Fault.BreakOff);
+            Assert.Equal(content, await bucket.ReadAsync($"{fault}"));
+            Exception error = await Assert.ThrowsAsync<BackupException>(() => bucket.CreateAsync($"{fault}", content));
+            Assert.Matches("already exists", error.Message);
+        }
+
+        // An interrupted backup must learn that the file is its own, in order to remove it.
+        using CancellationTokenSource stop = new();
+        aws.Stored = stop.Cancel;
+        aws.Faults.Enqueue(S3Fault.LoseReply);
+        await bucket.CreateAsync("interrupted", content, stop.Token);
+        Assert.True(stop.IsCancellationRequested);
+    }
+
+    [Theory]
+    [InlineData(Role + "source_profile = keys", "AssumeRole")]
+    [InlineData(Role + "web_identity_token_file = HOME/token", "AssumeRoleWithWebIdentity")]
+    [InlineData(Account + "sso_session = test", "GetRoleCredentials")]
+    [InlineData(Account + "sso_session = signed-out", null)]
+    [InlineData(Role + "web_identity_token_file = HOME/missing", null)]
+    public async Task The_tool_uses_role_and_SSO_credentials_or_says_why_not(string profile, string? issuedBy)
+    {
+        await using MockAws aws = await MockAws.StartAsync();
+        await ConfigureAsync(aws.Url, profile.Replace("HOME", PathOf(""), StringComparison.Ordinal));
+
+        string error = await RunAsync("backup verify s3://bucket", issuedBy is null ? 9 : 2);
+
+        Assert.Matches(issuedBy is null ? "Cannot list 's3://bucket/'" : "no backup in", error);
+        Assert.Matches(issuedBy is null ? "^$" : $"Credential={issuedBy}/", aws.Authorization);
+    }
+
+    private async Task ConfigureAsync(string url, string profile)
+    {
+        // The mock is also the proxy, so a client that ignored its endpoint setting would still stay on this machine.
+        string[] addresses =
+        [
+            "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL_SSO", "AWS_ENDPOINT_URL_SSO_OIDC",
+            "AWS_EC2_METADATA_SERVICE_ENDPOINT", "http_proxy", "https_proxy", "HTTP_PROXY", "HTTPS_PROXY",
+        ];
+        Array.ForEach(addresses, name => Variables[name] = url);
+        Variables["no_proxy"] = Variables["NO_PROXY"] = "127.0.0.1";
+        (Variables["HOME"], Variables["AWS_REGION"], Variables["AWS_PROFILE"]) = (PathOf(""), "us-east-1", "backup");
+        Directory.CreateDirectory(PathOf(".aws/sso/cache"));
+        await File.WriteAllTextAsync(PathOf("token"), "web-identity");
+        await File.WriteAllTextAsync(Variables["AWS_SHARED_CREDENTIALS_FILE"] = PathOf(".aws/credentials"), "");
+        await File.WriteAllTextAsync(Variables["AWS_CONFIG_FILE"] = PathOf(".aws/config"), $"""
+            [profile backup]
+            {profile}
+            [profile keys]
+            aws_access_key_id = id
+            aws_secret_access_key = secret
+            [sso-session test]
+            sso_start_url = {url}
+            sso_region = us-east-1
+            [sso-session signed-out]
+            sso_start_url = {url}
+            sso_region = us-east-1
+            """);
+
+        // The file's name is the SHA-1 of the session's name. The token has expired, so the SDK must refresh it.
+        await File.WriteAllTextAsync(PathOf(".aws/sso/cache/a94a8fe5ccb19ba61c4c0873d391e987982fbbd3.json"), $$"""
+            { "startUrl": "{{url}}", "region": "us-east-1", "accessToken": "old", "expiresAt": "2020-01-01T00:00:00Z",
+              "refreshToken": "r", "clientId": "c", "clientSecret": "s",
+              "registrationExpiresAt": "2099-01-01T00:00:00Z" }
+            """);
+    }
+}
