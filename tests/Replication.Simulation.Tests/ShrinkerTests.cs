@@ -157,6 +157,6 @@ public sealed class ShrinkerTests
             && operation.Outcome == HistoryEventType.Ok) >= 7 ? Failing(result, Rule) : result;
     }
 
-    private static SimulationResult Failing(SimulationResult result, string rule) =>
+    internal static SimulationResult Failing(SimulationResult result, string rule) =>
         result with { Violation = new SimulationViolation(rule, "in this test alone", result.Nanoseconds) };
 }

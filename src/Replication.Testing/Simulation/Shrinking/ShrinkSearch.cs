@@ -86,6 +86,7 @@ internal sealed class ShrinkSearch
         // Settings that contradict each other would fail on sound code too.
         SimulationConfig config = smaller.Config;
         bool fits = config.CommandBytesMax < 1 << config.PageSizeBits
+            && (HasLogSpace(config) || !HasLogSpace(Best.Config))
             && (!config.HasResourceDrill || config == ResourceDrill.WithPreconditions(config));
         ulong hash = HashOf(smaller);
         if (IsOver || !fits || !_tried.Add(hash))
@@ -94,7 +95,11 @@ internal sealed class ShrinkSearch
         }
 
         Runs++;
-        SimulationResult result = _run(smaller);
+        if (Execute(smaller) is not { } result)
+        {
+            return false;
+        }
+
         Events += result.Events;
         if (result.Violation?.Signature != Signature)
         {
@@ -111,6 +116,24 @@ internal sealed class ShrinkSearch
         _best = hash;
         _options.Progress?.Invoke($"run {Runs}: {Describe(result)}");
         return true;
+    }
+
+    // The host requires this, but a simulated node starts without it and then stalls on a full log.
+    private static bool HasLogSpace(SimulationConfig config) => config.LogBytesMax / 4 >= config.CheckpointLogBytes;
+
+    // Settings change one at a time, so an oracle or a workload may refuse a combination. Such a case does not
+    // fail in the same way, and must not end the search and lose the failure that was found.
+    private SimulationResult? Execute(SimulationCase smaller)
+    {
+        try
+        {
+            return _run(smaller);
+        }
+        catch (Exception error) when (error is not OperationCanceledException)
+        {
+            _options.Progress?.Invoke($"run {Runs}: skipped after {error.GetType().Name}: {error.Message}");
+            return null;
+        }
     }
 
     private static ulong HashOf(SimulationCase run) =>
