@@ -7,12 +7,22 @@ namespace ServiceNode;
 
 /// <summary>Stocks of goods: a command <c>NAME AMOUNT</c> adds, or takes if so much is there. The result is what is
 /// left then, or nothing if it was refused.</summary>
-public sealed class StockMachine : IStateMachine
+public sealed class StockMachine : IValidatingStateMachine
 {
     private readonly SortedDictionary<string, long> _stocks = new(StringComparer.Ordinal);
 
     /// <summary>Gets how much there is.</summary>
     public long Of(string name) => _stocks.GetValueOrDefault(name);
+
+    /// <inheritdoc/>
+    public void ValidateCommand(ReadOnlySpan<byte> command)
+    {
+        if (Encoding.UTF8.GetString(command).Split(' ') is not [_, var amount]
+            || !long.TryParse(amount, CultureInfo.InvariantCulture, out _))
+        {
+            throw new ArgumentException("A command is a name without spaces and an amount.", nameof(command));
+        }
+    }
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)

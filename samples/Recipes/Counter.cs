@@ -5,7 +5,7 @@ using Replication.StateMachines;
 namespace Recipes;
 
 // snippet: machine
-public sealed class Counter : IRemotelyAccessible // or only IStateMachine, without remote access
+public sealed class Counter : IValidatingStateMachine, IRemotelyAccessible
 {
     public long Total { get; private set; }
 
@@ -19,10 +19,11 @@ public sealed class Counter : IRemotelyAccessible // or only IStateMachine, with
 
     public void RestoreSnapshot(Stream source) => Total = new BinaryReader(source).ReadInt64();
 
-    // The two members of IRemotelyAccessible.
+    // Runs before a command enters the log, so Apply never sees a malformed one.
     public void ValidateCommand(ReadOnlySpan<byte> command) =>
         ArgumentOutOfRangeException.ThrowIfNotEqual(command.Length, sizeof(long));
 
+    // Only for IRemotelyAccessible. Leave both out if remote clients need no access.
     public void Query(ReadOnlySpan<byte> query, IBufferWriter<byte> result) =>
         result.Write(BitConverter.GetBytes(Total));
 

@@ -5,11 +5,14 @@ using Replication.StateMachines;
 namespace SimulatedStateMachine;
 
 /// <summary>Counts votes: a command is the number of a candidate, the result how many votes it has then.</summary>
-public class Tally : IStateMachine
+public class Tally : IValidatingStateMachine
 {
     private readonly SortedDictionary<int, long> _votes = [];
 
     public long VotesOf(int candidate) => _votes.GetValueOrDefault(candidate);
+
+    public void ValidateCommand(ReadOnlySpan<byte> command) =>
+        ArgumentOutOfRangeException.ThrowIfNotEqual(command.Length, sizeof(int));
 
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {

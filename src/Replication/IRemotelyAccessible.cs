@@ -12,7 +12,8 @@ public interface IRemotelyAccessible : IStateMachine
     /// <summary>Checks a remote command before it enters the log. It must refuse every command for which
     /// <see cref="IStateMachine.Apply"/> could throw, because that would stop all replicas.</summary>
     /// <param name="command">The command; valid during the call.</param>
-    /// <remarks>Runs concurrently with all other members, so it must not use the machine's state.</remarks>
+    /// <remarks>Runs concurrently with all other members, so it must not use the machine's state. To check
+    /// embedded proposals too, also implement <see cref="IValidatingStateMachine"/>.</remarks>
     void ValidateCommand(ReadOnlySpan<byte> command);
 
     /// <summary>Answers a remote query between two commands. It must not change the state.</summary>

@@ -5,6 +5,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.StateMachines;
 using ServedMachine = Replication.Hosting.ReplicatedStateMachine<Replication.IRemotelyAccessible>;
 
 namespace Replication.Grpc.Api;
@@ -25,7 +26,8 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
 
         StateMachineResult result = await calls.RunAsync(
             group, WriteOutcome.Rejected,
-            () => served.ProposeAsync(request.Command.Memory, request.Request.ToStore(), context.ShortWorkToken()))
+            () => served.ProposeValidatedAsync(
+                request.Command.Memory, request.Request.ToStore(), context.ShortWorkToken()))
             .ConfigureAwait(false);
         return new ProposeResponse
         {
@@ -39,6 +41,11 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
         {
             ServedMachine.CheckCommand(request.Command.Memory);
             RunUserCode(group, () => served.Machine.ValidateCommand(request.Command.Span));
+            if (served.Machine is IValidatingStateMachine validating)
+            {
+                // A machine may implement the two checks separately.
+                RunUserCode(group, () => validating.ValidateCommand(request.Command.Span));
+            }
         }
     }
 

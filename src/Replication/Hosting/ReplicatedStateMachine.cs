@@ -65,10 +65,28 @@ public sealed class ReplicatedStateMachine<TMachine>
     /// <param name="cancellationToken">Before the command was queued: OperationCanceledException; after that:
     /// Indeterminate.</param>
     /// <returns>How it ended, and what <see cref="IStateMachine.Apply"/> returned if committed.</returns>
+    /// <exception cref="ArgumentException">The command is too large, or an <see cref="IValidatingStateMachine"/>
+    /// refused it. Nothing was written.</exception>
     public ValueTask<StateMachineResult> ProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default)
     {
         CheckCommand(command);
+        try
+        {
+            (_machine as IValidatingStateMachine)?.ValidateCommand(command.Span);
+        }
+        catch (Exception error) when (error is not ArgumentException)
+        {
+            throw new ArgumentException(
+                $"State machine '{Name}' refused the command: {error.Message}", nameof(command), error);
+        }
+
+        return ProposeValidatedAsync(command, request, cancellationToken);
+    }
+
+    internal ValueTask<StateMachineResult> ProposeValidatedAsync(
+        ReadOnlyMemory<byte> command, RequestId request, CancellationToken cancellationToken)
+    {
         byte[] payload = GroupSessions.EnvelopeOf(request).ToPayload(command.Span);
         return Requests.Run(
             "propose", RequestTags.Of(_acknowledgement), (_group, payload, _acknowledgement, token: cancellationToken),

@@ -55,11 +55,25 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
         Assert.Equal(5, await StateMachineRecipes.UseRemoteAsync(Client));
     }
 
+    [Fact]
+    public async Task A_validating_machine_checks_embedded_and_remote_proposals()
+    {
+        await Assert.ThrowsAnyAsync<ArgumentException>(
+            async () => await Host.StateMachine<Counter>("counter").ProposeAsync(new byte[3]));
+        ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(
+            async () => await Host.StateMachine<IStateMachine>("strict").ProposeAsync(One));
+        Assert.IsType<FormatException>(error.InnerException);
+        await RefusedAsync("FormatException", Client.StateMachine("strict").ProposeAsync(One));
+
+        Assert.Equal(5, await StateMachineRecipes.UseEmbeddedAsync(Host));
+    }
+
     protected override void Define(ReplicaHostDefinition definition)
     {
         definition.StateMachines["counter"] = new Counter();
         definition.StateMachines["private"] = new PrivateMachine();
         definition.StateMachines["faulty"] = new FaultyMachine();
+        definition.StateMachines["strict"] = new StrictMachine();
     }
 
     private static async Task RefusedAsync<T>(string message, ValueTask<T> call) => Assert.Contains(
@@ -75,6 +89,17 @@ public sealed class RemoteStateMachineTests : SingleNodeTest
         public void RestoreSnapshot(Stream source)
         {
         }
+    }
+
+    private sealed class StrictMachine : PrivateMachine, IValidatingStateMachine, IRemotelyAccessible
+    {
+        void IValidatingStateMachine.ValidateCommand(ReadOnlySpan<byte> command) => throw new FormatException();
+
+        void IRemotelyAccessible.ValidateCommand(ReadOnlySpan<byte> command)
+        {
+        }
+
+        public void Query(ReadOnlySpan<byte> query, IBufferWriter<byte> result) => result.Write(query);
     }
 
     private sealed class FaultyMachine : PrivateMachine, IRemotelyAccessible

@@ -70,8 +70,16 @@ internal sealed class StateMachineSubject<TMachine>(StateMachineWorkload<TMachin
 
         private async ValueTask<ClientAnswer> ProposeAsync(ClientCall call, SimulatedOperation<TMachine> operation)
         {
-            StateMachineResult result = await _replicated.ProposeAsync(operation.Command, call.Request)
-                .ConfigureAwait(false);
+            StateMachineResult result;
+            try
+            {
+                result = await _replicated.ProposeAsync(operation.Command, call.Request).ConfigureAwait(false);
+            }
+            catch (ArgumentException) when (machine is IValidatingStateMachine)
+            {
+                return new ClientAnswer { Call = call, Kind = AnswerKind.Refused };
+            }
+
             if (result.Outcome != WriteOutcome.Committed)
             {
                 return StoreCalls.Undone(replica.Process.Node.Cluster, call, result.Outcome, result.Reason);

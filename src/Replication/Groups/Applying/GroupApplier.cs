@@ -369,7 +369,8 @@ internal sealed class GroupApplier
         {
             throw new ReplicationException(
                 $"Group {_group}: the state machine threw at entry {entry.Id}. Every replica will fail at this entry "
-                    + $"until the state machine is fixed: {error.Message}",
+                    + $"until the state machine is fixed: {error.Message} Keep the data, and deploy to every node an "
+                    + "Apply that rejects this command without throwing.",
                 error);
         }
     }
