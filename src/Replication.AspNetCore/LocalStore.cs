@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Replication.Faster;
 using Replication.Hosting;
 using Replication.Kv;
@@ -82,6 +83,14 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
         };
         definition.Options.StoreOverrides[name] = options;
         ReplicaHost host = await ReplicaHost.StartAsync(definition, cancellationToken).ConfigureAwait(false);
+        if (host.UnconfirmedClockJump is { } jump)
+        {
+            // A local store has no logger.
+            Trace.TraceWarning(
+                $"The clock shows {jump.WallClock:u}, more than 30 days after store '{name}' last ran. Its time "
+                + $"continues from {jump.TrustedTime:u}. Correct the clock, or call Host.ConfirmClockAsync.");
+        }
+
         try
         {
             return new LocalStore(host, name);

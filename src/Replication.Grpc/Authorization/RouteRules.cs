@@ -124,6 +124,8 @@ internal sealed class RouteRules
             }
         });
 
+        Whole<object>("NodeDiagnostics/ConfirmClock", Admin, _ => AccessPolicy.AllStores);
+
         // The handler checks the group of each request.
         Add<object>("NodeDiagnostics/HashData", (call, _) => DemandStatus(call, ""));
     }

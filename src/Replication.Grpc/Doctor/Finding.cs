@@ -28,6 +28,7 @@ internal enum FindingKind
     MemoryQuota,
     DiskQuota,
     ClockSkew,
+    ClockJump,
     ExpiringCertificate,
     MixedVersions,
     NotAMember,

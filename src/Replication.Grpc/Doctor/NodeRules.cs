@@ -18,7 +18,7 @@ internal static class NodeRules
 
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups) =>
         after.Nodes
-            .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node))
+            .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
             .Concat(Clocks(before, after)).Concat(Versions(after)).Concat(Outsiders(before, after));
 
@@ -109,6 +109,20 @@ internal static class NodeRules
             isOwn
                 ? "Renew it. A node reloads its certificate files within 10 s."
                 : "Add a new authority on every node and client, then renew the certificates with it.");
+
+    private static IEnumerable<Finding> Jump(SurveyedNode node)
+    {
+        if (node.Report is { HasTrustedUnixTimeMs: true } report)
+        {
+            var wall = DateTimeOffset.FromUnixTimeMilliseconds(report.UnixTimeMs);
+            var trusted = DateTimeOffset.FromUnixTimeMilliseconds(report.TrustedUnixTimeMs);
+            yield return new(
+                FindingKind.ClockJump, Severity.Warning,
+                $"The clock of node {node.Id} jumped {Amounts.Of(wall - trusted)} ahead, to {wall:u}. The node stamps "
+                    + $"writes and expires deadlines as if it were {trusted:u}.",
+                "Correct the clock. If it is right, as after a long shutdown, run 'replication confirm-clock'.");
+        }
+    }
 
     // The surveyor's own clock cancels out. A node read its clock at some moment of the round trip, so only the part
     // of a difference that exceeds both uncertainties counts.

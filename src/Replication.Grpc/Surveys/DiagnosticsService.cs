@@ -1,6 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Replication.Access;
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
@@ -9,6 +10,7 @@ using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
+using Replication.Transport;
 
 namespace Replication.Grpc.Surveys;
 
@@ -42,16 +44,7 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
         IAsyncStreamReader<HashDataRequest> requestStream, IServerStreamWriter<HashDataResponse> responseStream,
         ServerCallContext context)
     {
-        X509Certificate2? certificate = CertificateOf(context);
-        if (needsOperator
-            && OperatorCertificate.Authorize(certificate, reporter.ClusterId) is not (null, { IsNone: true }))
-        {
-            throw new RpcException(new Status(
-                StatusCode.PermissionDenied,
-                "Hashing data requires a certificate that names an operator "
-                    + $"({OperatorCertificate.NameOf(reporter.ClusterId)})."));
-        }
-
+        RequireOperator(context, "Hashing data");
         bool isCounted = false;
         try
         {
@@ -76,8 +69,48 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
         }
     }
 
+    public override async Task<ConfirmClockResponse> ConfirmClock(
+        ConfirmClockRequest request, ServerCallContext context)
+    {
+        RequireOperator(context, "Confirming the clock");
+        ReplicaHost host = reporter.Host ?? throw errors.Starting("", WriteOutcome.Unspecified);
+        if (request.UnixTimeMs is <= 0 or > ClockReport.MaxUnixMilliseconds)
+        {
+            throw new RpcException(new Status(
+                StatusCode.InvalidArgument,
+                $"unix_time_ms is {request.UnixTimeMs}. Give the current time in milliseconds since 1970."));
+        }
+
+        try
+        {
+            var actual = DateTimeOffset.FromUnixTimeMilliseconds(request.UnixTimeMs);
+            return new()
+            {
+                Confirmed = await host.ConfirmClockAsync(actual, context.WorkToken()).ConfigureAwait(false),
+            };
+        }
+        catch (Exception e) when (e is ArgumentException or ReplicationException or ObjectDisposedException)
+        {
+            throw new RpcException(
+                new Status(e is ArgumentException ? StatusCode.FailedPrecondition : StatusCode.Unavailable, e.Message));
+        }
+    }
+
     private static X509Certificate2? CertificateOf(ServerCallContext context) =>
         context.GetHttpContext().Connection.ClientCertificate;
+
+    private void RequireOperator(ServerCallContext context, string action)
+    {
+        X509Certificate2? certificate = CertificateOf(context);
+        if (needsOperator
+            && OperatorCertificate.Authorize(certificate, reporter.ClusterId) is not (null, { IsNone: true }))
+        {
+            throw new RpcException(new Status(
+                StatusCode.PermissionDenied,
+                $"{action} requires a certificate that names an operator "
+                    + $"({OperatorCertificate.NameOf(reporter.ClusterId)})."));
+        }
+    }
 
     // Runs for every request, so a change of the policy ends a check.
     private IKeyValueEngine EngineOf(string group, ServerCallContext context)

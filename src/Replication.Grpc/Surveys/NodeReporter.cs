@@ -65,6 +65,11 @@ internal sealed class NodeReporter(
             report.DiskAvailableBytes = vitals.DiskAvailableBytes;
         }
 
+        if (host.UnconfirmedClockJump is { } jump)
+        {
+            report.TrustedUnixTimeMs = jump.TrustedTime.ToUnixTimeMilliseconds();
+        }
+
         report.Certificates.AddRange(credentials().Chain.Select(certificate => new CertificateReport
         {
             Subject = certificate.Subject,

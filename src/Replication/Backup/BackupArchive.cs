@@ -65,7 +65,8 @@ public static class BackupArchive
         RestoreChoice choice = await RestoreChoice.MakeAsync(location, options).ConfigureAwait(false);
         RestorePlan[] plans = choice.Plans;
         List<RestoredGroup> restored = await BlockingStream.RunAsync(
-            () => new DirectoryRestore(location, directory, options).Run(clusterId, node, plans)).ConfigureAwait(false);
+            () => new DirectoryRestore(location, directory, options) { TakenAt = choice.Backup.CreatedAt }
+                .Run(clusterId, node, plans)).ConfigureAwait(false);
         return restored.ConvertAll(group => group with
         {
             Backup = choice.Backup.Number,

@@ -13,6 +13,9 @@ internal sealed class ClusterMembers(ITransport transport)
     // By how many groups each is had. Mostly all have the same: thousands of them are created at the price of one.
     private readonly Dictionary<Membership, int> _counts = [];
 
+    /// <summary>Gets the distinct memberships of the groups, in any order.</summary>
+    public IEnumerable<Membership> Memberships => _counts.Keys;
+
     /// <summary>Notes the members of a group; one call at a time.</summary>
     /// <param name="group">The group.</param>
     /// <param name="membership">Its members.</param>

@@ -1,5 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
+using Replication.Groups.Clocks;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
@@ -120,6 +121,9 @@ internal sealed class ReplicaGroup : IDisposable
     public Instant Deadline { get; private set; }
 
     public GroupExecutor Executor => Slot.Executor;
+
+    /// <summary>Gets the node's clock guard. Thread-safe.</summary>
+    public ClockGuard Clock => _turn.Clock;
 
     public RaftConfig Config => _raft.Config;
 
@@ -426,6 +430,7 @@ internal sealed class ReplicaGroup : IDisposable
 
     private void Publish()
     {
+        Clock.ObserveLog(_log.LastTimestamp.UnixMilliseconds, _turn.Now);
         _board.Write(
             new StatusBoard.Fields
             {

@@ -18,6 +18,9 @@ namespace Replication.Hosting;
 /// the transport.</summary>
 internal sealed class HostRuntime : IAsyncDisposable
 {
+    // Saving the time can wait, so it must not stop a node whose disk is full.
+    private const long ClockFileSpaceBytes = 1 << 20;
+
     // A checkpoint that is being written, and the closing of the files, have this long.
     private static readonly TimeSpan DiskTime = TimeSpan.FromSeconds(4);
     private readonly HostParts _parts;
@@ -59,6 +62,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         _clock = new MonotonicClock(parts.TimeProvider);
         _startedAt = _clock.Now;
         _members = new ClusterMembers(parts.Transport);
+        WallClock = new HostClock(parts, _clock, Memberships, Failed, _logger);
         _seed = parts.Options.Seed != 0 ? parts.Options.Seed : (ulong)RandomNumberGenerator.GetInt32(1, int.MaxValue);
         parts.Directory.RequireLogOfLastStart(DirectoryLayout.Log);
         _log = WriteAheadLog.Open(parts.Records, parts.Files, parts.LogOptions, parts.Catalog.Removed);
@@ -76,7 +80,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
             _healing = parts.Options.SelfHealing == SelfHealingMode.Off ? null : new(parts, _places, _executors);
-            Router = new PeerMessageRouter(parts, _places, _executors, _healing, _logger);
+            Router = new PeerMessageRouter(parts, _places, _executors, _healing, WallClock, _logger);
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.IndexBytes, parts.Memory.ValueCacheBytes);
             foreach (HostedGroup group in parts.Groups)
@@ -84,6 +88,7 @@ internal sealed class HostRuntime : IAsyncDisposable
                 RecoverGroup(group);
             }
 
+            WallClock.Recover();
             if (parts.Directory.IsRecoveryDue)
             {
                 parts.Directory.FinishRecovery();
@@ -109,6 +114,8 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     /// <summary>Gets how long this host has been there, by its own clock.</summary>
     public TimeSpan Uptime => _clock.Now - _startedAt;
+
+    public HostClock WallClock { get; }
 
     public HostVitals Vitals => new(
         _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
@@ -278,6 +285,7 @@ internal sealed class HostRuntime : IAsyncDisposable
 
         await _workers.StopAsync().ConfigureAwait(false);
         await _backgroundLoop.StopAsync().ConfigureAwait(false);
+        WallClock.Close();
         await _logLoop.StopAsync().ConfigureAwait(false);
         _log.Dispose();
         GroupPlace[] places = [.. _places.Values];
@@ -289,6 +297,14 @@ internal sealed class HostRuntime : IAsyncDisposable
         lock (_membersGate)
         {
             _members.Set(group, membership);
+        }
+    }
+
+    private Membership[] Memberships()
+    {
+        lock (_membersGate)
+        {
+            return [.. _members.Memberships];
         }
     }
 
@@ -310,6 +326,7 @@ internal sealed class HostRuntime : IAsyncDisposable
                 Measurements = measurements,
                 Memory = _memory,
                 Disk = _disk,
+                Clock = WallClock.Guard,
                 Home = inbox,
                 Metrics = _parts.Metrics,
                 Logger = _logger,
@@ -374,6 +391,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     {
         BackgroundWorker.Run(items);
         _threadPool.Check();
+        WallClock.Run(maySave: Fault is null && _disk.AvailableBytes >= ClockFileSpaceBytes);
         return _clock.Now + ThreadPoolWatch.CheckInterval;
     }
 

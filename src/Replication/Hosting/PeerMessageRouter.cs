@@ -12,7 +12,7 @@ namespace Replication.Hosting;
 /// <summary>Passes what the transport receives to the groups' executors, the catalog and self-healing.</summary>
 internal sealed class PeerMessageRouter(
     HostParts parts, ConcurrentDictionary<GroupId, GroupPlace> places, ExecutorLoop[] executors, HostHealing? healing,
-    ILogger logger) : ITransportHandler
+    HostClock clock, ILogger logger) : ITransportHandler
 {
     private const int UnknownMax = 1024;
 
@@ -38,6 +38,12 @@ internal sealed class PeerMessageRouter(
         {
             place.Loop.Inbox.Add(new PeerArrival(place.Group, from, message));
             CallHold.Start(place.Loop.Inbox, StepBy.Caller);
+            return;
+        }
+
+        if (message is ClockReport report)
+        {
+            clock.Received(from, report);
             return;
         }
 

@@ -67,6 +67,9 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// Windows the time in which the machine was suspended counts. Callable from any thread.</summary>
     public TimeSpan Uptime => _runtime.Uptime;
 
+    /// <summary>Gets the jump of this node's clock that awaits confirmation; null if there is none.</summary>
+    public ClockJump? UnconfirmedClockJump => _runtime.WallClock.Jump;
+
     /// <summary>Gets the names of the groups, in ordinal order.</summary>
     public IReadOnlyList<string> Groups => _groups.Names;
 
@@ -111,6 +114,19 @@ public sealed class ReplicaHost : IAsyncDisposable
             definition.Directory.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Confirms durably that this node's clock is right after a jump of more than 30 days. Log time then
+    /// follows the clock, and can never go back.</summary>
+    /// <param name="actualTime">The current time, from a source that you trust.</param>
+    /// <param name="cancellationToken">Cancels the call before it takes effect.</param>
+    /// <returns>False if there was no <see cref="UnconfirmedClockJump"/>.</returns>
+    /// <exception cref="ArgumentException">The clock differs from that time by more than 5 minutes.</exception>
+    /// <exception cref="StorageFailedException">The disk failed.</exception>
+    public Task<bool> ConfirmClockAsync(DateTimeOffset actualTime, CancellationToken cancellationToken = default)
+    {
+        _runtime.ThrowIfStopped();
+        return Task.Run(() => _runtime.WallClock.Confirm(actualTime), cancellationToken);
     }
 
     /// <summary>Gets a key-value store.</summary>

@@ -28,6 +28,9 @@ internal static partial class PeerMessageForm
             case ForwardedProposal proposal:
                 WriteProposal(ref writer, proposal);
                 break;
+            case ClockReport clock:
+                WriteClockReport(ref writer, clock);
+                break;
             case HealthReport health:
                 WriteHealthReport(ref writer, health);
                 break;
@@ -72,6 +75,8 @@ internal static partial class PeerMessageForm
                     Acknowledgement = ReadRule(ref reader),
                     TraceParent = kind == PeerMessageKind.TracedProposal ? reader.ReadString() : null,
                 };
+            case PeerMessageKind.ClockReport:
+                return ReadClockReport(ref reader, group);
             case PeerMessageKind.HealthReport:
                 return ReadHealthReport(ref reader, group);
             case PeerMessageKind.ForwardedProposalReply:
@@ -113,6 +118,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.ForwardedProposal => ProposalFields,
             PeerMessageKind.TracedProposal => ProposalFields + 1,
             PeerMessageKind.ForwardedProposalReply => ProposalReplyFields,
+            PeerMessageKind.ClockReport => ClockReportFields,
             PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,
             PeerMessageKind.SnapshotRequest => SnapshotRequestFields,

@@ -22,5 +22,6 @@ internal enum PeerMessageKind : byte
     FormatReport = 39,
     Catalog = 40,
     HealthReport = 44,
+    ClockReport = 45,
     TracedProposal = 48,
 }

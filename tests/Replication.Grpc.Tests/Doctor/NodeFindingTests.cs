@@ -68,6 +68,35 @@ public sealed class NodeFindingTests : DoctorTest
     }
 
     [Fact]
+    public async Task A_clock_jump_is_reported_until_an_operator_or_the_peers_confirm_it()
+    {
+        await StartAsync();
+        TimeSpan jump = TimeSpan.FromDays(60);
+        ShiftClock(1, jump);
+        Finding finding = (await Client.ExpectAsync([ClockSkew, FindingKind.ClockJump])).Only(FindingKind.ClockJump);
+        Assert.Equal([1], finding.Nodes);
+        Assert.Contains("jumped 60 days", finding.Evidence, StringComparison.Ordinal);
+
+        ClusterSurvey cluster = Client.CreateSurvey();
+        SurveyedNode node = (await cluster.RunAsync(LoopbackCluster.Patience, default)).Find(1)!;
+        long now = DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+        Assert.Equal(StatusCode.InvalidArgument, await RefusalAsync(long.MaxValue));
+        Assert.Equal(StatusCode.FailedPrecondition, await RefusalAsync(now));
+        Assert.True((await ConfirmAsync(now + (long)jump.TotalMilliseconds)).Confirmed);
+        await Client.ExpectAsync([ClockSkew]);
+
+        Array.ForEach([1, 2, 3], id => ShiftClock(id, 2 * jump));
+        await LoopbackCluster.UntilAsync(
+            () => Task.FromResult(Enumerable.Range(1, 3).All(id => Cluster[id].UnconfirmedClockJump is null)));
+
+        async Task<ConfirmClockResponse> ConfirmAsync(long time) =>
+            await cluster.ChannelTo(node)!.Diagnostics.ConfirmClockAsync(new() { UnixTimeMs = time });
+
+        async Task<StatusCode> RefusalAsync(long time) =>
+            (await Assert.ThrowsAsync<RpcException>(() => ConfirmAsync(time))).StatusCode;
+    }
+
+    [Fact]
     public async Task An_expiring_certificate_is_reported_and_only_an_operator_compares_data_over_TLS()
     {
         using TestAuthority authority = new();

@@ -1,13 +1,53 @@
 using System.Text.Json.Nodes;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
+using Replication.Faster;
 using Replication.Grpc;
+using Replication.Hosting;
 using Replication.ProcessTests.Support;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Transport.InMemory;
 
 namespace Replication.ProcessTests.Commands;
 
 public sealed class DoctorCommandTests : ToolTestBase
 {
+    [Fact]
+    public async Task Only_an_operator_confirms_the_clock_of_a_node_that_was_off_for_two_months()
+    {
+        await using NodeCluster nodes = await NodeCluster.InitializeAsync(new()
+        {
+            Directory = PathOf("nodes"),
+            Nodes = 1,
+            Assembly = Assembly,
+            Scheme = "https",
+            OptionsOf = node => Identity($"node{node}"),
+        });
+        await using (ReplicaHost past = await ReplicaHost.StartAsync(new()
+        {
+            Options = new() { ClusterId = nodes.ClusterId, NodeId = new(1), WriteTimeout = TestCluster.Patience },
+            Directory = DataDirectory.Open(new PhysicalFileSystem(nodes.DataDirectory(1)), nodes.ClusterId, new(1)),
+            Records = new FasterRecordLogFactory(),
+            Transport = new InMemoryNetwork().CreateTransport(new(1)),
+            TimeProvider = new TwoMonthsAgo(),
+            KeyValueStores = { "kv" },
+        }))
+        {
+            await past.KeyValueStore("kv").PutAsync("k", "v");
+        }
+
+        await SucceedAsync("certs", "--output", PathOf("certs"), "--cluster-id", $"{nodes.ClusterId}");
+        await nodes.StartAllAsync();
+        Connection = ["--endpoints", nodes.Addresses[1].Authority];
+
+        await FailAsync(9, "names an operator", ["confirm-clock", "--yes", .. Identity("client")]);
+        Connection = [.. Connection, .. Identity("operator")];
+        await FailAsync(2, "Add --yes", "confirm-clock");
+        Assert.Equal("Node 1: clock confirmed.", (await SucceedAsync("confirm-clock", "--yes")).Trim());
+        Assert.Equal("""{"node":1,"confirmed":false}""", (await SucceedAsync("confirm-clock", "--json")).Trim());
+    }
+
     [Fact]
     public async Task The_exit_code_tells_a_healthy_cluster_from_an_incomplete_check_and_from_findings()
     {
@@ -117,5 +157,10 @@ public sealed class DoctorCommandTests : ToolTestBase
 
             Assert.True(result.ExitCode is 16 or 17 && !limit.IsCancellationRequested, $"{result}");
         }
+    }
+
+    private sealed class TwoMonthsAgo : TimeProvider
+    {
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow().AddDays(-60);
     }
 }

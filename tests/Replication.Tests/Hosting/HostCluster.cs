@@ -1,4 +1,6 @@
 using System.Text;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
@@ -25,7 +27,9 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
 
-    public TimeProvider Time { get; init; } = TimeProvider.System;
+    public TimeProvider Time { get; set; } = TimeProvider.System;
+
+    public ILoggerFactory Loggers { get; set; } = NullLoggerFactory.Instance;
 
     public IReadOnlyCollection<ReplicaHost> Hosts => _hosts.Values;
 
@@ -81,6 +85,7 @@ internal sealed class HostCluster : IAsyncDisposable
             Records = new SegmentRecordLogFactory(),
             Transport = Network.CreateTransport(new NodeId(id)),
             TimeProvider = Time,
+            LoggerFactory = Loggers,
         };
         definition.KeyValueStores.Add(Store);
         definition.ReplicatedLogs.Add("audit");

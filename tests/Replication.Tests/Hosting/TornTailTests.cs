@@ -69,7 +69,7 @@ public sealed class TornTailTests
         public void Visit(long address, ReadOnlySpan<byte> payload) => Assert.Fail("An empty log holds no record.");
     }
 
-    private sealed class LineLog : ILoggerFactory, ILogger
+    internal sealed class LineLog : ILoggerFactory, ILogger
     {
         private readonly List<string> _lines = [];
 

@@ -32,7 +32,7 @@ public sealed class PeerMessageCodecTests
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
                 .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(19, sampled.Count);
+        Assert.Equal(20, sampled.Count);
     }
 
     [Fact]
@@ -174,7 +174,7 @@ public sealed class PeerMessageCodecTests
         {
             Assert.Equal((offer.File, offer.Term), (((SnapshotOffer)actual).File, ((SnapshotOffer)actual).Term));
         }
-        else if (expected is ResourceReport or FormatReport or HealthReport or CatalogMessage)
+        else if (expected is ResourceReport or FormatReport or HealthReport or ClockReport or CatalogMessage)
         {
             Assert.Equivalent(expected, actual);
         }

@@ -114,6 +114,7 @@ internal static class PeerMessageSamples
         yield return ("snapshot-refusal", new SnapshotRefusal(Group, file));
         yield return ("resource-report", new ResourceReport(Group, 64 << 20, isDiskFull: true, wantsReply: false));
         yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
+        yield return ("clock-report", new ClockReport(1L << 40, wantsReply: true));
         yield return ("health-report", new HealthReport(
             leaders: 3, TimeSpan.FromMilliseconds(2), acceptsLeaders: true, HealingActivity.Waiting, heard: [2, 4]));
         yield return ("catalog", new CatalogMessage([1, 2, 7, 0, 0xc4, 0, 0]));

@@ -18,7 +18,8 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
 
     public override Instant Now => replica.Process.Node.Clock.Now(replica.Process.Node.Cluster.Now);
 
-    public override long UtcUnixMilliseconds => replica.Process.Node.Clock.Utc(replica.Process.Node.Cluster.Now);
+    public override long UtcUnixMilliseconds =>
+        replica.Group.Clock.Read(replica.Process.Node.Clock.Utc(replica.Process.Node.Cluster.Now), Now);
 
     public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         SimulatedDelay.StartAsync(replica.Process, delay);

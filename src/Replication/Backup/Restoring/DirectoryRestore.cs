@@ -15,6 +15,9 @@ namespace Replication.Backup.Restoring;
 /// The identity file is written last: without it, a directory can neither be started nor initialized.</summary>
 internal sealed class DirectoryRestore(BackupLocation location, IFileSystem files, RestoreOptions options)
 {
+    /// <summary>Gets when the backup was taken. The log time of an idle group may be much older.</summary>
+    public required DateTimeOffset TakenAt { get; init; }
+
     public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans)
     {
         InMemoryFileSystem draft = new();
@@ -64,6 +67,9 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         GroupKindsFile.Write(files, restored.ToDictionary(
             group => GroupId.FromName(group.Name), group => new RecordedKind(group.Kind, IsCertain: true)));
 
+        ClockFile.Write(
+            files, Math.Min(TakenAt.ToUnixTimeMilliseconds(), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
+
         // A recorded start keeps the node from waiting for a bootstrap.
         IdentityFile.Write(files, identity with { Boots = BootHistory.None.With(WriteLog(batch)) });
         return restored;
@@ -94,7 +100,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
     {
         try
         {
-            foreach (string name in (string[])[IdentityFile.Name, GroupKindsFile.Name])
+            foreach (string name in (string[])[IdentityFile.Name, GroupKindsFile.Name, ClockFile.Name])
             {
                 files.Delete(name);
                 files.Delete(name + AtomicFile.TemporaryEnding);

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
+using Replication.Groups.Clocks;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Resources;
@@ -17,9 +18,12 @@ internal sealed class TurnContext
     /// <summary>Gets the moment of the current turn.</summary>
     public Instant Now { get; set; }
 
-    /// <summary>Gets the wall clock of the current turn, in milliseconds since 1970-01-01 UTC; for log time
-    /// only.</summary>
+    /// <summary>Gets the wall clock of the current turn, in milliseconds since 1970-01-01 UTC, as far as
+    /// <see cref="Clock"/> accepts it.</summary>
     public long UtcUnixMilliseconds { get; set; }
+
+    /// <summary>Gets the clock guard that all executors of the node share.</summary>
+    public ClockGuard Clock { get; init; } = new();
 
     /// <summary>Gets or sets the batch that this turn fills.</summary>
     public PersistBatch Batch { get; set; } = null!;

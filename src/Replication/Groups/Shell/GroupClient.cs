@@ -31,6 +31,14 @@ internal abstract class GroupClient
     /// <summary>Gets the node's wall clock.</summary>
     public virtual long UtcUnixMilliseconds => throw new NotSupportedException($"{GetType().Name} has no clock.");
 
+    /// <summary>Gets whether a jump of the wall clock awaits confirmation.</summary>
+    public virtual bool HasClockJump => false;
+
+    /// <summary>Trusts a time that a linked cluster has reached, as far as this node's wall clock has reached it too.
+    /// </summary>
+    public virtual void ConfirmTime(long unixMilliseconds) =>
+        throw new NotSupportedException($"{GetType().Name} has no clock.");
+
     /// <summary>Pauses between two attempts. May end early.</summary>
     public virtual Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) => Task.CompletedTask;
 

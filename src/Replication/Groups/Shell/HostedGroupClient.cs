@@ -42,7 +42,12 @@ internal sealed class HostedGroupClient : GroupClient
 
     public override Instant Now => _clock.Now;
 
-    public override long UtcUnixMilliseconds => _clock.UtcUnixMilliseconds;
+    public override long UtcUnixMilliseconds => _group.Clock.Read(_clock.UtcUnixMilliseconds, Now);
+
+    public override bool HasClockJump => _clock.UtcUnixMilliseconds is var wall && _group.Clock.Read(wall, Now) != wall;
+
+    public override void ConfirmTime(long unixMilliseconds) =>
+        _group.Clock.Trust(Math.Min(unixMilliseconds, _clock.UtcUnixMilliseconds), Now);
 
     public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
         Task.Delay(delay, cancellationToken);

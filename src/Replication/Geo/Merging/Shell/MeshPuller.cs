@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Merging.Shell;
@@ -53,6 +54,12 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
         if (!merges || batch.IsPaused)
         {
             return ProbeInterval;
+        }
+
+        // The trusted time lacks this node's downtime, so the peer's correct timestamps would raise the alarm.
+        if (replica.Group.HasClockJump && ShippedState.Decode(reply.Payload) is [_, ..] keys)
+        {
+            replica.Group.ConfirmTime(new HybridTimestamp(keys.Max(key => key.State.Last.Timestamp)).UnixMilliseconds);
         }
 
         LinkCommand command = new(LinkStep.Merge, head.Geo.Version) { Batch = batch, Payload = reply.Payload };
