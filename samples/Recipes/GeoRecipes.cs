@@ -16,6 +16,13 @@ public static class GeoRecipes
         // end
     }
 
+    public static async Task UpdateAsync(GroupLinks standbyLinks)
+    {
+        // snippet: update
+        await standbyLinks.UpdateAsync(new LinkUpdate("dr") { Source = new([new("https://east-4:7001")]) });
+        // end
+    }
+
     public static async Task FailBackAsync(GroupLinks oldPrimary, TextWriter output)
     {
         // snippet: failback

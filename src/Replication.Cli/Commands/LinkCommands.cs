@@ -17,6 +17,7 @@ internal static class LinkCommands
     public static Command Create() => new("link", "Replicate a store or log to another cluster, and fail over.")
     {
         LinkCreateCommand.Create(),
+        LinkUpdateCommand.Create(),
         Define(new("status", "Show this cluster's role, and each link's lag and RPO."), StatusAsync),
         Define(
             new("pause", "Stop copying and automatic failover.") { Name },
@@ -72,6 +73,21 @@ internal static class LinkCommands
         context.Print($"Link '{name}' {outcome}.", new JsonObject { ["link"] = name, ["outcome"] = outcome });
     }
 
+    public static async Task ReportDeleteAsync(ClientContext context, GroupLinks links)
+    {
+        Task<string?> delete = links.DeleteWithWarningAsync(NameOf(context));
+        await ReportAsync(context, delete, "deleted");
+        Warn(await delete);
+    }
+
+    public static void Warn(string? warning)
+    {
+        if (warning is not null)
+        {
+            Console.Error.WriteLine(DataText.Printable($"Warning: {warning}"));
+        }
+    }
+
     private static async Task StatusAsync(ClientContext context, GroupLinks links)
     {
         GeoStatus status = await links.GetStatusAsync();
@@ -118,11 +134,17 @@ internal static class LinkCommands
         await ConfirmAsync(context, links, (_, link) =>
             $"A failback replaces this cluster's data with that of {link.Peer}. Writes that only this cluster has "
             + "are saved in a divergence report, and then removed.");
+        GeoStatus before = await links.GetStatusAsync();
         DivergenceReport? report =
             await Terminal.WithProgressAsync("Failing back", links.FailbackAsync(NameOf(context)));
+        bool isChanged = before.Role != GeoRole.Standby || (report is not null && !before.Reports.Contains(report));
+        string? lost = report is null ? null : LinkText.Summary(report);
         context.Print(
-            $"This cluster is a standby. {(report is null ? "No write was lost." : LinkText.Summary(report))}",
-            new JsonObject { ["report"] = report is null ? null : LinkText.ToJson(report) });
+            isChanged
+                ? $"This cluster is a standby. {lost ?? "No write was lost."}"
+                : "Nothing changed: this cluster is already a standby. "
+                    + (lost ?? "To fail back a former primary, give its --endpoints."),
+            new JsonObject { ["report"] = report is null ? null : LinkText.ToJson(report), ["changed"] = isChanged });
     }
 
     private static async Task DeleteAsync(ClientContext context, GroupLinks links)
@@ -135,8 +157,8 @@ internal static class LinkCommands
         await ConfirmAsync(context, links, (status, link) => "Deleting the link " + (status.Role == GeoRole.Primary
             ? $"stops copying to {link.Peer}, and GeoAcked writes that name it fail."
             : $"makes this copy independent and writable. It never receives the remaining writes of {link.Peer}.")
-            + " A new standby must start empty.");
-        await ReportAsync(context, links.DeleteAsync(NameOf(context)), "deleted");
+            + " A new standby must start empty. To change addresses or the primary, use 'link update' instead.");
+        await ReportDeleteAsync(context, links);
     }
 
     // The status may be out of date, so no role skips the question.

@@ -8,11 +8,15 @@ namespace Replication.Cli.Commands;
 /// <summary>Creates a link, on the cluster that is to be the standby.</summary>
 internal static class LinkCreateCommand
 {
-    private static readonly Option<IReadOnlyList<string>> Source =
+    public static readonly Option<IReadOnlyList<string>> Source =
         Addresses("--source", "where this cluster reaches the primary");
 
-    private static readonly Option<Guid> SourceCluster = CommandLine.Option(
+    public static readonly Option<Guid> SourceCluster = CommandLine.Option(
         "--source-cluster", "UUID", "the primary's cluster id (default: the one found)", SettingText.ClusterId);
+
+    public static readonly Option<TimeSpan?> MaxLag = CommandLine.Option<TimeSpan?>(
+        "--max-lag", "DURATION", "the highest lag at which the standby promotes itself, or 'none'",
+        text => text == "none" ? Timeout.InfiniteTimeSpan : Quantities.Duration(text));
 
     private static readonly Option<IReadOnlyList<string>> Target =
         Addresses("--target", "where the primary reaches this cluster (default: its members' addresses)");
@@ -33,7 +37,7 @@ internal static class LinkCreateCommand
     public static Command Create() => LinkCommands.Define(
         new("create", "Make this cluster's empty store or log a standby of another cluster, or merge with it.")
         {
-            LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease,
+            LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease, MaxLag,
             MergeCommands.Merge, MergeCommands.MaxAbsence,
         },
         (context, links) => LinkCommands.ReportAsync(context, CreateAsync(context, links), "created"));
@@ -43,7 +47,12 @@ internal static class LinkCreateCommand
             ? links.CreateActiveActiveAsync(merging)
             : links.CreateAsync(link);
 
-    private static Option<IReadOnlyList<string>> Addresses(string name, string description) =>
+    public static ClusterAddress? ClusterOf(ClientContext context, Option<IReadOnlyList<string>> option) =>
+        context.Arguments.GetValue(option) is [_, ..] names
+            ? new([.. names.Select(name => SettingText.Address(name, context.Settings.DefaultScheme))])
+            : null;
+
+    public static Option<IReadOnlyList<string>> Addresses(string name, string description) =>
         CommandLine.Option<IReadOnlyList<string>>(name, "ADDRESSES", $"{description}, comma-separated", text =>
         {
             // The default scheme is not known yet, but an error here names the option.
@@ -55,22 +64,22 @@ internal static class LinkCreateCommand
     private static LinkDefinition DefinitionOf(ClientContext context)
     {
         ParseResult parsed = context.Arguments;
-        ClusterAddress source = ClusterOf(Source)
+        ClusterAddress source = ClusterOf(context, Source)
             ?? throw new ArgumentException("--source is missing. Give the addresses of the primary's nodes.");
+        TimeSpan? maxLag = parsed.GetValue(MaxLag) is var lag && lag == Timeout.InfiniteTimeSpan ? null : lag;
         return new(LinkCommands.NameOf(context), source with { ClusterId = parsed.GetValue(SourceCluster) })
         {
-            Target = ClusterOf(Target),
+            Target = ClusterOf(context, Target),
             Prefix = Encoding.UTF8.GetBytes(parsed.GetValue(Prefix) ?? ""),
-            Arbiter = (ClusterOf(Arbiter), parsed.GetValue(ArbiterStore), parsed.GetValue(ArbiterLease)) switch
+            Arbiter = (ClusterOf(context, Arbiter), parsed.GetValue(ArbiterStore), parsed.GetValue(ArbiterLease)) switch
             {
-                (null, null, null) => null,
-                ({ } cluster, var store, var lease) => new(cluster, store ?? "kv", lease ?? TimeSpan.FromSeconds(10)),
-                _ => throw new ArgumentException("--arbiter-store and --arbiter-lease need --arbiter."),
+                (null, null, null) when maxLag is null => null,
+                ({ } cluster, var store, var lease) => new(cluster, store ?? "kv", lease ?? TimeSpan.FromSeconds(10))
+                {
+                    MaxLag = maxLag,
+                },
+                _ => throw new ArgumentException("--arbiter-store, --arbiter-lease and --max-lag need --arbiter."),
             },
         };
-
-        ClusterAddress? ClusterOf(Option<IReadOnlyList<string>> option) => parsed.GetValue(option) is [_, ..] names
-            ? new([.. names.Select(name => SettingText.Address(name, context.Settings.DefaultScheme))])
-            : null;
     }
 }

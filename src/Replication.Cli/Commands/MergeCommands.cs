@@ -66,7 +66,7 @@ internal static class MergeCommands
             context.Arguments,
             "This cluster leaves the link and keeps its keys. Writes that have not been exchanged never will be, and "
             + "its conflict log is deleted. It can join again only after deleting the merged keys.");
-        await LinkCommands.ReportAsync(context, links.DeleteAsync(name), "deleted");
+        await LinkCommands.ReportDeleteAsync(context, links);
         return true;
     }
 

@@ -105,7 +105,7 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
     {
         return message.Call switch
         {
-            LinkCall.Describe or LinkCall.DescribeMesh or LinkCall.Unregister or LinkCall.Leave
+            LinkCall.Describe or LinkCall.DescribeMesh or LinkCall.Inspect or LinkCall.Unregister or LinkCall.Leave
                 when message.Sender is null => [],
             LinkCall.Arbitrate => [(Write, ArbiterKeys)],
             LinkCall.Register => [Standby(message.End?.Prefix)],

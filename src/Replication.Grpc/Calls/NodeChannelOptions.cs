@@ -4,7 +4,7 @@ using Replication.Grpc.Wire;
 namespace Replication.Grpc.Calls;
 
 /// <summary>How a channel connects.</summary>
-internal sealed class NodeChannelOptions
+internal sealed record NodeChannelOptions
 {
     /// <summary>Gets what performs the TLS handshake on a new connection; null for plain text.</summary>
     public Func<Stream, CancellationToken, Task<Stream>>? Tls { get; init; }
@@ -34,6 +34,12 @@ internal sealed class NodeChannelOptions
 
     /// <summary>Gets how long a connection without calls stays open.</summary>
     public TimeSpan IdleTimeout { get; init; } = Timeout.InfiniteTimeSpan;
+
+    /// <summary>Gets what is called whenever bytes arrive, even within a TLS record; null for nothing.</summary>
+    public Action? Received { get; init; }
+
+    /// <summary>Gets which of the host's addresses to try first, counted round-robin.</summary>
+    public uint FirstAddress { get; init; }
 
     /// <summary>Gets the resolver of host names.</summary>
     public HostResolver Resolver { get; init; } = HostResolver.Default;

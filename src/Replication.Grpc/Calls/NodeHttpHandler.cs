@@ -15,6 +15,7 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
     public NodeHttpHandler(NodeChannelOptions options)
     {
         _options = options;
+        _reconnects = options.FirstAddress;
         _invoker = CreateInvoker(options);
     }
 
@@ -90,6 +91,7 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
         try
         {
             Stream stream = new NetworkStream(socket, ownsSocket: true);
+            stream = _options.Received is { } received ? new ObservedStream(stream, received) : stream;
 
             // The handler skips its own handshake when it is given an SslStream.
             return _options.Tls is null ? stream : await _options.Tls(stream, cancellationToken).ConfigureAwait(false);

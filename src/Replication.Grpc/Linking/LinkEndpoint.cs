@@ -30,16 +30,19 @@ internal sealed class LinkEndpoint : IDisposable
     private readonly Lock _lock = new();
     private readonly Uri _address;
     private readonly TimeSpan _silence;
-    private readonly TimeProvider _time;
     private readonly NodeChannel _calls;
-    private readonly NodeChannel _streams;
+    private readonly Func<StreamConnection> _connect;
+
+    // A replaced connection stays open until its streams have ended.
+    private readonly Dictionary<StreamConnection, int> _streamCounts = [];
     private readonly LastEvent _useful;
+    private StreamConnection? _current;
     private volatile int _generation;
     private bool _isDisposed;
 
     public LinkEndpoint(Uri address, Guid cluster, TlsSettings? tls, TimeSpan silence, TimeProvider time)
     {
-        (_address, _silence, _time, _useful, Used) = (address, silence, time, new(time), new(time));
+        (_address, _silence, _useful, Used) = (address, silence, new(time), new(time));
         DnsEndPoint target = new(address.Host, address.Port);
         NodeChannelOptions options = new()
         {
@@ -52,7 +55,8 @@ internal sealed class LinkEndpoint : IDisposable
             IdleTimeout = IdleTimeout,
             Time = time,
         };
-        (_calls, _streams) = (new(target, options), new(target, options));
+        _calls = new(target, options);
+        _connect = () => new(target, options with { FirstAddress = (uint)_generation });
         _useful.Record();
     }
 
@@ -85,18 +89,16 @@ internal sealed class LinkEndpoint : IDisposable
         LinkRequest request, [EnumeratorCancellation] CancellationToken token)
     {
         int generation = _generation;
-        using CancellationTokenSource end = new(Timeout.InfiniteTimeSpan, _time);
-        using CancellationTokenRegistration link = token.Register(end.Cancel);
+        using StreamUse use = BeginStream();
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(token);
         CallAttempt attempt = CallAttempt.Begin(isUnary: true);
         using AsyncServerStreamingCall<LinkFragment> call =
-            _streams.Links.Pull(request, new CallOptions(Compressed, null, end.Token));
+            use.Connection.Channel.Links.Pull(request, new CallOptions(Compressed, null, end.Token));
         LinkFragments fragments = new();
         while (await ReceiveAsync().ConfigureAwait(false))
         {
             if (fragments.TryJoin(call.ResponseStream.Current, out ReadOnlyMemory<byte> message))
             {
-                // A slow reader is no stall.
-                end.CancelAfter(Timeout.InfiniteTimeSpan);
                 yield return message;
             }
         }
@@ -111,10 +113,17 @@ internal sealed class LinkEndpoint : IDisposable
             // The reader may resume on a group's executor, which must not decompress.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             Used.Record();
-            end.CancelAfter(_silence);
             try
             {
-                return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false);
+                // Giving up within a message loses all of it, so retransmissions get more time there.
+                TimeSpan silence = fragments.IsPartial ? _silence * SilencesPerCall : _silence;
+                Task<bool> read = call.ResponseStream.MoveNext(CancellationToken.None);
+                if (!await use.Connection.WaitAsync(read, request.Group, silence).ConfigureAwait(false))
+                {
+                    await end.CancelAsync().ConfigureAwait(false);
+                }
+
+                return await read.ConfigureAwait(false);
             }
             catch (Exception e)
             {
@@ -129,13 +138,44 @@ internal sealed class LinkEndpoint : IDisposable
 
     public void Dispose()
     {
+        StreamConnection[] open;
         lock (_lock)
         {
             _isDisposed = true;
+            open = [.. _streamCounts.Keys];
         }
 
         _calls.Dispose();
-        _streams.Dispose();
+        Array.ForEach(open, connection => connection.Dispose());
+    }
+
+    private StreamUse BeginStream()
+    {
+        lock (_lock)
+        {
+            StreamConnection connection =
+                _isDisposed ? throw Unavailable("this node has closed the connection") : _current ??= _connect();
+            _streamCounts[connection] = _streamCounts.GetValueOrDefault(connection) + 1;
+            return new StreamUse(this, connection);
+        }
+    }
+
+    private void EndStream(StreamConnection connection)
+    {
+        lock (_lock)
+        {
+            _streamCounts[connection]--;
+            CloseIfUnused(connection);
+        }
+    }
+
+    private void CloseIfUnused(StreamConnection? connection)
+    {
+        if (connection is not null && connection != _current && _streamCounts[connection] == 0)
+        {
+            _streamCounts.Remove(connection);
+            connection.Dispose();
+        }
     }
 
     private async Task<LinkResponse> UnaryAsync(
@@ -190,7 +230,9 @@ internal sealed class LinkEndpoint : IDisposable
             if (!_isDisposed && _generation == failedGeneration)
             {
                 _calls.Http.Reconnect();
-                _streams.Http.Reconnect();
+                StreamConnection? replaced = _current;
+                _current = null;
+                CloseIfUnused(replaced);
                 _useful.Record();
                 _generation++;
             }
@@ -211,5 +253,10 @@ internal sealed class LinkEndpoint : IDisposable
         throw new LinkException(
             LinkError.WrongCluster,
             $"{_address.Authority} has a certificate of cluster {name.ClusterId}, not {cluster}. Check the endpoints.");
+    }
+
+    private readonly record struct StreamUse(LinkEndpoint Endpoint, StreamConnection Connection) : IDisposable
+    {
+        public void Dispose() => Endpoint.EndStream(Connection);
     }
 }

@@ -10,7 +10,7 @@ internal sealed class LinkFragments
     /// <summary>Four times the largest revision.</summary>
     public const int MaxMessageBytes = 256 << 20;
 
-    /// <summary>Small enough that a slow network does not look like a stalled one.</summary>
+    /// <summary>Small enough that the streams of a connection take turns.</summary>
     public const int FragmentBytes = 60 << 10;
 
     private byte[]? _message;

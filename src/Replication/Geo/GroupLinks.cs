@@ -20,8 +20,20 @@ public sealed class GroupLinks
     {
         ArgumentNullException.ThrowIfNull(link);
         LinkChecks.Validate(link);
-        return CallAsync(new(LinkCall.Create, link.Name) { Definition = link }, cancellationToken);
+        bool hasLimit = link.Arbiter?.MaxLag is not null;
+        return CallAsync(
+            new(LinkCall.Create, link.Name) { Definition = link, NeedsUpgrade = hasLimit }, cancellationToken);
     }
+
+    /// <summary>Gives this standby's link new addresses, another primary or a new lag limit. The standby keeps its
+    /// data if the source's history includes it. A source that is not a primary, or has a lower epoch, is refused.
+    /// </summary>
+    /// <remarks>On a primary, it changes only where that cluster reaches the standby or the arbiter. A cluster that is
+    /// fenced or discards writes fails back, as in <see cref="FailbackAsync"/>.</remarks>
+    /// <returns>The report of the writes that this call discarded; null if there were none.</returns>
+    public async Task<DivergenceReport?> UpdateAsync(
+        LinkUpdate update, CancellationToken cancellationToken = default) =>
+        (await UpdateWithWarningAsync(update, cancellationToken).ConfigureAwait(false)).Report;
 
     /// <summary>Starts an active-active link with another cluster, or joins that cluster's link. The prefixes must be
     /// empty in each cluster that does not have the link yet.</summary>
@@ -113,7 +125,22 @@ public sealed class GroupLinks
     /// <summary>Removes a link from this cluster. A standby keeps its data and becomes an independent, writable group,
     /// and also removes the link from the primary if it can reach it.</summary>
     public Task DeleteAsync(string link, CancellationToken cancellationToken = default) =>
-        CallAsync(new(LinkCall.Delete, link), cancellationToken);
+        DeleteWithWarningAsync(link, cancellationToken);
+
+    internal async Task<string?> DeleteWithWarningAsync(string link, CancellationToken cancellationToken = default) =>
+        (await CallAsync(new(LinkCall.Delete, link), cancellationToken).ConfigureAwait(false)).Warning;
+
+    internal async Task<(DivergenceReport? Report, string? Warning)> UpdateWithWarningAsync(
+        LinkUpdate update, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(update);
+        UpdateChecks.Validate(update);
+        LinkMessage request = new(LinkCall.Update, update.Name) { Update = update, NeedsUpgrade = true };
+        LinkMessage reply = await CallAsync(request, cancellationToken).ConfigureAwait(false);
+        DivergenceReport? report =
+            reply.IsDone ? null : await FailbackAsync(update.Name, cancellationToken).ConfigureAwait(false);
+        return (report, reply.Warning);
+    }
 
     private async Task<LinkMessage> CallAsync(LinkMessage request, CancellationToken cancellationToken)
     {

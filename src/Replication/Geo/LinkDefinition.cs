@@ -21,4 +21,10 @@ public sealed record LinkDefinition(string Name, ClusterAddress Source)
 /// <param name="Cluster">The third cluster.</param>
 /// <param name="Store">The store. Each link uses two keys below <c>replication/arbiter/</c>.</param>
 /// <param name="LeaseDuration">From 1 s to 1 hour. An outage of the arbiter this long stops writes.</param>
-public sealed record LinkArbiter(ClusterAddress Cluster, string Store, TimeSpan LeaseDuration);
+public sealed record LinkArbiter(ClusterAddress Cluster, string Store, TimeSpan LeaseDuration)
+{
+    /// <summary>Gets the longest period of writes that an automatic failover may lose; null for no limit. The period
+    /// runs until the primary's lease ends, so it must be at least twice <see cref="LeaseDuration"/>. A standby whose
+    /// lag is higher or unknown waits for the primary or an operator.</summary>
+    public TimeSpan? MaxLag { get; init; }
+}

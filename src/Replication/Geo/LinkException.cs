@@ -43,4 +43,7 @@ public enum LinkError
 
     /// <summary>The caller may not do this.</summary>
     Denied = 8,
+
+    /// <summary>This cluster has writes that the new source lacks.</summary>
+    Diverged = 9,
 }

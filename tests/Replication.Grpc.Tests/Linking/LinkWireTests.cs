@@ -35,6 +35,15 @@ public sealed class LinkWireTests : SingleNodeTest
     }
 
     [Fact]
+    public async Task A_silent_stream_is_stalled_even_if_its_connection_works()
+    {
+        using StreamConnection connection = new(new(Channel.Address.Host, Channel.Address.Port), new());
+
+        Assert.False(await connection.WaitAsync(new TaskCompletionSource().Task, "kv", TimeSpan.FromSeconds(3))
+            .WaitAsync(LoopbackCluster.Patience));
+    }
+
+    [Fact]
     public void Plaintext_beyond_loopback_needs_the_option()
     {
         // Finding a route neither resolves nor dials the address.

@@ -26,6 +26,12 @@ internal sealed class TcpRelay : IAsyncDisposable
     /// <summary>Gets how long each chunk is held back, in either direction.</summary>
     public TimeSpan Delay { get; init; }
 
+    /// <summary>Gets or sets the rate of each connection and direction; 0 for no limit.</summary>
+    public int BytesPerSecond { get; set; }
+
+    /// <summary>Gets or sets how much a new connection buffers from the server; null for the default.</summary>
+    public int? ReceiveBufferBytes { get; set; }
+
     public bool IsFrozen { get; set; }
 
     public long ForwardedBytes => Interlocked.Read(ref _bytes);
@@ -58,6 +64,11 @@ internal sealed class TcpRelay : IAsyncDisposable
         using Socket client = accepted;
         client.NoDelay = true;
         using Socket server = await SocketConnector.ConnectAsync("127.0.0.1", _targetPort, _stop.Token);
+        if (ReceiveBufferBytes is { } size)
+        {
+            server.ReceiveBufferSize = size;
+        }
+
         (Task requests, Task responses) = (CopyAsync(client, server), CopyAsync(server, client));
         if (await Task.WhenAny(requests, responses) == requests && requests.IsCompletedSuccessfully && !IsFrozen)
         {
@@ -70,9 +81,10 @@ internal sealed class TcpRelay : IAsyncDisposable
     private async Task CopyAsync(Socket from, Socket to)
     {
         Memory<byte> buffer = new byte[64 << 10];
-        while (await from.ReceiveAsync(buffer, _stop.Token) is var count and > 0)
+        while (await from.ReceiveAsync(BytesPerSecond > 0 ? buffer[..4096] : buffer, _stop.Token) is var count and > 0)
         {
             await Task.Delay(Delay, _stop.Token);
+            await Task.Delay(BytesPerSecond > 0 ? count * 1000 / BytesPerSecond : 0, _stop.Token);
             if (!IsFrozen)
             {
                 Interlocked.Add(ref _bytes, count);

@@ -17,6 +17,10 @@ public sealed class LinkCommandTests : ToolTestBase
         string[] west = ["--endpoints", addresses[1], "--timeout", "1min", .. Identity("west", "operator")];
 
         await SucceedAsync(["link", "create", "dr", "--source", addresses[0], .. west]);
+        string[] moved = ["dr", "--source", addresses[0].Replace("127.0.0.1", "localhost", StringComparison.Ordinal)];
+        await FailAsync(9, "link update", ["link", "create", .. moved, .. west]);
+        Assert.Matches("updated", await SucceedAsync(["link", "update", .. moved, .. west]));
+        Assert.Matches("^Nothing changed", await SucceedAsync(["link", "failback", "dr", "--yes", .. west]));
         await SucceedAsync(["put", "kept", "1", "--durability", "geo:dr", .. east]);
         Assert.Matches("^Nothing changed", await SucceedAsync(["link", "switchover", "dr", .. east]));
         await SucceedAsync(["link", "pause", "dr", .. west]);

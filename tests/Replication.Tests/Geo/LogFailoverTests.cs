@@ -97,8 +97,10 @@ public sealed class LogFailoverTests
         await east.AssertMirrorsAsync(west);
     }
 
-    [Fact]
-    public async Task After_a_quorum_recovery_the_standby_notices_reused_positions()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task After_a_quorum_recovery_the_standby_notices_reused_positions(bool isPaused)
     {
         await using Sites sites = new();
         (Site east, Site west) = (await sites.AddAsync("east", 3), await sites.AddAsync("west"));
@@ -110,6 +112,7 @@ public sealed class LogFailoverTests
         await east.Cluster.StopNodeAsync(survivor);
         await east.GeoLog().AppendStringAsync("lost");
         east.IsCutOff = true;
+        await (isPaused ? west.LogLinks().PauseAsync(Site.Link) : Task.CompletedTask);
         await Task.WhenAll(east.Cluster.Hosts.ToArray().Select(east.Cluster.StopNodeAsync));
 
         QuorumRecovery.Execute(
@@ -118,7 +121,7 @@ public sealed class LogFailoverTests
         Assert.Equal(2, await east.Log().AppendStringAsync("new"));
         east.IsCutOff = false;
 
-        await west.UntilLogAsync(status => status.Role == GeoRole.Fenced);
+        await west.UntilLogAsync(status => isPaused || status.Role == GeoRole.Fenced);
         await west.LogLinks().FailbackAsync(Site.Link).WaitAsync(HostCluster.Patience);
         Assert.Equal("lost", HostCluster.Text((await west.LogLinks().ReadDivergenceAsync(1).SingleAsync()).Value));
         await west.AssertMirrorsAsync(east);

@@ -86,6 +86,7 @@ internal sealed class Sites : IAsyncDisposable
 
         private LinkServer Reach(ClusterAddress cluster, string group) =>
             sites._sites.GetValueOrDefault(cluster.Endpoints[0].Host) is { IsCutOff: false } to
+            && to.Address.Endpoints[0] == cluster.Endpoints[0]
             && !sites._sites[from].IsCutOff && to.HostOf(group)?.FindLinks(group) is { } links
                 ? links.Server
                 : throw new ReplicationException($"{from} cannot reach {cluster}.");
@@ -98,7 +99,7 @@ internal sealed class Site(string name, HostCluster cluster)
 
     public HostCluster Cluster => cluster;
 
-    public ClusterAddress Address => new([new Uri($"http://{name}")]);
+    public ClusterAddress Address { get; private set; } = new([new Uri($"http://{name}")]);
 
     public bool IsCutOff { get; set; }
 
@@ -119,6 +120,9 @@ internal sealed class Site(string name, HostCluster cluster)
     /// <summary>Gets the leader of a group, or any host.</summary>
     public ReplicaHost? HostOf(string group) => cluster.Hosts.ToArray().Where(host => host.Groups.Contains(group))
         .MaxBy(host => host.Status(group).Raft.Role == RaftRole.Leader);
+
+    /// <summary>Gives this site a new address. The old one becomes unreachable.</summary>
+    public ClusterAddress Move() => Address = new([new Uri($"http://{name}:{Address.Endpoints[0].Port + 1}")]);
 
     public LinkDefinition From(Site source, string link = Link) => new(link, source.Address) { Target = Address };
 

@@ -36,6 +36,11 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
             commands.Pause();
         }
 
+        if (world.Random.Chance(0.03))
+        {
+            commands.Update();
+        }
+
         foreach (Site site in world.Ends)
         {
             bool isSeeding = NoteSeeding(site);

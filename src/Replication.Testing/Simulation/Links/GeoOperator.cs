@@ -14,7 +14,7 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
         {
             Call(world, world.West, "create", links => links.CreateAsync(world.Definition));
         }
-        else if (world.Ends.FirstOrDefault(site => site.State.Source?.IsPaused == true) is { } paused)
+        else if (world.Find(GeoRole.Standby) is { State.Source.IsPaused: true } paused)
         {
             Call(world, paused, "resume", links => links.ResumeAsync(GeoWorld.Link));
         }
@@ -26,6 +26,19 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
         {
             Promote(world.Ends[world.Random.Below(2)], isForced: true);
         }
+    }
+
+    /// <summary>Points either end at the other, in any role. That must be refused, or lose nothing unreported.
+    /// </summary>
+    public void Update()
+    {
+        int end = world.Random.Below(2);
+        LinkUpdate update = new(GeoWorld.Link)
+        {
+            Source = world.Ends[1 - end].Address,
+            DiscardDivergentWrites = world.Random.Chance(0.5),
+        };
+        Call(world, world.Ends[end], "update", links => links.UpdateAsync(update));
     }
 
     public void Pause() =>

@@ -19,8 +19,8 @@ internal sealed class WideAreaNetwork(RandomStream random, bool isNarrow)
     /// <summary>Gets or sets the probability, for each of them, of a loss, a long delay and a duplicate.</summary>
     public double FaultRate { get; set; }
 
-    /// <summary>Gets the time that a stream needs per byte. Slow links keep a snapshot under way for long.</summary>
-    public long TimePerByte { get; } = random.LogBetween(isNarrow ? 30_000 : 1_000, 60_000);
+    /// <summary>Gets or sets the time that a stream needs per byte. Slow links prolong a snapshot.</summary>
+    public long TimePerByte { get; set; } = random.LogBetween(isNarrow ? 30_000 : 1_000, 60_000);
 
     /// <summary>Draws how long a message takes; null if it is lost.</summary>
     public long? DelayOf(Site from, Site to, bool isReply)

@@ -28,6 +28,13 @@ internal sealed class ArbiterLease(LinkedReplica replica, LinkContacts contacts)
         return reply.Claim;
     }
 
+    /// <summary>Gets the owner without a change: nobody owns epoch 0, so its renewal always fails.</summary>
+    public async ValueTask<ArbiterClaim> ReadAsync(Link link, CancellationToken cancellationToken) =>
+        await ClaimAsync(link, ArbiterStep.Renew, epoch: 0, cancellationToken).ConfigureAwait(false)
+        ?? throw new LinkException(
+            LinkError.NotFound,
+            $"The arbiter has no record of link '{link.Name}', so it cannot fail over. Update or delete the link.");
+
     public bool IsOwn(ArbiterClaim? owner, long epoch) =>
         owner?.Cluster == replica.Environment.ClusterId && owner.Epoch == epoch;
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Raft.Primitives;
 
@@ -10,6 +11,7 @@ namespace Replication.Geo.Shell;
 internal sealed class LinkContacts(LinkedReplica replica)
 {
     private readonly ConcurrentDictionary<long, Contact> _contacts = new(concurrencyLevel: 1, capacity: 0);
+    private readonly ConcurrentDictionary<long, PeerReply> _replies = new(concurrencyLevel: 1, capacity: 0);
 
     public RecoveryPoint RecoveryPoint { get; } = new(replica);
 
@@ -54,12 +56,13 @@ internal sealed class LinkContacts(LinkedReplica replica)
         if (reply.Sender is { } peer)
         {
             _contacts[link.Id] = new Contact(sentAt, peer, peer.Rpo, sentAt);
+            _replies[link.Id] = new PeerReply(sentAt, replica.Group.Now, peer);
             await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
 
             // A draining source may not know yet that this cluster has taken over and acknowledges writes.
             if (peer is { IsCurrent: true, Role: GeoRole.Primary } && peer.Epoch >= replica.State.Epoch)
             {
-                RecoveryPoint.Add(sentAt, peer.Position.Point);
+                RecoveryPoint.Add(sentAt, peer.Position.Point, link.Peer.ClusterId);
             }
         }
 
@@ -70,20 +73,62 @@ internal sealed class LinkContacts(LinkedReplica replica)
         (await CallAsync(link, new(LinkCall.Probe, link.Name) { Number = timestamp }, cancellationToken)
             .ConfigureAwait(false)).Sender!;
 
+    public async Task<GroupProfile> DescribeAsync(
+        ClusterAddress at, string group, CancellationToken cancellationToken) =>
+        (await CallAsync(at, group, new(LinkCall.Describe, ""), cancellationToken).ConfigureAwait(false)).Profile!;
+
+    /// <summary>Fails unless this cluster and a peer of its active-active link still accept each other's changes.
+    /// </summary>
+    public async Task RequireMergingAsync(Mesh mesh, MeshMember peer, CancellationToken cancellationToken)
+    {
+        if (replica.Head is not { Geo.Mesh: not null } head || MergeProgress.Of(head).Find(peer.Id) is not { } known)
+        {
+            throw MeshChecks.NotAMember();
+        }
+
+        MergePull nothing = new(mesh.Self.Id, MergeProgress.Of(head).Origin, known.Cursor, 0);
+        LinkMessage request = new(LinkCall.Pull, mesh.Name) { Pull = nothing };
+        LinkMessage reply = await DownloadAsync(peer.Address, request, cancellationToken).ConfigureAwait(false);
+        MeshChecks.RequireCurrent(
+            head, peer.Id, reply.Batch?.Member == peer.Id ? reply.Batch.Merged : throw MeshChecks.NotAMember());
+    }
+
+    public PeerReply? LastReplyOf(Link link) => _replies.GetValueOrDefault(link.Id);
+
+    /// <summary>Notes that a stream has delivered a message. On a congested line, calls may fail meanwhile.</summary>
+    public void Heard(Link link)
+    {
+        if (LastReplyOf(link) is { } last)
+        {
+            _replies.TryUpdate(link.Id, last with { HeardAt = replica.Group.Now }, last);
+        }
+    }
+
     /// <summary>Removes the other end of a link, if it is reachable. A link that has moved to a new primary gives that
-    /// primary's epoch.</summary>
-    public async Task UnregisterAsync(Link link, CancellationToken cancellationToken, long movedInEpoch = 0)
+    /// primary's epoch. Returns a warning if that end may remain.</summary>
+    public async Task<string?> UnregisterAsync(Link link, CancellationToken cancellationToken, long movedInEpoch = 0)
     {
         try
         {
             LinkMessage request = new(LinkCall.Unregister, link.Name) { LinkId = link.Id, Number = movedInEpoch };
             await CallAsync(link.Peer, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
+            return null;
         }
         catch (LinkException error)
         {
-            // The other cluster may be gone for good. If not, its status still lists the link.
-            replica.Environment.Logger.LinkFails(replica.Group.Name, error.Message);
+            // The other cluster may be gone for good.
+            return error.Error == LinkError.NotFound ? null : Warn(
+                $"{link.Peer} may still have link '{link.Name}'. If it is still in use, delete or update it there.",
+                error);
         }
+    }
+
+    /// <summary>Logs and returns what a command could not do in another cluster.</summary>
+    public string Warn(string advice, LinkException cause)
+    {
+        string warning = $"{advice} {cause.Message}";
+        replica.Environment.Logger.LinkFails(replica.Group.Name, warning);
+        return warning;
     }
 
     public IAsyncEnumerable<ReadOnlyMemory<byte>> StreamAsync(
@@ -147,3 +192,6 @@ internal sealed class LinkContacts(LinkedReplica replica)
 
     private sealed record Contact(Instant At, PeerState Peer, TimeSpan? Rpo, Instant RpoAt);
 }
+
+/// <summary>The last reply over a link, when it was requested, and when any reply or stream last arrived.</summary>
+internal sealed record PeerReply(Instant SentAt, Instant HeardAt, PeerState Peer);

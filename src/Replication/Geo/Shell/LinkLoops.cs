@@ -18,6 +18,7 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<(long Link, Job Job), string> _errors = new(1, 0);
+    private readonly AutomaticFailover _failover = new(replica, contacts, arbiter, roles);
     private (GeoRole, long) _logged;
     private Instant _warnAt;
 
@@ -115,10 +116,10 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
             else if (state.Role == GeoRole.Standby && !link.IsPaused && replica.Head!.HasData && replica.IsLeader
                 && (await replica.CatchUpAsync(stop).ConfigureAwait(false)).Version == state.Version)
             {
-                await roles.TryPromoteAsync(state, link, ArbiterStep.TakeOver, stop).ConfigureAwait(false);
+                await _failover.RunRoundAsync(state, link, stop).ConfigureAwait(false);
             }
         }, stop).ConfigureAwait(false);
-        return isReached ? duration / RenewalsPerLease : Fast;
+        return isReached ? duration / RenewalsPerLease : state.Role == GeoRole.Primary ? Fast : Retry;
     }
 
     private async Task<bool> TryAsync(Link? link, Job job, Func<Task> work, CancellationToken stop)

@@ -52,10 +52,18 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         GroupHead head, Link link, PeerState source, CopyPipeline pipeline, CancellationToken cancellationToken)
     {
         LinkPosition cursor = new(head.Epochs, head.Revision, head.Progress.Closed) { FirstKept = head.FirstKept };
-        bool hasDiverged = head.HasData && LinkRules.CommonRevision(cursor, source.Position.Epochs) < head.Revision;
+        bool hasDiverged = head.HasData && LinkRules.HasDiverged(cursor, source);
         if (!source.Ships)
         {
             await FollowPrimaryAsync(head.Geo, link, source, cancellationToken).ConfigureAwait(false);
+        }
+        else if (source.Epoch < head.Geo.Epoch)
+        {
+            // An edge cannot fence a replaced primary, but must not copy it either.
+            throw new LinkException(
+                LinkError.WrongState,
+                $"{link.Peer} is in epoch {source.Epoch}, and this cluster knows epoch {head.Geo.Epoch}. Give the "
+                + "newer primary with 'link update'.");
         }
         else if (head.Geo.IsFailingBack && !hasDiverged)
         {
@@ -90,6 +98,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 }
 
                 LinkMessage batch = LinkMessage.DecodeReply(bytes);
+                contacts.Heard(link);
                 if (batch.Position is { } through)
                 {
                     await pipeline.SendAsync(
@@ -120,13 +129,19 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         try
         {
             replica.Environment.Logger.LinkSeeds(replica.Group.Name, link.Name);
+            long stamp = pipeline.Progress.Stamp;
             LinkMessage request = new(LinkCall.StreamSnapshot, link.Name) { Seed = pipeline.Progress.Seed };
             await foreach (var bytes in contacts.StreamAsync(link, request, cancellationToken).ConfigureAwait(false))
             {
                 LinkMessage page = LinkMessage.DecodeReply(bytes);
+                contacts.Heard(link);
                 await pipeline.SendAsync(
                     pipeline.Command(LinkStep.Stage) with { Payload = page.Payload },
                     pipeline.Progress with { Seed = page.Seed }).ConfigureAwait(false);
+                if (replica.Head!.Progress.Stamp != stamp)
+                {
+                    progressed();
+                }
             }
 
             await pipeline.DrainAsync().ConfigureAwait(false);
@@ -152,7 +167,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
         LinkPosition own = replica.Position;
         long cut = LinkRules.CommonRevision(own, at.Epochs);
         GeoState? state = null;
-        if (head.HasData && link.IsWhole && cut < own.Revision)
+        if (head.HasData && (link.IsWhole || head.Geo.IsFailingBack) && cut < own.Revision)
         {
             // The report's rows precede the switch in the chain, so they are durable before anything is discarded.
             state = LinkRules.Rejoin(head.Geo, await new DivergenceWriter(replica, pipeline, head.Geo.LastReportId + 1)

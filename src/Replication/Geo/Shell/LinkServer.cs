@@ -16,6 +16,7 @@ internal sealed class LinkServer(
     private static readonly TimeSpan AwaitTime = TimeSpan.FromSeconds(1);
 
     private readonly LinkShipper _shipper = new(replica);
+    private readonly LinkUpdater _updater = new(replica, contacts);
 
     public async ValueTask<ReadOnlyMemory<byte>> CallAsync(
         ReadOnlyMemory<byte> bytes, LinkCaller caller, CancellationToken cancellationToken)
@@ -89,7 +90,10 @@ internal sealed class LinkServer(
             case { Call: LinkCall.Arbitrate, Claim: { Epoch: >= 0 } claim } when claim.Cluster == request.From:
                 ArbiterClaim? owner =
                     await replica.Data.ArbitrateAsync(request.LinkId, claim, cancellationToken).ConfigureAwait(false);
-                return reply with { Claim = owner };
+                return reply with
+                {
+                    Claim = owner is null || replica.IsUpgraded ? owner : owner with { IsExpired = null },
+                };
             case { Call: LinkCall.AwaitPosition, Awaited: { } position }
                 when await IncludesAsync(request, position, cancellationToken).ConfigureAwait(false):
                 return reply with { IsDone = true };
@@ -97,6 +101,9 @@ internal sealed class LinkServer(
                 await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
                 return await (request switch
                 {
+                    { Call: LinkCall.Update, From: null, Update: { } update } =>
+                        _updater.UpdateAsync(update, cancellationToken),
+                    { Call: LinkCall.Inspect, From: not null } => Task.FromResult(_updater.Inspect(request)),
                     _ when mesh.Handles(request) => mesh.ServeAsync(request, cancellationToken),
                     { From: null } => OperateAsync(request, cancellationToken),
                     { Call: LinkCall.Register, End: { } end } when end.Peer.ClusterId == request.From =>
@@ -122,11 +129,14 @@ internal sealed class LinkServer(
             },
             LinkCall.Failback => await roles.FailbackAsync(request.Link, cancellationToken).ConfigureAwait(false),
             LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.Number) : ReadReport(request),
+            LinkCall.Delete => LinkMessage.Reply with
+            {
+                Warning = await setup.DeleteAsync(request.Link, cancellationToken).ConfigureAwait(false),
+            },
             _ => await DoneAsync(request switch
             {
                 { Call: LinkCall.Create, Definition: { } link } => setup.CreateAsync(link, cancellationToken),
                 { Call: LinkCall.Pause or LinkCall.Resume } => setup.PauseAsync(request, cancellationToken),
-                { Call: LinkCall.Delete } => setup.DeleteAsync(request.Link, cancellationToken),
                 { Call: LinkCall.DeleteReport } => DeleteReportAsync(request.Number, cancellationToken),
                 _ => throw Unknown(request),
             }).ConfigureAwait(false),
@@ -207,7 +217,7 @@ internal sealed class LinkServer(
         {
             throw new LinkException(
                 LinkError.NotFound,
-                $"Link '{link.Name}' of the other cluster is not this link any more. Delete it here.");
+                $"Link '{link.Name}' of the other cluster is not this link any more. Update or delete it here.");
         }
 
         if (request.Sender is { } peer)

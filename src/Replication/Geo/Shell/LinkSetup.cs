@@ -1,4 +1,3 @@
-using Replication.Diagnostics;
 using Replication.Geo.State;
 using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
@@ -14,10 +13,12 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     public async Task CreateAsync(LinkDefinition definition, CancellationToken cancellationToken)
     {
         Link link = await ResolveAsync(definition, cancellationToken).ConfigureAwait(false);
-        if (replica.State.Source is { } same && same.Name == link.Name && same.Peer.ClusterId == link.Peer.ClusterId
-            && same.Prefix.AsSpan().SequenceEqual(link.Prefix)
-            && same.Arbiter?.LeaseDuration == link.Arbiter?.LeaseDuration)
+        if (replica.State.Source is { } same && same.Name == link.Name)
         {
+            RequireSame(same, link, definition.Target);
+
+            // The source may have deleted its end.
+            await contacts.ProbeAsync(same, cancellationToken).ConfigureAwait(false);
             return;
         }
 
@@ -54,7 +55,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         if (link.IsWhole)
         {
             // Fencing and a reversed link need this direction too.
-            await DescribeAsync(link.Peer, Group, cancellationToken).ConfigureAwait(false);
+            await contacts.DescribeAsync(link.Peer, Group, cancellationToken).ConfigureAwait(false);
         }
 
         await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
@@ -74,7 +75,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     public async Task PauseAsync(LinkMessage request, CancellationToken cancellationToken)
     {
         Link link = replica.Find(replica.State, request.Link);
-        if (replica.State.SourceName != link.Name && request.From is null)
+        if (request.From is null && (replica.State.SourceName != link.Name || LinkRules.Ships(replica.State, link)))
         {
             await contacts.CallAsync(link, request, cancellationToken).ConfigureAwait(false);
             await contacts.ProbeAsync(link, cancellationToken).ConfigureAwait(false);
@@ -82,18 +83,18 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         }
 
         await replica.ChangeAsync(
-            state => state.With(replica.Find(state, link.Name) with { IsPaused = request.Call == LinkCall.Pause }),
+            state => SetPaused(state, link.Name, request.Call == LinkCall.Pause),
             cancellationToken).ConfigureAwait(false);
     }
 
-    public async Task DeleteAsync(string name, CancellationToken cancellationToken)
+    /// <summary>Deletes a link here, and returns a warning if another cluster could not be told.</summary>
+    public async Task<string?> DeleteAsync(string name, CancellationToken cancellationToken)
     {
         GeoState state = replica.State;
         Link link = replica.Find(state, name);
         if (state.SourceName != name)
         {
-            await RemoveAsync(link, cancellationToken).ConfigureAwait(false);
-            return;
+            return await RemoveAsync(link, cancellationToken).ConfigureAwait(false);
         }
 
         GeoState independent = LinkRules.Promote(state with { Links = [] }, state.Epoch);
@@ -103,15 +104,16 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             throw new LinkException(LinkError.Unavailable, "The link changed meanwhile. Check its status and retry.");
         }
 
-        await contacts.UnregisterAsync(link, cancellationToken).ConfigureAwait(false);
+        return await contacts.UnregisterAsync(link, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Removes a link that does not lead to this cluster's primary.</summary>
-    public async Task RemoveAsync(Link link, CancellationToken cancellationToken)
+    public async Task<string?> RemoveAsync(Link link, CancellationToken cancellationToken)
     {
         await replica.ChangeAsync(
-            state => state.SourceName == link.Name ? null : state.Without(link), cancellationToken)
-            .ConfigureAwait(false);
+            state => state.SourceName != link.Name ? state.Without(link) : throw new LinkException(
+                LinkError.WrongState, $"{link.Self} is {state.Role}, and link '{link.Name}' leads to its primary."),
+            cancellationToken).ConfigureAwait(false);
         await replica.Data.HoldAsync(link.Id, null, cancellationToken).ConfigureAwait(false);
         try
         {
@@ -119,11 +121,15 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             {
                 await arbiter.ClaimAsync(link, ArbiterStep.Remove, 0, cancellationToken).ConfigureAwait(false);
             }
+
+            return null;
         }
         catch (LinkException error)
         {
             // Deleting the link is the remedy for a lost arbiter, so it must work without one.
-            replica.Environment.Logger.LinkFails(Group, error.Message);
+            return contacts.Warn(
+                $"The arbiter may still let {link.Peer} promote itself. Pause or delete link '{link.Name}' there.",
+                error);
         }
     }
 
@@ -132,7 +138,8 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     {
         LinkChecks.Validate(definition);
         GroupProfile own = replica.Profile;
-        GroupProfile source = await DescribeAsync(definition.Source, Group, cancellationToken).ConfigureAwait(false);
+        GroupProfile source =
+            await contacts.DescribeAsync(definition.Source, Group, cancellationToken).ConfigureAwait(false);
         LinkChecks.RequireCompatible(source, own, Group);
         if (own.Kind != GroupKind.KeyValueStore && !definition.Prefix.IsEmpty)
         {
@@ -145,10 +152,16 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         }
 
         LinkArbiter? third = definition.Arbiter;
+        if (third?.MaxLag is not null)
+        {
+            replica.RequireUpgrade("a lag limit");
+            LinkChecks.RequireUpgraded(source, "a lag limit");
+        }
+
         if (third is not null)
         {
-            Guid id =
-                (await DescribeAsync(third.Cluster, third.Store, cancellationToken).ConfigureAwait(false)).ClusterId;
+            Guid id = (await contacts.DescribeAsync(third.Cluster, third.Store, cancellationToken)
+                .ConfigureAwait(false)).ClusterId;
             third = id != own.ClusterId && id != source.ClusterId
                 ? third with { Cluster = third.Cluster with { ClusterId = id } }
                 : throw new LinkException(
@@ -166,10 +179,41 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         };
     }
 
-    private async Task<GroupProfile> DescribeAsync(
-        ClusterAddress at, string group, CancellationToken cancellationToken) =>
-        (await contacts.CallAsync(at, group, new(LinkCall.Describe, ""), cancellationToken)
-            .ConfigureAwait(false)).Profile!;
+    // Creating a link again succeeds only if that link is what the caller asked for.
+    private void RequireSame(Link current, Link wanted, ClusterAddress? target)
+    {
+        LinkChecks.RequireSame(current.Name, "source", current.Peer, wanted.Peer);
+        LinkChecks.RequireSame(current.Name, "target", current.Self, target);
+        LinkChecks.RequireSame(current.Name, "arbiter", current.Arbiter?.Cluster, wanted.Arbiter?.Cluster);
+        string? problem = current.Peer.ClusterId != wanted.Peer.ClusterId
+            ? $"its source is cluster {current.Peer.ClusterId}, not {wanted.Peer.ClusterId}. Use 'link update'"
+            : !current.Prefix.AsSpan().SequenceEqual(wanted.Prefix) ? "has another prefix, which cannot change"
+            : TermsOf(current.Arbiter) != TermsOf(wanted.Arbiter)
+                ? "its arbiter's cluster, store or lease duration differs, and these cannot change"
+            : current.Arbiter?.MaxLag != wanted.Arbiter?.MaxLag ? "has another lag limit. Use 'link update'"
+            : replica.State.Role is not GeoRole.Standby and var role
+                ? $"this cluster is {role}, not a standby. Check 'link status'"
+            : null;
+        if (problem is not null)
+        {
+            throw new LinkException(LinkError.WrongState, $"Link '{current.Name}' already exists, but {problem}.");
+        }
+
+        static (Guid?, string?, TimeSpan?) TermsOf(LinkArbiter? third) =>
+            (third?.Cluster.ClusterId, third?.Store, third?.LeaseDuration);
+    }
+
+    // The flag has an effect only at the end that copies.
+    private GeoState SetPaused(GeoState state, string name, bool isPaused)
+    {
+        Link link = replica.Find(state, name);
+        string? problem = state.SourceName != name || state.Role == GeoRole.Draining
+            ? "Check 'link status' on both clusters"
+            : !isPaused && state is { Role: GeoRole.Fenced, IsFailingBack: false } ? "Run 'link failback' on it"
+            : null;
+        return problem is null ? state.With(link with { IsPaused = isPaused }) : throw new LinkException(
+            LinkError.WrongState, $"{link.Self} is {state.Role} and does not copy over link '{name}'. {problem}.");
+    }
 
     private GeoState RequireUnused(GeoState state)
     {

@@ -44,6 +44,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
             yield return LinkMessage.Reply with { Position = cursor with { FirstKept = first } };
         }
 
+        BatchSize size = new(replica.BatchBytes);
         for (Instant confirmAt = replica.Group.Now + Heartbeat; ;)
         {
             cancellationToken.ThrowIfCancellationRequested();
@@ -55,7 +56,8 @@ internal sealed class LinkShipper(LinkedReplica replica)
             }
 
             HybridTimestamp seen = replica.LogTime;
-            LinkMessage batch = replica.Read((state, head) => ReadBatch(state, head, link, cursor));
+            LinkMessage batch = replica.Read((state, head) => ReadBatch(state, head, link, cursor, size.Bytes));
+            size.Grow();
             cursor = batch.Position ?? cursor;
             yield return batch;
             if (batch.IsDone)
@@ -74,20 +76,22 @@ internal sealed class LinkShipper(LinkedReplica replica)
         seed ??= new SeedProgress(replica.Position, []);
         await replica.Data.HoldAsync(link.Id, seed.At.Revision, cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
+        BatchSize size = new(replica.BatchBytes);
         while (seed is { Next: { } start, At: var at })
         {
             cancellationToken.ThrowIfCancellationRequested();
             (List<ShippedChange> page, byte[]? next) = replica.Read((state, head) =>
             {
                 Require(head, link, at);
-                return replica.Data.ReadSnapshot(state, at.Revision, link.Prefix, start, replica.BatchBytes);
+                return replica.Data.ReadSnapshot(state, at.Revision, link.Prefix, start, size.Bytes);
             }) ?? throw Gone(at);
+            size.Grow();
             seed = seed with { Next = next };
             yield return LinkMessage.Reply with { Seed = seed, Payload = ShippedChange.Encode(page) };
         }
     }
 
-    private LinkMessage ReadBatch(EngineSnapshot state, GroupHead head, Link link, LinkPosition cursor)
+    private LinkMessage ReadBatch(EngineSnapshot state, GroupHead head, Link link, LinkPosition cursor, int maxBytes)
     {
         Require(head, link, cursor);
         LinkPosition end = LinkedReplica.PositionOf(state, head);
@@ -97,7 +101,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
         }
 
         (List<ShippedChange> changes, long revision, HybridTimestamp timestamp) =
-            replica.Data.ReadChanges(state, cursor.Revision, link.Prefix, replica.BatchBytes) ?? throw Gone(cursor);
+            replica.Data.ReadChanges(state, cursor.Revision, link.Prefix, maxBytes) ?? throw Gone(cursor);
 
         // The next revision may share this one's timestamp.
         bool isAll = revision == end.Revision;

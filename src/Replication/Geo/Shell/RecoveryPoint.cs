@@ -13,6 +13,7 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
     private readonly Lock _gate = new();
     private List<(Instant SentAt, StorePosition Position)> _pending = [];
     private Instant? _provenAt;
+    private Guid? _source;
 
     /// <summary>Gets the bound for a state captured after this call; null if unknown or not a standby.</summary>
     public TimeSpan? Age =>
@@ -30,12 +31,17 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
         }
     }
 
-    public void Add(Instant sentAt, StorePosition position)
+    public void Add(Instant sentAt, StorePosition position, Guid source)
     {
         lock (_gate)
         {
-            // Dropping a probe only makes the bound coarser. Those of another history may never be reached.
             Settle();
+            if (source != _source)
+            {
+                return;
+            }
+
+            // Dropping a probe only makes the bound coarser. Those of another history may never be reached.
             _pending.RemoveAll(probe => probe.Position.HistoryId != position.HistoryId);
             _pending = _pending.Count < MaxPending ? _pending : [.. _pending.Where((_, at) => at % 2 == 0)];
             _pending.Add((sentAt, position));
@@ -44,6 +50,12 @@ internal sealed class RecoveryPoint(LinkedReplica replica)
 
     private void Settle()
     {
+        // A new source may have acknowledged writes while this cluster was current with the former one.
+        if (replica.State.Source?.Peer.ClusterId is { } source && source != _source)
+        {
+            (_source, _provenAt, _pending) = (source, null, []);
+        }
+
         while (_pending is [var first, ..] && replica.Includes(first.Position))
         {
             _provenAt = Instant.Max(_provenAt ?? first.SentAt, first.SentAt);

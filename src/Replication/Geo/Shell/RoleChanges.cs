@@ -7,8 +7,6 @@ namespace Replication.Geo.Shell;
 /// by the operator or by the background loops.</summary>
 internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, ArbiterLease arbiter)
 {
-    private const int MaxReports = 64;
-
     private static readonly TimeSpan CatchUpTime = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FailbackPoll = TimeSpan.FromSeconds(1);
 
@@ -68,6 +66,11 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
                     + "a switchover, or wait until the lease has ended.");
             }
         }
+        else if (!replica.Guard.HasLease(state, replica.Group.Now))
+        {
+            // A primary without a lease accepts no writes, and may have been replaced.
+            await arbiter.RenewAsync(state, state.ArbitratedLink!, cancellationToken).ConfigureAwait(false);
+        }
 
         return Result(provenAt is { } at ? replica.Since(at) : null);
     }
@@ -104,13 +107,23 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
         await replica.ChangeAsync(
             state => state switch
             {
-                { Role: GeoRole.Standby } or { IsFailingBack: true, Source.IsPaused: false } => null,
-                _ when state.Role != GeoRole.Fenced || !peer.Ships => throw WrongState(
+                { Role: GeoRole.Standby } when state.SourceName != name =>
+                    throw WrongState($"This standby follows link '{state.SourceName}'. Use 'link update' to move it."),
+
+                // A paused standby has not noticed yet that its source lost writes.
+                { Role: GeoRole.Standby } when !peer.Ships || peer.Epoch < state.Epoch || !replica.Head!.HasData
+                    || !LinkRules.HasDiverged(replica.Position, peer) => null,
+                { IsFailingBack: true, Source.IsPaused: false } when state.SourceName == name => null,
+                _ when state.Role is GeoRole.Primary or GeoRole.Draining || !peer.Ships => throw WrongState(
                     $"A failback runs on the cluster that was replaced, but this one is {state.Role} and {link.Peer} "
                     + $"is {peer.Role}."),
-                { Reports.Length: >= MaxReports } =>
-                    throw WrongState($"This cluster already keeps {MaxReports} divergence reports. Delete one first."),
-                _ => state.With(link with { IsPaused = false }) with { IsFailingBack = true, SourceName = name },
+                { Reports.Length: >= LinkChecks.MaxReports } => throw LinkChecks.TooManyReports(),
+                _ => state.With(link with { IsPaused = false }) with
+                {
+                    Role = GeoRole.Fenced,
+                    IsFailingBack = true,
+                    SourceName = name,
+                },
             },
             cancellationToken).ConfigureAwait(false);
         await replica.WaitAsync(() => !replica.State.IsFailingBack, FailbackPoll, cancellationToken)

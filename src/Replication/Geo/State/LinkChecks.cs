@@ -6,6 +6,7 @@ namespace Replication.Geo.State;
 internal static class LinkChecks
 {
     public const int MaxLinks = 256;
+    public const int MaxReports = 64;
 
     public static void Validate(LinkDefinition link)
     {
@@ -24,6 +25,10 @@ internal static class LinkChecks
             Require(
                 arbiter.LeaseDuration is { TotalSeconds: >= 1, TotalHours: <= 1 },
                 $"The arbiter's lease duration is {arbiter.LeaseDuration}; it must be from 1 second to 1 hour.");
+            Require(
+                arbiter.MaxLag is null || arbiter.MaxLag >= 2 * arbiter.LeaseDuration,
+                $"The lag limit is {arbiter.MaxLag}; it must be at least {2 * arbiter.LeaseDuration}, twice the lease "
+                + "duration, because the lag includes the wait for the lease's end.");
         }
     }
 
@@ -77,6 +82,30 @@ internal static class LinkChecks
             throw new LinkException(LinkError.WrongState, problem);
         }
     }
+
+    public static void RequireUpgraded(GroupProfile peer, string feature)
+    {
+        if (!peer.IsUpgraded)
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"Cluster {peer.ClusterId} has not finished its upgrade to release 0.3, which {feature} needs.");
+        }
+    }
+
+    /// <summary>Refuses to create a link again with other addresses than it has. Null stands for any.</summary>
+    public static void RequireSame(string link, string part, ClusterAddress? current, ClusterAddress? wanted)
+    {
+        if (current is not null && wanted is not null && !current.Endpoints.ToHashSet().SetEquals(wanted.Endpoints))
+        {
+            throw new LinkException(
+                LinkError.WrongState,
+                $"Link '{link}' already exists with the {part} {current}, not {wanted}. Use 'link update'.");
+        }
+    }
+
+    public static LinkException TooManyReports() => new(
+        LinkError.WrongState, $"This cluster already keeps {MaxReports} divergence reports. Delete one first.");
 
     private static void Require(bool condition, string message)
     {

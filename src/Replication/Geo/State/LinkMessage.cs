@@ -23,6 +23,7 @@ internal enum LinkCall
     Arbitrate = 16,
     StreamChanges = 17,
     StreamSnapshot = 18,
+    Inspect = 19,
 
     // From another cluster, for an active-active link.
     DescribeMesh = 20,
@@ -43,6 +44,7 @@ internal enum LinkCall
     Delete = 44,
     ReadReport = 45,
     DeleteReport = 46,
+    Update = 47,
     CreateMesh = 50,
     RemovePeer = 51,
     ReadConflicts = 52,
@@ -71,6 +73,8 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
     public GroupProfile? Profile { get; init; }
 
     public LinkDefinition? Definition { get; init; }
+
+    public LinkUpdate? Update { get; init; }
 
     public Link? End { get; init; }
 
@@ -106,6 +110,9 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
     public long Row { get; init; }
 
     public bool IsDone { get; init; }
+
+    /// <summary>Gets what a successful command has left for the operator to do in another cluster.</summary>
+    public string? Warning { get; init; }
 
     public LinkError? Error { get; init; }
 
@@ -183,7 +190,11 @@ internal sealed record GroupProfile(Guid ClusterId, GroupKind Kind, KeyValueLimi
 }
 
 /// <summary>A request about the primary's lease at the arbiter, or in a reply the current owner.</summary>
-internal sealed record ArbiterClaim(ArbiterStep Step, Guid Cluster, long Epoch, TimeSpan Duration);
+internal sealed record ArbiterClaim(ArbiterStep Step, Guid Cluster, long Epoch, TimeSpan Duration)
+{
+    /// <summary>Gets whether the owner's lease has ended; null if the arbiter does not say.</summary>
+    public bool? IsExpired { get; init; }
+}
 
 internal enum ArbiterStep
 {

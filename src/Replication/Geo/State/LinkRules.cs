@@ -13,6 +13,10 @@ internal static class LinkRules
                 own.Revision).Min();
     }
 
+    /// <summary>Tells whether a cluster has revisions that are not in its source's history.</summary>
+    public static bool HasDiverged(LinkPosition own, PeerState source) =>
+        CommonRevision(own, source.Position.Epochs) < own.Revision;
+
     /// <summary>Gets the state that a contact with the other end of a link leads to; null for no change.</summary>
     public static GeoState? Observe(GeoState state, LinkPosition own, Link link, PeerState peer) => state.Role switch
     {

@@ -40,12 +40,12 @@ internal static class StoreArbiter
                 .ConfigureAwait(false)
             : current.Split(' ') is [var number, var id] && Guid.TryParse(id, out Guid cluster)
                 && long.TryParse(number, CultureInfo.InvariantCulture, out long held)
-                ? claim with { Cluster = cluster, Epoch = held }
+                ? claim with { Cluster = cluster, Epoch = held, IsExpired = result.Results[1].Items is [] }
                 : null;
 
         KeyValueTransaction Take(params TxnCondition[] conditions) => new KeyValueTransaction().If(conditions)
             .Then(TxnOperation.Put(owner, claimant), TxnOperation.Put(lease, "", claim.Duration))
-            .Else(TxnOperation.Get(owner));
+            .Else(TxnOperation.Get(owner), TxnOperation.Get(lease));
 
         async Task<TransactionResult> CommitAsync(KeyValueTransaction transaction) =>
             await store.CommitAsync(transaction, default, cancellationToken).ConfigureAwait(false) is var done

@@ -134,6 +134,7 @@ public sealed class ActiveActiveTests
         await west.Links.ResumeAsync(Link);
         await west.UntilAsync(status =>
             status.Links[0].Error?.Contains("must be seeded again", StringComparison.Ordinal) == true);
+        await FailsAsync(LinkError.Compacted, JoinAsync(west, east, Impatient));
 
         await west.Links.DeleteAsync(Link);
         Assert.Empty(east.Status.Links);

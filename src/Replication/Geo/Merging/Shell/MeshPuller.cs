@@ -15,6 +15,7 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
     private static readonly TimeSpan BatchDelay = TimeSpan.FromMilliseconds(4);
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
 
+    private BatchSize? _size;
     private volatile Contact? _last;
     private volatile Contact? _awaited;
     private volatile Contact? _reached;
@@ -41,14 +42,16 @@ internal sealed class MeshPuller(LinkedReplica replica, LinkContacts contacts, l
 
         (_reached, _loggedSkew) = (Reached(peer), peer.AlarmSkew);
         bool merges = replica.IsLeader && !mesh.IsPaused && peer is { AlarmSkew: 0, IsExpired: false };
+        _size = Error is null && _size is not null ? _size : new(2 * replica.BatchBytes);
         MergePull pull =
-            new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? 2 * replica.BatchBytes : 0);
+            new(mesh.Self.Id, MergeProgress.Of(head).Origin, peer.Cursor, merges ? _size.Bytes : 0);
         Instant sentAt = replica.Group.Now;
         LinkMessage reply = await contacts
             .DownloadAsync(AddressIn(mesh), new(LinkCall.Pull, mesh.Name) { Pull = pull }, cancellationToken)
             .ConfigureAwait(false);
         MergeBatch batch = reply.Batch?.Member == member ? reply.Batch : throw MeshChecks.NotAMember();
         MeshChecks.RequireCurrent(head, member, batch.Merged);
+        _size.Grow();
         _last = new Contact(sentAt, batch);
         _awaited = _awaited?.Batch.End.Origin != batch.End.Origin || _awaited.IsReachedBy(peer) ? _last : _awaited;
         if (!merges || batch.IsPaused)

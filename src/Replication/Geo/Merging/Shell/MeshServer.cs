@@ -35,6 +35,10 @@ internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
             case { Call: LinkCall.CreateMesh, ActiveActive: { } link }:
                 await setup.CreateAsync(link, cancellationToken).ConfigureAwait(false);
                 return LinkMessage.Reply;
+            case { Call: LinkCall.Delete }:
+                string? warning =
+                    await setup.DeleteAsync(RequireMesh(request.Link), cancellationToken).ConfigureAwait(false);
+                return LinkMessage.Reply with { Warning = warning };
             default:
                 await ChangeAsync(request, RequireMesh(request.Link), cancellationToken).ConfigureAwait(false);
                 return LinkMessage.Reply;
@@ -44,7 +48,6 @@ internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
     private Task ChangeAsync(LinkMessage request, Mesh mesh, CancellationToken cancellationToken) => request.Call switch
     {
         LinkCall.Pause or LinkCall.Resume => setup.PauseAsync(mesh, request.Call == LinkCall.Pause, cancellationToken),
-        LinkCall.Delete => setup.DeleteAsync(mesh, cancellationToken),
         LinkCall.Leave =>
             setup.RemoveAsync(mesh, RequirePeer(request, request.LinkId), request.IsDone, cancellationToken),
         LinkCall.RemovePeer => mesh.Find(request.Peer) is { } peer

@@ -1,4 +1,3 @@
-using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
 
@@ -12,9 +11,15 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
     /// <summary>On the joining cluster: asks every member first, then registers with each, then starts.</summary>
     public async Task CreateAsync(ActiveActiveLink link, CancellationToken cancellationToken)
     {
-        (Mesh mesh, bool isNew) = await ResolveAsync(link, cancellationToken).ConfigureAwait(false);
+        (Mesh mesh, bool isNew, ClusterAddress? knownAs) =
+            await ResolveAsync(link, cancellationToken).ConfigureAwait(false);
         if (!CanStart(replica.State, mesh))
         {
+            MeshMember source = mesh.Peers[0];
+            LinkChecks.RequireSame(
+                link.Name, "source", replica.State.Mesh?.Find(source.Address.ClusterId)?.Address, link.Source);
+            LinkChecks.RequireSame(link.Name, "target", knownAs, link.Target);
+            await contacts.RequireMergingAsync(mesh, source, cancellationToken).ConfigureAwait(false);
             return;
         }
 
@@ -73,10 +78,12 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
         return LinkMessage.Reply;
     }
 
-    public async Task DeleteAsync(Mesh mesh, CancellationToken cancellationToken)
+    /// <summary>Leaves the link, and returns a warning if a peer could not be told.</summary>
+    public async Task<string?> DeleteAsync(Mesh mesh, CancellationToken cancellationToken)
     {
         await ChangeAsync(mesh, _ => null, cancellationToken).ConfigureAwait(false);
-        await SayLeftAsync(mesh, endsLink: false, cancellationToken).ConfigureAwait(false);
+        string?[] warnings = await SayLeftAsync(mesh, endsLink: false, cancellationToken).ConfigureAwait(false);
+        return string.Join(' ', warnings.OfType<string>()) is { Length: > 0 } text ? text : null;
     }
 
     /// <summary>Removes a peer. The link stays for the next cluster, unless its creation is being undone.</summary>
@@ -100,7 +107,7 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
     private Task ChangeAsync(
         Mesh mesh, Func<Mesh, Mesh?> change, CancellationToken cancellationToken, bool clearsAlarms = false) =>
         replica.ChangeAsync(
-            state => state.Mesh?.Self.Id == mesh.Self.Id ? state with { Mesh = change(state.Mesh) } : null,
+            state => state.Mesh?.Self.Id == mesh.Self.Id ? state with { Mesh = change(state.Mesh) } : throw Changed(),
             cancellationToken, LinkStep.SetMesh, clearsAlarms ? 1 : 0).AsTask();
 
     // Returns false if this cluster already has the link.
@@ -146,7 +153,8 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
     }
 
     // Finds the members and pins their ids.
-    private async Task<(Mesh Mesh, bool IsNew)> ResolveAsync(ActiveActiveLink link, CancellationToken cancellationToken)
+    private async Task<(Mesh Mesh, bool IsNew, ClusterAddress? KnownAs)> ResolveAsync(
+        ActiveActiveLink link, CancellationToken cancellationToken)
     {
         MeshChecks.Validate(link);
         Guid own = replica.Environment.ClusterId;
@@ -181,21 +189,26 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
 
         // In descending order, a prefix comes after those that extend it.
         MergeRule[] rules = [.. link.Rules.OrderByDescending(rule => rule.Prefix, StringComparer.Ordinal)];
-        return (new Mesh(link.Name, rules, link.MaxAbsence, self, peers), reply.Mesh is null);
+        Mesh mesh = new(link.Name, rules, link.MaxAbsence, self, peers);
+        return (mesh, reply.Mesh is null, reply.Mesh?.Find(own)?.Address);
     }
 
-    private Task SayLeftAsync(Mesh mesh, bool endsLink, CancellationToken cancellationToken) =>
+    private Task<string?[]> SayLeftAsync(Mesh mesh, bool endsLink, CancellationToken cancellationToken) =>
         Task.WhenAll(mesh.Peers.Select(async peer =>
         {
             try
             {
                 LinkMessage request = new(LinkCall.Leave, mesh.Name) { LinkId = mesh.Self.Id, IsDone = endsLink };
                 await CallAsync(peer.Address, request, cancellationToken).ConfigureAwait(false);
+                return null;
             }
             catch (LinkException error)
             {
                 // The peer may be gone for good. If not, its status shows that the link is unknown here.
-                replica.Environment.Logger.LinkFails(replica.Group.Name, error.Message);
+                return error.Error == LinkError.NotFound ? null : contacts.Warn(
+                    $"{peer.Address} may still wait for this cluster. Run 'link delete {mesh.Name} --peer-cluster "
+                    + $"{mesh.Self.Address.ClusterId}' there.",
+                    error);
             }
         }));
 

@@ -1,0 +1,49 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Geo;
+using static Replication.Cli.Commands.LinkCreateCommand;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Changes the addresses, the primary or the lag limit of a link.</summary>
+internal static class LinkUpdateCommand
+{
+    private static readonly Option<IReadOnlyList<string>> Target =
+        Addresses("--target", "where the primary reaches the standby");
+
+    private static readonly Option<IReadOnlyList<string>> Arbiter =
+        Addresses("--arbiter", "new addresses of the link's arbiter");
+
+    public static Command Create() => LinkCommands.Define(
+        new("update", "Give this standby's link new addresses, or another primary.")
+        {
+            LinkCommands.Name, Source, SourceCluster, Target, Arbiter, MaxLag, Confirmation.Yes,
+        },
+        ExecuteAsync);
+
+    private static async Task ExecuteAsync(ClientContext context, GroupLinks links)
+    {
+        Guid cluster = context.Arguments.GetValue(SourceCluster);
+        LinkUpdate update = new(LinkCommands.NameOf(context))
+        {
+            Source = ClusterOf(context, Source) is { } source ? source with { ClusterId = cluster }
+                : cluster == Guid.Empty ? null : throw new ArgumentException("--source-cluster needs --source."),
+            Target = ClusterOf(context, Target),
+            Arbiter = ClusterOf(context, Arbiter),
+            MaxLag = context.Arguments.GetValue(MaxLag),
+            DiscardDivergentWrites = context.Arguments.GetValue(Confirmation.Yes),
+        };
+        (DivergenceReport? report, string? warning) =
+            await Terminal.WithProgressAsync($"Link '{update.Name}'", links.UpdateWithWarningAsync(update));
+        LinkCommands.Warn(warning);
+        context.Print(
+            $"Link '{update.Name}' updated.{(report is null ? "" : " " + LinkText.Summary(report))}",
+            new JsonObject
+            {
+                ["link"] = update.Name,
+                ["outcome"] = "updated",
+                ["report"] = report is null ? null : LinkText.ToJson(report),
+            });
+    }
+}
