@@ -5,10 +5,20 @@ namespace Recipes;
 
 public static class LeaseRecipes
 {
+    public static async Task IssueCodeAsync(IKeyValueStore store)
+    {
+        // snippet: deadline
+        await store.PutUntilAsync("codes/ada", "4711", DateTimeOffset.UtcNow.AddMinutes(5));
+        KeyExpiry expiry = await store.GetExpiryAsync("codes/ada");
+        Console.WriteLine(expiry.Lease?.Remaining);
+        await store.ExpireAtAsync("codes/ada", DateTimeOffset.UtcNow.AddMinutes(10));
+        // end
+    }
+
     public static async Task RegisterAsync(IKeyValueStore store, Func<CancellationToken, Task> serve)
     {
         // snippet: lease
-        await store.PutStringAsync("codes/ada", "4711", TimeSpan.FromMinutes(5));
+        await store.PutStringAsync("presence/ada", "online", TimeSpan.FromMinutes(5));
 
         await using var lease = await store.OpenLeaseAsync(TimeSpan.FromSeconds(30));
         await store.PutAsync("services/web-1", "web-1:8080", leaseId: lease.Id);

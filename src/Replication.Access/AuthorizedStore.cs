@@ -140,6 +140,14 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
     }
 
     /// <inheritdoc/>
+    public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
+        long afterId = 0, CancellationToken cancellationToken = default)
+    {
+        Check("ListLeases").All(AccessRights.Read, KeyRange.All);
+        return store.ListLeasesAsync(afterId, cancellationToken);
+    }
+
+    /// <inheritdoc/>
     public ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default) =>
         Demand(AccessRights.Write, "GrantLease").GrantLeaseAsync(ttl, cancellationToken);
 

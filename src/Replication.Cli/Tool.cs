@@ -49,6 +49,7 @@ internal static class Tool
         [
             DevCommand.Create(), KeyCommands.Put(), KeyCommands.Get(), KeyCommands.Delete(), ScanCommand.Create(),
             KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
+            ExpiryCommands.Ttl(), ExpiryCommands.Expire(),
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
             LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
             StoreCommands.Create(),

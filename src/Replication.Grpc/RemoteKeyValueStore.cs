@@ -343,6 +343,14 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
         _calls.ReadAsync(StoreMethods.GetLease, Lease(leaseId), CallKind.Read, LeaseOf, cancellationToken);
 
+    /// <inheritdoc/>
+    public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
+        long afterId = 0, CancellationToken cancellationToken = default) =>
+        _calls.ReadAsync(
+            StoreMethods.ListLeases, new ListLeasesRequest { Group = Name, AfterId = afterId }, CallKind.Read,
+            static IReadOnlyList<LeaseSummary> (ListLeasesResponse page) => [.. page.Leases.Select(SummaryOf)],
+            cancellationToken);
+
     /// <summary>
     /// Opens a client session, with whose request ids a write can be retried and is executed once (thesis §6.3).
     /// </summary>
@@ -377,8 +385,14 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         return written with { Durability = new(_acknowledgement) };
     }
 
-    private static LeaseInfo? LeaseOf(LeaseResponse lease) =>
-        lease.Found ? new(lease.LeaseId, Durations.FromMs(lease.TtlMs), Durations.FromMs(lease.RemainingMs)) : null;
+    private static LeaseInfo? LeaseOf(LeaseResponse lease) => !lease.Found ? null
+        : new LeaseInfo(lease.LeaseId, Durations.FromMs(lease.TtlMs), Durations.FromMs(lease.RemainingMs))
+        {
+            ExpiresAt = lease.ExpiresAtUnixMs is > 0 and long at ? DateTimeOffset.FromUnixTimeMilliseconds(at) : null,
+        };
+
+    private static LeaseSummary SummaryOf(ListedLease listed) =>
+        new(LeaseOf(listed.Lease).GetValueOrDefault(), listed.KeyCount, listed.FirstKey.Memory);
 
     private LeaseRequest Lease(long id) => new() { Group = Name, LeaseId = id };
 

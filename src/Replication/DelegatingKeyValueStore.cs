@@ -164,6 +164,12 @@ public abstract class DelegatingKeyValueStore : IKeyValueStore
             .GetLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
+    public virtual async ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
+        long afterId = 0, CancellationToken cancellationToken = default) =>
+        await (await _inner(cancellationToken).ConfigureAwait(false))
+            .ListLeasesAsync(afterId, cancellationToken).ConfigureAwait(false);
+
+    /// <inheritdoc/>
     public virtual async ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await (await _inner(cancellationToken).ConfigureAwait(false))

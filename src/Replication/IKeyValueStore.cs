@@ -89,6 +89,14 @@ public interface IKeyValueStore : IKeyValueHistory
     /// <summary>Reads a lease linearizably. Returns null if it does not exist.</summary>
     ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default);
 
+    /// <summary>Reads up to 1,000 leases linearizably, in id order. Each key with its own expiry has one.</summary>
+    /// <param name="afterId">The last id of the previous page. The listing ends with an empty page.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <exception cref="NotSupportedException">A custom store does not implement it.</exception>
+    ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
+        long afterId = 0, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not implement {nameof(ListLeasesAsync)}.");
+
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>
     /// <param name="cancellationToken">Ends the wait. An unused session expires by itself.</param>

@@ -109,6 +109,20 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Expiry_needs_rights_on_the_key_and_a_listing_on_all_keys()
+    {
+        DateTimeOffset due = new(2999, 1, 1, 0, 0, 0, TimeSpan.Zero);
+        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.ExpireAt("secret", due))));
+        await DeniedAsync(() => Store.CommitAsync(Txn(TxnOperation.PutUntil("secret", "", due))));
+        await DeniedAsync(() => Store.ListLeasesAsync());
+
+        // The masked read makes the filter copy the transaction.
+        await Store.CommitAsync(Txn(TxnOperation.PutUntil("own/1", "", due)).Then(TxnOperation.Get("masked/1")));
+        Assert.Equal(due, (await Store.GetExpiryAsync("own/1")).Lease?.ExpiresAt);
+        Assert.True(await Store.PersistAsync("own/1"));
+    }
+
+    [Fact]
     public async Task An_open_watch_follows_the_policy_and_ends_while_idle()
     {
         await using var watch = Store.WatchAsync(new ChangeQuery(KeyRange.All)).GetAsyncEnumerator();

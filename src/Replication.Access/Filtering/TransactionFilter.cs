@@ -91,6 +91,10 @@ internal sealed class TransactionFilter
                 // It reports how many keys it found and whether more remain.
                 check.All(ReadWrite, operation.Query!.Range, deletes: true);
                 return true;
+            case TxnOperationKind.SetExpiry:
+                // It reports whether the key exists.
+                check.Key(ReadWrite, key);
+                return true;
             default:
                 check.Key(ReadWrite, key, unmasked: true);
                 return true;
@@ -108,6 +112,7 @@ internal sealed class TransactionFilter
             : null,
         LeaseId = operation.LeaseId,
         Ttl = operation.Ttl,
+        ExpiresAt = operation.ExpiresAt,
         Delta = operation.Delta,
     };
 

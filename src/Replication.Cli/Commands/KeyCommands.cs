@@ -14,13 +14,17 @@ internal static class KeyCommands
     // No request can be larger.
     private const int MaxFileBytes = 4 << 20;
 
-    private static readonly Argument<string> Key = new("KEY") { Description = "the key, as UTF-8 text" };
+    public static readonly Argument<string> Key = new("KEY") { Description = "the key, as UTF-8 text" };
 
     private static readonly Argument<long?> Amount = CommandLine.Argument<long?>(
         "AMOUNT", "what to add; may be negative (1)", text => StoreText.Signed(text), isOptional: true);
 
-    private static readonly Option<TimeSpan?> Ttl = CommandLine.Option<TimeSpan?>(
+    public static readonly Option<TimeSpan?> Ttl = CommandLine.Option<TimeSpan?>(
         "--ttl", "DURATION", "delete the key after this time, such as 10s", text => StoreText.Ttl(text));
+
+    public static readonly Option<DateTimeOffset?> Expires = CommandLine.Option<DateTimeOffset?>(
+        "--expires", "TIME", "delete the key at a wall-clock time, such as 2030-01-31T12:00:00Z, or 5min from now",
+        text => StoreText.Deadline(text));
 
     private static readonly Option<long> Lease =
         CommandLine.Option("--lease", "ID", "delete the key when this lease ends", StoreText.Positive);
@@ -37,7 +41,7 @@ internal static class KeyCommands
         CommandLine.Option("--file", "PATH", "read the value from a file; - for standard input", SettingText.Path);
 
     public static Command Put() => ClientContext.Define(
-        new Command("put", "Set a key.") { Key, Value, ValueFile, Ttl, Lease }.WithDurability(), PutAsync);
+        new Command("put", "Set a key.") { Key, Value, ValueFile, Ttl, Expires, Lease }.WithDurability(), PutAsync);
 
     public static Command Get() => ClientContext.Define(
         new Command("get", "Print a key's value.") { Key, PartialReads.Option }.WithConsistency(), GetAsync);
@@ -90,6 +94,13 @@ internal static class KeyCommands
     private static Task PutAsync(ClientContext context)
     {
         (TimeSpan? ttl, long lease) = (context.Arguments.GetValue(Ttl), context.Arguments.GetValue(Lease));
+        if (context.Arguments.GetValue(Expires) is { } deadline)
+        {
+            return ttl is null && lease == 0
+                ? StoreWriter.WriteAsync(context, TxnOperation.PutUntil(KeyOf(context), ValueOf(context), deadline))
+                : throw new ArgumentException("Give only one of --expires, --ttl and --lease.");
+        }
+
         return ttl is null || lease == 0
             ? StoreWriter.WriteAsync(context, TxnOperation.Put(KeyOf(context), ValueOf(context), ttl, lease))
             : throw new ArgumentException("Give either --ttl or --lease.");

@@ -20,7 +20,7 @@ internal static class LeaseCommands
     private static readonly Argument<long> Id = CommandLine.Argument("ID", "the lease id", StoreText.Positive);
     private static readonly Option<bool> Once = CommandLine.Flag("--once", "renew once and exit");
 
-    public static Command Create() => new("lease", "Grant, renew, revoke or show a lease.")
+    public static Command Create() => new("lease", "Grant, renew, revoke, show or list leases.")
     {
         ClientContext.Define(new("grant", "Create a lease and print its id.") { Ttl }, GrantAsync),
         ClientContext.Define(
@@ -28,6 +28,7 @@ internal static class LeaseCommands
             context => OutputPipe.WhileOpenAsync(stop => KeepAliveAsync(context, stop))),
         ClientContext.Define(new("revoke", "End a lease and delete its keys.") { Id }, RevokeAsync),
         ClientContext.Define(new("show", "Print the time that a lease has left.") { Id }, ShowAsync),
+        ExpiryCommands.ListLeases(),
     };
 
     private static async Task GrantAsync(ClientContext context)
@@ -84,13 +85,14 @@ internal static class LeaseCommands
     }
 
     private static void Print(ClientContext context, LeaseInfo lease) => context.Print(
-        $"Lease {lease.Id} has {lease.Remaining.TotalSeconds:0.#}s of {lease.Ttl.TotalSeconds}s left.", JsonOf(lease));
+        $"Lease {lease.Id} has {ExpiryCommands.Describe(lease)}.", JsonOf(lease));
 
-    private static JsonObject JsonOf(LeaseInfo lease) => new()
+    public static JsonObject JsonOf(LeaseInfo lease) => new()
     {
         ["lease"] = $"{lease.Id}",
         ["ttlMs"] = (long)lease.Ttl.TotalMilliseconds,
         ["remainingMs"] = (long)lease.Remaining.TotalMilliseconds,
+        ["expiresAt"] = lease.ExpiresAt?.UtcDateTime,
     };
 
     private static NodeException NotFound(ClientContext context) => new(

@@ -18,7 +18,8 @@ internal static class StoreWriter
     /// <summary>Sends a put or a delete of one key and prints the result.</summary>
     public static async Task WriteAsync(ClientContext context, TxnOperation write)
     {
-        if (write.Ttl is not null || write.LeaseId != 0 || context.Arguments.GetValue(Level).IsTentative)
+        if (write.Ttl is not null || write.ExpiresAt is not null || write.LeaseId != 0
+            || context.Arguments.GetValue(Level).IsTentative)
         {
             await WriteAsync(context, write, _ => "OK");
             return;

@@ -76,6 +76,7 @@ internal static class TxnCommand
         IEnumerable<string> lines = operation switch
         {
             { Kind: TxnOperationKind.Put } => ["OK"],
+            { Kind: TxnOperationKind.SetExpiry } => [result.Count > 0 ? "OK" : "(none)"],
             { Kind: TxnOperationKind.Increment } => [$"{result.Number}"],
             { Kind: TxnOperationKind.Delete or TxnOperationKind.DeleteRange } or { Query.CountOnly: true } =>
                 [$"{result.Count}"],

@@ -67,6 +67,9 @@ internal static class ResultJson
             case TxnOperationKind.Delete or TxnOperationKind.DeleteRange:
                 json["deleted"] = result.Count;
                 break;
+            case TxnOperationKind.SetExpiry:
+                json["found"] = result.Count > 0;
+                break;
             case TxnOperationKind.Increment:
                 json["value"] = result.Number;
                 break;

@@ -22,6 +22,26 @@ internal static class StoreText
             ? ttl
             : throw new FormatException("a duration from 1s to 365d is expected");
 
+    /// <summary>Parses a future ISO 8601 time, or a duration from now.</summary>
+    public static DateTimeOffset Deadline(string text)
+    {
+        const string Expected = "a time with its zone, such as 2030-01-31T12:00:00Z, or a duration is expected";
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        DateTimeOffset deadline;
+        try
+        {
+            deadline = text.Trim() is [_, _, _, _, '-', ..]
+                ? DateTimeOffset.FromUnixTimeMilliseconds(Timestamp(text).UnixMilliseconds)
+                : now + Quantities.Duration(text);
+        }
+        catch (Exception error) when (error is FormatException or ArgumentOutOfRangeException)
+        {
+            throw new FormatException(Expected, error);
+        }
+
+        return deadline > now ? deadline : throw new FormatException($"a time after now ({now:u}) is expected");
+    }
+
     /// <summary>Parses the timestamp of a result, or an ISO 8601 time, which includes its whole millisecond.</summary>
     public static HybridTimestamp Timestamp(string text)
     {

@@ -12,7 +12,8 @@ internal sealed class TxnParser(string text)
           (likewise create, changes and lease). Compare with =, !=, < or >.
         Operations, one per line or separated by ';':
           get KEY
-          put KEY VALUE [--ttl DURATION | --lease ID]
+          put KEY VALUE [--ttl DURATION | --expires TIME | --lease ID]
+          expire KEY --ttl DURATION | --expires TIME | --never
           increment KEY [AMOUNT] [--ttl DURATION]
           delete KEY | RANGE [--limit N]
           scan [RANGE] [--limit N] [--reverse] [--keys-only] [--count-only]
@@ -107,10 +108,12 @@ internal sealed class TxnParser(string text)
     {
         TxnOperation operation = _input.TakeKeyword("get") ? TxnOperation.Get(ReadKey())
             : _input.TakeKeyword("put") ? ReadPut()
+            : _input.TakeKeyword("expire") ? ReadExpire()
             : _input.TakeKeyword("increment", "incr") ? TxnOperation.Increment(ReadKey(), ReadAmount(), ReadTtl())
             : _input.TakeKeyword("delete", "del") ? ReadDelete()
             : _input.TakeKeyword("scan") ? TxnOperation.GetRange(ReadQuery(isScan: true))
-            : throw _input.Expected("get, put, increment, delete or scan (conditions go between 'if' and 'then')");
+            : throw _input.Expected(
+                "get, put, increment, expire, delete or scan (conditions go between 'if' and 'then')");
         return _input.IsAtStatementEnd
             ? operation
             : throw _input.Expected("';' or a line break (quote text that has spaces)");
@@ -121,8 +124,21 @@ internal sealed class TxnParser(string text)
         (byte[] key, byte[] value) = (ReadKey(), _input.ReadData("a value"));
         return _input.TakeOption("--lease")
             ? TxnOperation.Put(key, value, leaseId: _input.Read("a lease id", StoreText.Positive))
+            : ReadDeadline() is { } deadline ? TxnOperation.PutUntil(key, value, deadline)
             : TxnOperation.Put(key, value, ReadTtl());
     }
+
+    private TxnOperation ReadExpire()
+    {
+        byte[] key = ReadKey();
+        return ReadTtl() is { } ttl ? TxnOperation.ExpireAfter(key, ttl)
+            : ReadDeadline() is { } deadline ? TxnOperation.ExpireAt(key, deadline)
+            : _input.TakeKeyword("--never") ? TxnOperation.Persist(key)
+            : throw _input.Expected("--ttl, --expires or --never");
+    }
+
+    private DateTimeOffset? ReadDeadline() =>
+        _input.TakeOption("--expires") ? _input.Read("a time", StoreText.Deadline) : null;
 
     private long ReadAmount() =>
         _input.IsAtStatementEnd || _input.Peek() is ['-', '-', ..] ? 1 : _input.Read("an amount", StoreText.Signed);

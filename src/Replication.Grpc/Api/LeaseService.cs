@@ -26,11 +26,26 @@ internal sealed class LeaseService(KeyValueApi api) : Leases.LeasesBase
         ResponseOf(await api.For(context).Calls.ReadStoreAsync(request.Group, store =>
             store.GetLeaseAsync(request.LeaseId, context.ShortWorkToken())).ConfigureAwait(false));
 
+    public override async Task<ListLeasesResponse> List(ListLeasesRequest request, ServerCallContext context)
+    {
+        IReadOnlyList<LeaseSummary> page = await api.For(context).Calls.ReadStoreAsync(request.Group, store =>
+            store.ListLeasesAsync(request.AfterId, context.ShortWorkToken())).ConfigureAwait(false);
+        return new() { Leases = { page.Select(ToApi) } };
+    }
+
+    private static ListedLease ToApi(LeaseSummary summary) => new()
+    {
+        Lease = ResponseOf(summary.Lease),
+        KeyCount = summary.KeyCount,
+        FirstKey = ApiConversions.Copy(summary.FirstKey),
+    };
+
     private static LeaseResponse ResponseOf(LeaseInfo? found) => found is not { } lease ? new() : new()
     {
         Found = true,
         LeaseId = lease.Id,
         TtlMs = (long)lease.Ttl.TotalMilliseconds,
         RemainingMs = (long)lease.Remaining.TotalMilliseconds,
+        ExpiresAtUnixMs = lease.ExpiresAt?.ToUnixTimeMilliseconds() ?? 0,
     };
 }

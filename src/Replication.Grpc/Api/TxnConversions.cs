@@ -99,6 +99,7 @@ internal static class TxnConversions
         RangeRead? query = operation.Query?.ToApi();
         return operation.Kind switch
         {
+            _ when operation.NeedsUpgrade => ExpiryConversions.ToApi(operation, key, value),
             TxnOperationKind.Put =>
                 new() { Put = new() { Key = key, Value = value, TtlMs = ttl, LeaseId = operation.LeaseId } },
             TxnOperationKind.Delete => new() { Delete = key },
@@ -114,6 +115,8 @@ internal static class TxnConversions
     {
         { Put: { } put } =>
             TxnOperation.Put(put.Key.Memory, put.Value.Memory, Durations.FromOptionalMs(put.TtlMs), put.LeaseId),
+        { PutUntil: { } put } => ExpiryConversions.ToStore(put),
+        { SetExpiry: { } change } => ExpiryConversions.ToStore(change),
         { HasGet: true } => TxnOperation.Get(operation.Get.Memory),
         { HasDelete: true } => TxnOperation.Delete(operation.Delete.Memory),
         { Increment: { } add } =>
@@ -122,6 +125,7 @@ internal static class TxnConversions
         { DeleteRange: { Keys: { } keys, Limit: var limit } } =>
             TxnOperation.DeleteRange(keys.ToStore(), limit == 0 ? int.MaxValue : limit),
         _ => throw new ArgumentException(
-            "An operation is empty or unknown. Set get, put, delete, increment, get_range, or delete_range with keys."),
+            "An operation is empty or unknown. Set get, put, put_until, set_expiry, delete, increment, get_range, "
+            + "or delete_range with keys."),
     };
 }

@@ -92,6 +92,7 @@ internal sealed class RouteRules
         Visible<LeaseRequest>("Leases/KeepAlive", r => r.Group);
         Visible<LeaseRequest>("Leases/Revoke", r => r.Group);
         Visible<LeaseRequest>("Leases/Get", r => r.Group);
+        Visible<ListLeasesRequest>("Leases/List", r => r.Group);
         Add<object>("KeyValue/Pipeline", (call, _) => DemandStatus(call, ""));
         Add<object>("KeyValue/PipelineMany", (call, _) => DemandStatus(call, ""));
         Add<object>("History/WatchMany", (call, _) => DemandStatus(call, ""));

@@ -123,6 +123,9 @@ internal sealed class FollowingStore(string name, PrimaryCaller caller) : IKeyVa
     public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken) =>
         caller.CallAsync((at, end) => at.Store.GetLeaseAsync(leaseId, end), cancellationToken);
 
+    public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(long afterId, CancellationToken cancellationToken) =>
+        caller.CallAsync((at, end) => at.Store.ListLeasesAsync(afterId, end), cancellationToken);
+
     public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         caller.CallAsync(
             async (at, end) => at.Tag(await at.Store.OpenSessionAsync(timeout, end).ConfigureAwait(false)),

@@ -108,6 +108,10 @@ internal static class StoreMethods
         static (channel, request, options) => channel.Leases.GetAsync(request, options),
         static _ => null);
 
+    public static readonly RemoteMethod<ListLeasesRequest, ListLeasesResponse> ListLeases = new(
+        static (channel, request, options) => channel.Leases.ListAsync(request, options),
+        static _ => null);
+
     public static readonly RemoteMethod<OpenSessionRequest, OpenSessionResponse> OpenSession =
         new(KeyValueMethods.OpenSession, static r => r.Header?.Leader);
 

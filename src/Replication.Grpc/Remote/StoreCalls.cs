@@ -113,11 +113,12 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         where TResponse : class =>
         Unsupported(result) is { } error ? throw error : RemoteOutcomes.OfFailedWrite(result, name, token);
 
-    // Release 0.1 marks an unknown read level only by the text of its error.
+    // Release 0.1 marks an unknown read level only by the text of its error, and 0.2 an unknown operation.
     private KeyValueStoreException? Unsupported<TResponse>(in RemoteResult<TResponse> result)
         where TResponse : class =>
         result is { MayHaveEntered: false, Failure: { IsFromServer: true, Status: var status } }
         && (status.StatusCode == StatusCode.Unimplemented
+            || status.Detail.StartsWith("An operation is empty or unknown", StringComparison.Ordinal)
             || status.Detail.StartsWith("Read level ", StringComparison.Ordinal))
             ? new(StoreError.RevisionsUnavailable,
                 $"The node at {result.Endpoint?.Address.Authority} does not support this request to store '{name}' "

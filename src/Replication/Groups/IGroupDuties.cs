@@ -15,6 +15,9 @@ internal interface IGroupDuties
     /// <summary>Tells whether the leader must keep clients' writes waiting.</summary>
     bool HoldsWrites(ReplicaGroup group, TurnContext turn);
 
+    /// <summary>Tells whether this node must keep linearizable reads waiting.</summary>
+    bool HoldsReads(ReplicaGroup group, TurnContext turn) => false;
+
     /// <summary>Sees each peer message first. Returns true if the group must ignore it.</summary>
     bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message);
 

@@ -193,7 +193,7 @@ internal sealed class ReplicaGroup : IDisposable
         }
 
         Applying.EvictApplied();
-        Reads.Serve(AppliedId);
+        Reads.Serve(!Reads.IsEmpty && _duties?.HoldsReads(this, _turn) == true ? LogId.Zero : AppliedId);
         Proposals.Settle();
         Resources.Account(_applier.Worker.Usage, _applier.HasDiskWork);
         Resources.AccountPending(Proposals.Pending.Bytes);

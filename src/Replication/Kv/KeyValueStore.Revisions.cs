@@ -1,6 +1,5 @@
 using Replication.Codecs;
 using Replication.Geo.Shell;
-using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
@@ -131,18 +130,13 @@ public sealed partial class KeyValueStore
         await LeaseAsync(StoreCommandKind.Revoke, leaseId, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <inheritdoc/>
-    public async ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
-    {
-        await _replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
-        StoreHead head = await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
-        _replica.Links?.RequirePrimary(head);
-        LeaseRow? found = _replica.Read(leaseId, static (state, id) =>
-            ((EngineSnapshot)state).Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : default(LeaseRow?));
-        return found is not { } lease ? null : Renewed(leaseId, lease.Ttl) with
-        {
-            Remaining = _replica.Duties!.Machine.Timers.Remaining(lease, head.LeaseClock, _group.Now),
-        };
-    }
+    public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
+        new LeaseReader(_replica).GetAsync(leaseId, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
+        long afterId = 0, CancellationToken cancellationToken = default) =>
+        new LeaseReader(_replica).ListAsync(afterId, cancellationToken);
 
     /// <summary>Connects the store to other clusters; null if its engine cannot have links. Called once.</summary>
     internal LinkedGroup? AttachLinks(LinkEnvironment environment, CancellationToken stop)
@@ -160,8 +154,7 @@ public sealed partial class KeyValueStore
     /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
     internal void EndWatches(Exception reason) => _watches.Idle.End(reason);
 
-    private static LeaseInfo Renewed(long id, long ttl) =>
-        new(id, TimeSpan.FromMilliseconds(ttl), TimeSpan.FromMilliseconds(ttl));
+    private LeaseInfo Renewed(long id, long ttl) => new LeaseReader(_replica).Renewed(id, ttl);
 
     private ValueTask<long> LeaseAsync(StoreCommandKind kind, long argument, CancellationToken cancellationToken) =>
         ExecuteAsync("lease", StoreCommand.Of(kind, argument), "the lease", cancellationToken);

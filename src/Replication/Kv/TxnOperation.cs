@@ -20,11 +20,18 @@ public sealed class TxnOperation
     /// <summary>Gets the lease of a put; 0 for none.</summary>
     public long LeaseId { get; internal init; }
 
-    /// <summary>Gets the time to live of a put or an increment; null for none.</summary>
+    /// <summary>Gets the time to live that it gives the key; null for none.</summary>
     public TimeSpan? Ttl { get; internal init; }
+
+    /// <summary>Gets the deadline that it gives the key; null for none.</summary>
+    public DateTimeOffset? ExpiresAt { get; internal init; }
 
     /// <summary>Gets the amount of an increment.</summary>
     public long Delta { get; internal init; }
+
+    internal bool HasExpiry => Ttl is not null || ExpiresAt is not null || LeaseId != 0;
+
+    internal bool NeedsUpgrade => ExpiresAt is not null || Kind == TxnOperationKind.SetExpiry;
 
     /// <summary>Reads a key.</summary>
     public static TxnOperation Get(StoreBytes key) => new(TxnOperationKind.Get, key);
@@ -40,6 +47,25 @@ public sealed class TxnOperation
     /// <param name="leaseId">Attaches the key to an existing lease instead.</param>
     public static TxnOperation Put(StoreBytes key, StoreBytes value, TimeSpan? ttl = null, long leaseId = 0) =>
         new(TxnOperationKind.Put, key) { Value = value.Memory, Ttl = ttl, LeaseId = leaseId };
+
+    /// <summary>Sets a key that is deleted at a wall-clock time, and replaces any lease that it had.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="value">The value.</param>
+    /// <param name="expiresAt">The deadline, by the leader's clock. If it has passed, the delete follows at once.
+    /// </param>
+    public static TxnOperation PutUntil(StoreBytes key, StoreBytes value, DateTimeOffset expiresAt) =>
+        new(TxnOperationKind.Put, key) { Value = value.Memory, ExpiresAt = expiresAt };
+
+    /// <summary>Replaces a key's expiry or lease by a time to live. The result's count is 1 if it exists.</summary>
+    public static TxnOperation ExpireAfter(StoreBytes key, TimeSpan ttl) =>
+        new(TxnOperationKind.SetExpiry, key) { Ttl = ttl };
+
+    /// <summary>Replaces a key's expiry or lease by a deadline. The result's count is 1 if it exists.</summary>
+    public static TxnOperation ExpireAt(StoreBytes key, DateTimeOffset expiresAt) =>
+        new(TxnOperationKind.SetExpiry, key) { ExpiresAt = expiresAt };
+
+    /// <summary>Makes a key permanent. The result's count is 1 if it exists.</summary>
+    public static TxnOperation Persist(StoreBytes key) => new(TxnOperationKind.SetExpiry, key);
 
     /// <summary>Deletes a key if it exists.</summary>
     public static TxnOperation Delete(StoreBytes key) => new(TxnOperationKind.Delete, key);
@@ -80,4 +106,7 @@ public enum TxnOperationKind
 
     /// <summary>Deletes a range.</summary>
     DeleteRange = 5,
+
+    /// <summary>Changes when a key expires, and keeps its value.</summary>
+    SetExpiry = 6,
 }

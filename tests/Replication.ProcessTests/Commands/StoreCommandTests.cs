@@ -96,6 +96,20 @@ public sealed class StoreCommandTests : ToolTestBase
     });
 
     [Fact]
+    public Task A_deadline_is_set_shown_listed_and_removed() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        await SucceedAsync("put", "a", "1", "--expires", "2999-01-01T02:00:00+02:00");
+        Assert.Equal("2999-01-01T00:00:00Z", (string?)(await JsonAsync("ttl", "a"))["expiresAt"]);
+        Assert.EndsWith("T00:00:00Z\t1\ta\n", await SucceedAsync("lease", "list"), StringComparison.Ordinal);
+        await SucceedAsync("txn", "put b 2 --expires 5min; expire a --never");
+        await Task.WhenAll(
+            FailAsync(11, "not found", "expire", "absent", "--ttl", "1h"),
+            FailAsync(2, "after now", "expire", "a", "--expires", "2020-01-01T00:00:00Z"),
+            FailAsync(2, "with its zone", "put", "a", "2", "--expires", "2999-01-01T00:00:00"));
+        Assert.Equal("never\n", await SucceedAsync("ttl", "a"));
+    });
+
+    [Fact]
     public Task Keys_end_with_their_lease() => WithDevAsync(["--nodes=1"], async () =>
     {
         string id = (await SucceedAsync("lease", "grant", "10min")).Trim();

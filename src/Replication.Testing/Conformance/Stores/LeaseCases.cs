@@ -11,6 +11,36 @@ internal static class LeaseCases
     {
         add("Revoking a lease deletes the keys that are still attached", RevokeAsync);
         add("A key expires with its time to live, unless it was overwritten", ExpiryAsync);
+        add("A key's expiry can be read, changed and listed", ChangeAsync);
+    }
+
+    private static async Task ChangeAsync(IKeyValueStore store)
+    {
+        DateTimeOffset future = new(2999, 1, 1, 0, 0, 0, TimeSpan.FromHours(2));
+        long shared = (await store.GrantLeaseAsync(Hour)).Id;
+        await store.RunAsync(
+            PutUntil("a", "1", future.AddTicks(-1)), Put("b", "2", leaseId: shared), Put("c", "3", leaseId: shared));
+        long own = (await store.RunAsync(Increment("a"))).Results[0].LeaseId;
+        Expect.Equal(future, (await store.KeepAliveAsync(own))?.ExpiresAt);
+        Expect.Equal(future, (await store.GetExpiryAsync("a")).Lease?.ExpiresAt);
+        Expect.Equal(
+            $"{shared} 2 b, {own} 1 a",
+            string.Join(", ", (await store.ListLeasesAsync())
+                .Select(each => $"{each.Lease.Id} {each.KeyCount} {ValueFormats.Decode(each.FirstKey)}")));
+        Expect.That(await store.ListLeasesAsync(own) is []);
+
+        Expect.That(await store.ExpireAfterAsync("a", 2 * Hour) && !await store.ExpireAfterAsync("absent", Hour));
+        Expect.That(await store.GetExpiryAsync("a") is { Lease: { Ttl.TotalHours: 2, ExpiresAt: null } });
+        Expect.That(await store.PersistAsync("b") && await store.PersistAsync("b"));
+        Expect.Equal(new KeyExpiry(true, null), await store.GetExpiryAsync("b"));
+        Expect.Equal(new KeyExpiry(false, null), await store.GetExpiryAsync("absent"));
+        await InvalidAsync(() => store.ExpireAfterAsync("b", TimeSpan.Zero));
+        await InvalidAsync(() => store.ExpireAtAsync("b", DateTimeOffset.MaxValue));
+        await InvalidAsync(() => store.PutUntilAsync("b", "", DateTimeOffset.FromUnixTimeMilliseconds(2_000_000_000)));
+
+        await store.ExpireAtAsync("c", future.AddYears(-990));
+        await using IAsyncEnumerator<ChangeBatch> watch = store.Watch(AllChanges with { FromRevision = 4 });
+        Expect.Equal("4:a=2 5:b=2 6:c=3 7:-c", Show(await watch.ThroughAsync(7)));
     }
 
     private static async Task RevokeAsync(IKeyValueStore store)

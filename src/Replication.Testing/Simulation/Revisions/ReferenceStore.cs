@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.StateMachines;
@@ -41,6 +42,11 @@ internal sealed class ReferenceStore
     }
 
     public bool HasRevisions => _head is not null;
+
+    public bool IsUpgraded => _head is { IsUpgraded: true };
+
+    public DateTimeOffset LogTime =>
+        DateTimeOffset.FromUnixTimeMilliseconds(_timeOfRevision[_head!.Revision].UnixMilliseconds);
 
     /// <summary>Gets the query whose result is <see cref="Feed"/>.</summary>
     public ChangeQuery FeedQuery => new(StoreKeys.All) { FromRevision = _timeOfRevision.Keys.Min() };
@@ -103,6 +109,12 @@ internal sealed class ReferenceStore
     {
         foreach (KeyValueChange change in history.ReadChanges(ref position, Everything))
         {
+            if (change.IsDelete && ChangesOf(change.Item.Key.Span) is [.., var put]
+                && new LeaseRow { Ttl = -put.Item.LeaseTerm }.Deadline > change.Timestamp.UnixMilliseconds)
+            {
+                _cluster.Violate("store-leases", $"revision {change.Revision} deleted a key before its deadline");
+            }
+
             _changes.Add(change);
             ChangesOf(change.Item.Key.Span).Add(change);
             _timeOfRevision.TryAdd(change.Revision, change.Timestamp);

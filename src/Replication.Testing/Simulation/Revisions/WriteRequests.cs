@@ -53,7 +53,8 @@ internal sealed class WriteRequests(
         TxnOperation[] reads = [TxnOperation.GetRange(query with { CountOnly = true }), TxnOperation.GetRange(query)];
         KeyValueTransaction transaction = new KeyValueTransaction()
             .If(guard is null ? [] : [TxnCondition.Exists(guard)])
-            .Then([TxnOperation.Increment(CounterKey), .. writes, .. reads]).Else(reads);
+            .Then([TxnOperation.Increment(CounterKey), .. DrawDeadline(random, ttl), .. writes, .. reads])
+            .Else(reads);
         CommitOptions options = new()
         {
             Durability = random.Chance(0.1) ? WriteDurability.All : WriteDurability.Quorum,
@@ -94,6 +95,11 @@ internal sealed class WriteRequests(
         outcome == WriteOutcome.Committed
             ? new(position.Revision, () => user.Observe(position))
             : throw new WriteFailedException(outcome, reason);
+
+    // These keys are hidden from the checkers, and the reference store checks when they are deleted.
+    private TxnOperation[] DrawDeadline(RandomStream random, TimeSpan ttl) => reference.IsUpgraded && random.Chance(0.1)
+        ? [TxnOperation.PutUntil($"deadline/{random.Below(16)}", "", reference.LogTime + ttl)]
+        : [];
 
     // The last write is a put, whose value identifies the transaction.
     private TxnOperation[] DrawWrites(RandomStream random, TimeSpan ttl) => random.Below(8) switch

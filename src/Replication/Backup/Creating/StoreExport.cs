@@ -2,6 +2,7 @@ using Replication.Backup.Format;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Kv.Leases;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Backup.Creating;
@@ -42,6 +43,10 @@ internal static class StoreExport
         }
 
         ChangeFrames.Write(destination, []);
+        if (head.IsUpgraded)
+        {
+            LeaseFrames.Write(destination, LeaseBalance.ReadAll(state).Where(lease => lease.Term < 0));
+        }
     }
 
     private static ShippedChange Ship(KeyValueChange change) =>

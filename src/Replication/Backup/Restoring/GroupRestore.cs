@@ -1,5 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Errors;
+using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Kv;
@@ -50,7 +51,10 @@ internal sealed class GroupRestore(
             return state.Position;
         }
 
-        StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt);
+        StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt)
+        {
+            MayLackRenewals = plan.Last.Origin?.Role != GeoRole.Primary,
+        };
         HybridTimestamp? rewoundTo = RestorePlan.IsAfterTarget(state, options) ? replay.Rewind() : null;
         foreach (GroupCopy increment in plan.Increments.TakeWhile(_ => !replay.IsAtTarget))
         {

@@ -40,6 +40,9 @@ internal sealed class StoreReplay
         _writer = new RevisionWriter(engine, head, _history, _leases);
     }
 
+    /// <summary>Gets whether the last backup is from a standby, which sees no keep-alives.</summary>
+    public bool MayLackRenewals { get; init; }
+
     public bool IsAtTarget => _isPastTarget || _head.Revision == _options.Revision;
 
     /// <summary>Undoes the retained history after the wanted revision or time, newest page first.</summary>
@@ -70,9 +73,10 @@ internal sealed class StoreReplay
     /// <summary>Applies the changes of one backup, which ends at a revision, as far as the options ask.</summary>
     public void Apply(BlockingStream.Reader frames, long through)
     {
-        _head.IsUpgraded |= frames.TrySkip(ChangeFrames.Format2Mark);
+        bool isFormat2 = frames.TrySkip(ChangeFrames.Format2Mark);
+        _head.IsUpgraded |= isFormat2;
         _hasIncrements = true;
-        while (!IsAtTarget && ChangeFrames.Read(frames) is [_, ..] changes)
+        while (ChangeFrames.Read(frames) is [_, ..] changes)
         {
             foreach (IGrouping<long, ShippedChange> revision in changes.GroupBy(change => change.Revision))
             {
@@ -86,6 +90,11 @@ internal sealed class StoreReplay
             Publish(withCheckpoint: _engine.UnwrittenBytes > CheckpointBytes);
         }
 
+        if (isFormat2)
+        {
+            ResumeLeases(frames);
+        }
+
         // A standby for a prefix skips revisions.
         through = Math.Min(through, _options.Revision ?? through);
         if (_options.Timestamp is null && _head.Revision < through)
@@ -95,7 +104,7 @@ internal sealed class StoreReplay
         }
     }
 
-    /// <summary>Branches the history, restarts the leases and writes the last checkpoint.</summary>
+    /// <summary>Branches the history, restarts renewable leases and writes the last checkpoint.</summary>
     public StorePosition Finish()
     {
         BeginEntry(default);
@@ -109,10 +118,10 @@ internal sealed class StoreReplay
         }
 
         _leases.BeginEpoch();
-        foreach (LeaseRow lease in ReadLeases())
+        foreach (LeaseRow lease in _leases.ReadAll())
         {
             // The change feed does not show whether a lease without keys was revoked.
-            if (!_hasIncrements || !RemoveIfUnused(lease.Id))
+            if ((!_hasIncrements || !RemoveIfUnused(lease.Id)) && (MayLackRenewals || !lease.IsUnrenewed))
             {
                 _leases.Renew(lease, _id.Index);
             }
@@ -183,10 +192,14 @@ internal sealed class StoreReplay
         return isUnused;
     }
 
-    private LeaseRow[] ReadLeases()
+    private void ResumeLeases(Stream frames)
     {
-        using EngineSnapshot state = _engine.CaptureApplied();
-        return [.. state.Rows(SystemTable.Leases).Select(LeaseRow.Of)];
+        while (LeaseFrames.Read(frames) is [_, ..] balances)
+        {
+            BeginEntry(default);
+            Array.ForEach(balances, balance => _leases.Resume(balance, _id.Index));
+            Publish(withCheckpoint: _engine.UnwrittenBytes > CheckpointBytes);
+        }
     }
 
     // Revisions can share a timestamp, but entries cannot.

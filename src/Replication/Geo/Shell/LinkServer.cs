@@ -69,7 +69,8 @@ internal sealed class LinkServer(
         LinkMessage request = LinkMessage.Decode(bytes);
         Guid own = replica.Environment.ClusterId;
         bool isAllowed = caller.IsOperator || request.Call == LinkCall.Status
-            || (request.Call < LinkCall.Create && request.From is not null && request.From == caller.Cluster);
+            || (request.Call is < LinkCall.Create or LinkCall.ReadLeases
+                && request.From is not null && request.From == caller.Cluster);
         return (request.To ?? own) != own
             ? throw new LinkException(
                 LinkError.WrongCluster, $"The endpoints belong to cluster {own}, not {request.To}. Check them.")
@@ -167,6 +168,8 @@ internal sealed class LinkServer(
                         : null,
                     cancellationToken).ConfigureAwait(false);
                 break;
+            case LinkCall.ReadLeases:
+                return LeaseHandover.Serve(replica, link, request) with { Sender = contacts.OwnState(link) };
             case LinkCall.Unregister when request.Number > 0 && request.Number < replica.State.Epoch:
                 // The request is late, and the link may have moved back here.
                 break;
@@ -206,7 +209,7 @@ internal sealed class LinkServer(
         };
         await foreach (LinkMessage message in stream.ConfigureAwait(false))
         {
-            yield return message;
+            yield return LeaseHandover.RequireReadable(message, request);
         }
     }
 

@@ -159,7 +159,8 @@ internal sealed class LinkedReplica(
     /// <summary>Replaces the state that a new one was derived from. Returns false if that is no longer current.
     /// </summary>
     public async ValueTask<bool> TrySetAsync(
-        GeoState next, CancellationToken cancellationToken, LinkStep step = LinkStep.SetState, long number = 0)
+        GeoState next, CancellationToken cancellationToken, LinkStep step = LinkStep.SetState, long number = 0,
+        bool keepsLeases = false)
     {
         // A former primary's own clock says nothing about what its successor has closed.
         bool becomesStandby = next.Role == GeoRole.Standby && State.Role != GeoRole.Standby;
@@ -167,6 +168,7 @@ internal sealed class LinkedReplica(
         {
             State = next,
             Number = number,
+            KeepsLeases = keepsLeases,
             Progress = becomesStandby ? new CopyProgress(0, 0, IsSeeded: step != LinkStep.Attach) : null,
         };
         bool isSet = TookEffect(await ProposeAsync(command).ConfigureAwait(false));

@@ -80,6 +80,9 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
         GeoState state, Link link, ArbiterStep step, CancellationToken cancellationToken)
     {
         long epoch = LinkRules.NextEpoch(state);
+        bool keepsLeases = step == ArbiterStep.Inherit
+            && await LeaseHandover.TryCopyAsync(replica, contacts, state, link, cancellationToken)
+                .ConfigureAwait(false);
         if (link.Arbiter is not null
             && await arbiter.ClaimAsync(link, step, epoch, cancellationToken).ConfigureAwait(false) is var owner
             && !arbiter.IsOwn(owner, epoch))
@@ -94,7 +97,7 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
         }
 
         await replica.TrySetAsync(
-            LinkRules.Promote(state, epoch), cancellationToken, LinkStep.Promote, replica.NextRandom())
+            LinkRules.Promote(state, epoch), cancellationToken, LinkStep.Promote, replica.NextRandom(), keepsLeases)
             .ConfigureAwait(false);
         return true;
     }

@@ -73,6 +73,10 @@ internal sealed record LinkCommand(LinkStep Step, long Version)
 
     public long Number { get; init; }
 
+    /// <summary>Gets whether a promotion follows a complete handover of the source's leases.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool KeepsLeases { get; init; }
+
     /// <summary>Gets how many stored parts come before the payload.</summary>
     public int Parts { get; init; }
 

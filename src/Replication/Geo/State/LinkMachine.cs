@@ -54,7 +54,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
     /// <summary>Adjusts everything else after the staged keys have become the data.</summary>
     protected abstract void Switched(in ApplyContext context, LinkPosition position);
 
-    protected abstract void Promoted(in ApplyContext context);
+    protected abstract void Promoted(in ApplyContext context, bool keepsLeases);
 
     /// <summary>Executes a step of an active-active link. Returns false, without effect, if it does not apply.
     /// </summary>
@@ -79,7 +79,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
             case { Step: LinkStep.Promote } when !head.IsPrimary:
                 // A standby has only committed changes, so revisions alone tell which positions it includes.
                 head.BeginEpoch(command.Number, new HybridTimestamp(long.MaxValue));
-                Promoted(context);
+                Promoted(context, command.KeepsLeases);
                 return true;
             case { Step: LinkStep.SetMesh or LinkStep.Merge or LinkStep.Collect }:
                 return Merge(context, command);

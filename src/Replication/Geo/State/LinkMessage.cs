@@ -48,6 +48,9 @@ internal enum LinkCall
     CreateMesh = 50,
     RemovePeer = 51,
     ReadConflicts = 52,
+
+    // From another cluster, during a switchover.
+    ReadLeases = 63,
 }
 
 /// <summary>A request or reply of the link protocol: the version byte, then this record as <see cref="LinkJson"/>
@@ -103,6 +106,8 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
     public MergeConflict[]? Conflicts { get; init; }
 
     public Guid? Peer { get; init; }
+
+    public LeasePage? Leases { get; init; }
 
     /// <summary>Gets a report's id, an epoch, or the timestamp that a probe asks the source to reach.</summary>
     public long Number { get; init; }
@@ -188,6 +193,9 @@ internal sealed record GroupProfile(Guid ClusterId, GroupKind Kind, KeyValueLimi
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsUpgraded { get; init; }
 }
+
+/// <summary>The balances of the leases in a range of ids. A request gives only the start.</summary>
+internal sealed record LeasePage(long From, long Before = long.MaxValue, long[]? Balances = null);
 
 /// <summary>A request about the primary's lease at the arbiter, or in a reply the current owner.</summary>
 internal sealed record ArbiterClaim(ArbiterStep Step, Guid Cluster, long Epoch, TimeSpan Duration)

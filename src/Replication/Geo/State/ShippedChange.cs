@@ -19,6 +19,9 @@ internal readonly record struct ShippedChange(
     /// <summary>Gets the lease's time to live in milliseconds, negated if it is the key's own lease.</summary>
     public long LeaseTerm { get; init; }
 
+    /// <summary>Gets whether the term is a deadline, which needs format 4.</summary>
+    public bool HasDeadline => LeaseTerm < -LeaseRow.MaxTtl;
+
     /// <summary>Gets an upper bound of the encoded size.</summary>
     public int Bytes => Key.Length + Value.Length + 65;
 
@@ -59,7 +62,7 @@ internal readonly record struct ShippedChange(
                     CreateRevision = reader.ReadInt64(),
                     ChangeCount = reader.ReadInt64(),
                     Lease = reader.ReadInRange(0, long.MaxValue - 1),
-                    LeaseTerm = reader.ReadInRange(-LeaseRow.MaxTtl, LeaseRow.MaxTtl),
+                    LeaseTerm = reader.ReadInRange(-LeaseRow.MaxDeadline, LeaseRow.MaxTtl),
                 });
             }
 

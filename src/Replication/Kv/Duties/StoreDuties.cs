@@ -12,8 +12,11 @@ namespace Replication.Kv.Duties;
 /// <summary>What a store's group does on its own: format upgrades, history retention and lease expiry.</summary>
 internal sealed class StoreDuties : IGroupDuties
 {
+    private static readonly TimeSpan ArbiterPoll = TimeSpan.FromMilliseconds(250);
+
     private readonly HistoryRetention _retention;
     private readonly LeaseExpiry _leases;
+    private readonly DeadlineExpiry _deadlines;
 
     public StoreDuties(KvStateMachine machine, KeyValueStoreOptions options, StoreEnvironment environment)
     {
@@ -21,6 +24,7 @@ internal sealed class StoreDuties : IGroupDuties
         machine.Timers.Drift = environment.ClockDrift;
         _retention = new HistoryRetention(options, environment);
         _leases = new LeaseExpiry(machine.Timers);
+        _deadlines = new DeadlineExpiry(machine);
         Gate = new RevisionGate(machine, options, environment, _retention);
     }
 
@@ -38,14 +42,25 @@ internal sealed class StoreDuties : IGroupDuties
         Instant deadline = Gate.Run(group, turn, leads);
         if (Machine.PublishedHead is { } head)
         {
-            deadline = Instant.Min(deadline, _leases.Run(group, head, turn.Now, leads && head.IsPrimary));
+            bool isWritable = leads
+                ? Machine.Guard!.IsActive(head.Geo, turn.Now)
+                : head.IsPrimary && !group.Raft.Leader.IsNone;
+            deadline = Instant.Min(deadline, _leases.Run(group, head, turn.Now, leads, isWritable));
+            deadline = Instant.Min(deadline, _deadlines.Run(group, turn, leads && head.IsPrimary));
+
+            // Nothing wakes an idle group when it regains its arbiter's lease.
+            bool awaitsArbiter = leads && head.IsPrimary && !isWritable;
+            deadline = awaitsArbiter ? Instant.Min(deadline, turn.Now + ArbiterPoll) : deadline;
             deadline = leads ? Instant.Min(deadline, _retention.Run(group, turn, head, Machine.LogTime)) : deadline;
         }
 
         return deadline;
     }
 
-    public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => Gate.HoldsWrites(group, turn);
+    public bool HoldsWrites(ReplicaGroup group, TurnContext turn) =>
+        Gate.HoldsWrites(group, turn) || _deadlines.Holds(group, turn);
+
+    public bool HoldsReads(ReplicaGroup group, TurnContext turn) => _deadlines.Holds(group, turn);
 
     public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
         Gate.Intercept(group, turn, from, message);

@@ -14,7 +14,7 @@ internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, KeyVersi
 
     public long Lease { get; init; }
 
-    /// <summary>Gets the time to live in milliseconds if <see cref="Lease"/> is to be created; otherwise 0.</summary>
+    /// <summary>Gets the <see cref="Leases.LeaseRow.Ttl"/> if <see cref="Lease"/> is to be created, or 0.</summary>
     public long Ttl { get; init; }
 
     public bool HasEffect => !IsDelete || Before is not null;

@@ -2,6 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Kv.Leases;
 using Replication.Primitives;
 
 namespace Replication.Kv.History;
@@ -11,6 +12,8 @@ namespace Replication.Kv.History;
 /// replaced rather than written, except that <see cref="Tail"/> is appended to.</remarks>
 internal sealed record StoreHead : GroupHead
 {
+    private const long LeaseStepTag = 10;
+
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
 
@@ -31,6 +34,9 @@ internal sealed record StoreHead : GroupHead
     public HistoryHold[] Holds { get; set; } = [];
 
     public long LeaseClock { get; set; }
+
+    /// <summary>Gets or sets the most milliseconds that the next tick adds to the lease clock.</summary>
+    public long LeaseStep { get; set; } = LeaseTable.TickMilliseconds;
 
     public long LastLeaseId { get; set; }
 
@@ -113,6 +119,24 @@ internal sealed record StoreHead : GroupHead
         }
 
         return Epochs[at].HistoryId;
+    }
+
+    protected override void WriteUpgradedFields(ref MessagePackWriter writer)
+    {
+        base.WriteUpgradedFields(ref writer);
+        NumberList.Write(ref writer, LeaseStepTag, LeaseStep);
+    }
+
+    protected override void ReadUpgradedField(long[] field)
+    {
+        if (field is [LeaseStepTag, long step])
+        {
+            LeaseStep = step;
+        }
+        else
+        {
+            base.ReadUpgradedField(field);
+        }
     }
 }
 

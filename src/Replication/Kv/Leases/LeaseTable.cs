@@ -11,9 +11,10 @@ namespace Replication.Kv.Leases;
 /// <param name="timers">Is told of every grant, renewal and end.</param>
 internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTimers timers)
 {
-    /// <summary>The step of the lease clock. At least this much real time passes between two steps.</summary>
+    /// <summary>The largest step of the lease clock, and its only step before format 4.</summary>
     public const int TickMilliseconds = 5000;
 
+    private const int FirstStepMilliseconds = 250;
     private const int IdBits = 44;
     private const int RowBytes = 320;
     private const int TimerBytes = 128;
@@ -31,19 +32,62 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         return state.Rows(SystemTable.LeasedKeys, id, id + 1).Any();
     }
 
-    public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index)
+    public LeaseRow[] ReadAll(long from = 0, long before = long.MaxValue)
     {
-        head.Leases++;
-        head.LeaseBytes += RowBytes + TimerBytes;
-        Renew(new LeaseRow(id, ttl, 0, 0, isKeyTtl), index);
+        using EngineSnapshot state = engine.CaptureApplied();
+        return [.. state.Rows(SystemTable.Leases, from, before).Select(LeaseRow.Of)];
     }
 
+    public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index, bool isUnrenewed = false)
+    {
+        if (head is { Leases: 0, IsUpgraded: true })
+        {
+            head.LeaseStep = FirstStepMilliseconds;
+        }
+
+        head.Leases++;
+        head.LeaseBytes += RowBytes + TimerBytes;
+        Write(new LeaseRow(id, ttl, 0, 0, isKeyTtl) { IsUnrenewed = isUnrenewed }, ttl, index);
+    }
+
+    /// <summary>Restarts a time to live. A deadline stays as it is.</summary>
     public void Renew(LeaseRow lease, LogIndex index)
     {
-        // The next tick may follow immediately, so it does not count.
-        lease = lease with { ExpiresAt = head.LeaseClock + TickMilliseconds + lease.Ttl, RenewedBy = index.Value };
-        engine.PutRow(SystemRows.KeyOf(SystemTable.Leases, lease.Id), lease.Fields);
-        timers.Notify(lease);
+        if (lease.Deadline is null)
+        {
+            Write(lease with { IsUnrenewed = false }, lease.Ttl, index);
+        }
+    }
+
+    /// <summary>Gives a lease, if it exists here, the time that it had left in another copy of the store.</summary>
+    public void Resume(in LeaseBalance balance, LogIndex index)
+    {
+        if (Find(balance.Id) is { } lease && lease.Term == balance.Term)
+        {
+            head.LeaseStep = Math.Min(head.LeaseStep, FirstStepMilliseconds);
+            Write(lease with { IsUnrenewed = balance.IsUnrenewed }, balance.Remaining, index);
+        }
+    }
+
+    /// <summary>Makes a standby's leases in a range of ids those of its stopped source.</summary>
+    public void Adopt(long from, long before, LeaseBalance[] balances, LogIndex index)
+    {
+        HashSet<long> kept = [.. balances.Select(balance => balance.Id)];
+        foreach (LeaseRow ended in ReadAll(from, before).Where(row => !kept.Contains(row.Id) && !HasKeys(row.Id)))
+        {
+            Remove(ended.Id);
+        }
+
+        foreach (LeaseBalance balance in balances)
+        {
+            // The change feed does not show leases without keys.
+            if (balance.Term > 0 && Find(balance.Id) is null)
+            {
+                Grant(balance.Id, balance.Term, isKeyTtl: false, index);
+            }
+
+            Resume(balance, index);
+        }
     }
 
     public void Remove(long id)
@@ -86,7 +130,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
         if (change.Ttl > 0)
         {
-            Grant(change.Lease, change.Ttl, isKeyTtl: true, index);
+            Grant(change.Lease, change.Ttl, isKeyTtl: true, index, isUnrenewed: head.IsUpgraded);
         }
 
         if (change.Lease != 0)
@@ -94,5 +138,13 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
             engine.PutRow(SystemRows.KeyOf(SystemTable.LeasedKeys, change.Lease, change.Key.Span), default);
             head.LeaseBytes += RowBytes + change.Key.Length;
         }
+    }
+
+    private void Write(LeaseRow lease, long remaining, LogIndex index)
+    {
+        // The next tick may follow immediately, so it does not count.
+        lease = lease with { ExpiresAt = head.LeaseClock + head.LeaseStep + remaining, RenewedBy = index.Value };
+        engine.PutRow(SystemRows.KeyOf(SystemTable.Leases, lease.Id), lease.Fields);
+        timers.Notify(lease);
     }
 }

@@ -4,11 +4,12 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Leases;
 
-/// <summary>Times the leases of a store on this node's monotonic clock.</summary>
+/// <summary>Times the leases of a store on this node's <see cref="QuorumClock"/>.</summary>
 /// <remarks>
 /// Every replica counts from when it applied a renewal. That is after the client sent it, so no lease expires early,
 /// and an election restarts no timer. A restart does; the replicated lease clock then says how much time has certainly
-/// passed. <see cref="Notify"/> and <see cref="Remaining"/> are thread-safe; the executor makes all other calls.
+/// passed. <see cref="Notify"/>, <see cref="Remaining"/> and <see cref="AtMost"/> are thread-safe; the executor makes
+/// all other calls.
 /// </remarks>
 internal sealed class LeaseTimers
 {
@@ -21,6 +22,10 @@ internal sealed class LeaseTimers
     /// <summary>Gets or sets how much faster than real time the clock may run.</summary>
     public double Drift { get; set; }
 
+    public QuorumClock Clock { get; } = new();
+
+    public DeadlineQueue Deadlines { get; } = new();
+
     public Instant Deadline => _due is not null && _due.TryPeek(out _, out var next) ? next.At : Instant.Never;
 
     public void Notify(in LeaseRow lease) => _notices.Enqueue(lease);
@@ -28,8 +33,18 @@ internal sealed class LeaseTimers
     /// <summary>Gets the time on this clock after which a duration has certainly passed.</summary>
     public TimeSpan AtLeast(long milliseconds) => TimeSpan.FromMilliseconds(Math.Max(0, milliseconds) * (1 + Drift));
 
-    public TimeSpan Remaining(in LeaseRow lease, long leaseClock, Instant now)
+    /// <summary>Gets the milliseconds that have certainly passed during a time on this clock.</summary>
+    public long Elapsed(TimeSpan measured) => (long)(measured.TotalMilliseconds / (1 + Drift));
+
+    /// <summary>Gets an upper bound of the milliseconds that a lease has left.</summary>
+    public long AtMost(in LeaseRow lease) =>
+        _running.TryGetValue(lease.Id, out Countdown timer) && timer.RenewedBy == lease.RenewedBy
+            ? Math.Clamp(Elapsed(timer.Deadline - Clock.Now) + 1, 0, lease.Ttl)
+            : lease.Ttl;
+
+    public TimeSpan Remaining(in LeaseRow lease, long leaseClock, Instant monotonic)
     {
+        Instant now = Clock.At(monotonic);
         double left = Math.Min(lease.Ttl, lease.ExpiresAt - leaseClock);
         if (_running.TryGetValue(lease.Id, out Countdown timer) && timer.RenewedBy == lease.RenewedBy)
         {
@@ -40,22 +55,29 @@ internal sealed class LeaseTimers
     }
 
     /// <summary>Starts and stops timers as the state machine has asked. An id of 0 stops all.</summary>
-    public void Update(Instant now)
+    public void Update(Instant monotonic)
     {
+        Clock.Advance(monotonic);
         while (_notices.TryDequeue(out LeaseRow lease))
         {
             if (lease.Id == 0)
             {
                 _running.Clear();
+                Deadlines.Clear();
                 _due = null;
             }
             else if (lease.Ttl == 0)
             {
                 _running.TryRemove(lease.Id, out _);
+                Deadlines.Remove(lease.Id);
+            }
+            else if (lease.Deadline is { } deadline)
+            {
+                Deadlines.Add(lease.Id, deadline, lease.RenewedBy);
             }
             else
             {
-                Countdown timer = new(now + AtLeast(lease.Ttl), lease.ExpiresAt, lease.RenewedBy);
+                Countdown timer = new(Clock.Now + AtLeast(lease.Ttl), lease.ExpiresAt, lease.RenewedBy);
                 if (!_running.ContainsKey(lease.Id))
                 {
                     _due?.Enqueue(lease.Id, (timer.Deadline, lease.Id));

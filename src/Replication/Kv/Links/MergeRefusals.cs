@@ -52,7 +52,7 @@ internal static class MergeRefusals
         TxnOperationKind.GetRange => mesh.Overlaps(operation.Query!.Range) ? MergeRefusal.Read : MergeRefusal.None,
         _ => mesh.TypeOf(operation.Key.Span) is not { } type ? MergeRefusal.None
             : operation.Kind == TxnOperationKind.Get ? MergeRefusal.Read
-            : operation.Ttl is not null || operation.LeaseId != 0 ? MergeRefusal.Lease
+            : operation.HasExpiry || operation.Kind == TxnOperationKind.SetExpiry ? MergeRefusal.Lease
             : operation.Kind == TxnOperationKind.Put ? OfPut(type, operation.Value)
             : type == MergeType.Counter ? MergeRefusal.None : WrongWrite(type),
     };

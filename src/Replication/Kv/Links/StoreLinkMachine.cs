@@ -98,10 +98,10 @@ internal sealed class StoreLinkMachine(
         DeleteRows(SystemTable.StagedLeases);
     }
 
-    protected override void Promoted(in ApplyContext context)
+    protected override void Promoted(in ApplyContext context, bool keepsLeases)
     {
         leases.BeginEpoch();
-        foreach (LeaseRow lease in Array.ConvertAll(Select(state => state.Rows(SystemTable.Leases)), LeaseRow.Of))
+        foreach (LeaseRow lease in keepsLeases ? [] : leases.ReadAll())
         {
             if (!RemoveIfUnused(lease.Id))
             {
@@ -113,10 +113,11 @@ internal sealed class StoreLinkMachine(
     protected override bool Merge(in ApplyContext context, LinkCommand command) =>
         writer.Merges.Execute(context, command);
 
-    private static bool IsValid(ShippedChange change) => change is
+    private bool IsValid(ShippedChange change) => change is
     {
         Key.Length: >= 1 and <= KeyValueFormat.KeyBytesMax, Value.Length: <= KeyValueFormat.ValueBytesMax,
-    } and ({ IsDelete: false } or { Value.IsEmpty: true, Lease: 0 }) && (change.Lease == 0) == (change.LeaseTerm == 0);
+    } and ({ IsDelete: false } or { Value.IsEmpty: true, Lease: 0 }) && (change.Lease == 0) == (change.LeaseTerm == 0)
+        && (_head.IsUpgraded || !change.HasDeadline);
 
     private PendingChange Prepare(in ShippedChange change, KeyVersion? before, LogIndex index)
     {

@@ -4,6 +4,7 @@ using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.Machine;
 
@@ -17,8 +18,7 @@ internal static class CommandCosts
     {
         if (AddsRows(command))
         {
-            return !LinkCommand.IsOne(command.Span) || LinkCommand.TryRead(command) is not { Step: LinkStep.Merge } link
-                || MergeRows.AddsKeys(engine, link.Payload);
+            return engine is not CopyOnWriteEngine || AddsRowsTo(engine, command);
         }
 
         if (engine is not CopyOnWriteEngine)
@@ -56,7 +56,37 @@ internal static class CommandCosts
         LinkCommand.IsOne(command.Span) ? LinkCommand.AddsData(command.Span) :
         StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
             || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction
-                && transaction.Operations.Any(operation => operation.Ttl is not null || operation.LeaseId != 0)));
+                && transaction.Operations.Any(operation => operation.HasExpiry || operation.NeedsUpgrade)));
+
+    // A key that already has a lease can be given another without a new attachment row.
+    private static bool AddsRowsTo(IKeyValueEngine engine, ReadOnlyMemory<byte> command)
+    {
+        using var state = (EngineSnapshot)engine.CaptureSnapshot();
+        if (LinkCommand.IsOne(command.Span))
+        {
+            return LinkCommand.TryRead(command) switch
+            {
+                { Step: LinkStep.Merge } link => MergeRows.AddsKeys(engine, link.Payload),
+                { Step: LinkStep.Apply, Parts: 0 } link when ShippedChange.Decode(link.Payload) is { } changes =>
+                    changes.Exists(change => !change.IsDelete && Grows(change.Key, change.Lease != 0)),
+                _ => true,
+            };
+        }
+
+        return !StoreCommand.TryRead(command, out StoreCommand header) || header.Kind != StoreCommandKind.Transaction
+            || TransactionCodec.TryRead(header.Body)!.Operations.Any(operation => operation.Kind switch
+            {
+                TxnOperationKind.Put => Grows(operation.Key, operation.HasExpiry),
+                TxnOperationKind.Increment => Grows(operation.Key, isLeased: false),
+                TxnOperationKind.SetExpiry => operation.HasExpiry && LeaseOf(operation.Key) == 0,
+                _ => false,
+            });
+
+        long? LeaseOf(ReadOnlyMemory<byte> key) => state.Find(KeySpace.User, key.Span)?.Revisions.Lease;
+
+        bool Grows(ReadOnlyMemory<byte> key, bool isLeased) =>
+            LeaseOf(key) is not { } lease || (isLeased && lease == 0);
+    }
 
     // The batch operations that need the same resources as either branch of a transaction, apart from its ranges.
     private static bool Any<TState>(

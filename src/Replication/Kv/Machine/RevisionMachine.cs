@@ -105,7 +105,8 @@ internal sealed class RevisionMachine
     /// <summary>Executes a command other than a batch, and writes its result without the trailer.</summary>
     public void Execute(in ApplyContext context, in StoreCommand command, IBufferWriter<byte> result)
     {
-        if (command.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(command.Body) is { } transaction)
+        if (command.Kind == StoreCommandKind.Transaction
+            && TransactionCodec.TryRead(command.Body, Head.IsUpgraded) is { } transaction)
         {
             bool succeeded = _transactions.Run(context, transaction, Writer, result);
             if (command.IsTentative)
@@ -152,7 +153,23 @@ internal sealed class RevisionMachine
                 Expire(context, pairs);
                 break;
             case (StoreCommandKind.AdvanceLeaseClock, [long from]):
-                Head.LeaseClock += from == Head.LeaseClock ? LeaseTable.TickMilliseconds : 0;
+                Head.LeaseClock += from == Head.LeaseClock ? Head.LeaseStep : 0;
+                break;
+            case (StoreCommandKind.AdvanceLeaseClock, [long from, > 0 and long elapsed, long next])
+                when Head.IsUpgraded && next is > 0 and <= LeaseTable.TickMilliseconds:
+                if (from == Head.LeaseClock)
+                {
+                    (Head.LeaseClock, Head.LeaseStep) = (from + Math.Min(elapsed, Head.LeaseStep), next);
+                }
+
+                break;
+            case (StoreCommandKind.AdoptLeases, [long version, >= 0 and long from, long before, .. var rest])
+                when Head.IsUpgraded && from < before && LeaseBalance.FromNumbers(rest) is { } balances:
+                if (!Head.IsPrimary && version == Head.Geo.Version)
+                {
+                    _leases.Adopt(from, before, balances, context.Id.Index);
+                }
+
                 break;
             case (StoreCommandKind.Compact, [long revision]):
                 return WithAvailableRevision(_history.Compact(revision));
@@ -167,7 +184,7 @@ internal sealed class RevisionMachine
                 break;
             case (StoreCommandKind.Begin or StoreCommandKind.Upgrade, [long random, long incarnation, ..]):
                 Head.IsUpgraded |= kind == StoreCommandKind.Upgrade;
-                BeginEpoch(random, incarnation);
+                BeginEpoch(context, random, incarnation);
                 break;
             default:
                 return null;
@@ -179,13 +196,19 @@ internal sealed class RevisionMachine
     private (StoreError, long) WithAvailableRevision(StoreError error) =>
         (error, error == StoreError.Compacted ? Head.OldestRevision : Head.Revision);
 
-    private void BeginEpoch(long random, long incarnation)
+    private void BeginEpoch(in ApplyContext context, long random, long incarnation)
     {
         // A recovered standby still holds a prefix of its source's history.
         if (incarnation > Head.Incarnation && Head.IsPrimary)
         {
             Head.BeginEpoch(random, _previousTimestamp);
             _leases.BeginEpoch();
+
+            // The lost majority may have acknowledged keep-alives.
+            foreach (LeaseRow lease in Head.IsUpgraded ? _leases.ReadAll() : [])
+            {
+                _leases.Renew(lease, context.Id.Index);
+            }
         }
 
         Head.Incarnation = Math.Max(Head.Incarnation, incarnation);
@@ -196,7 +219,8 @@ internal sealed class RevisionMachine
         for (int i = 0; i < pairs.Length; i += 2)
         {
             // A keep-alive that reached the log first has been acknowledged, and wins.
-            if (_leases.Find(pairs[i]) is { } lease && lease.RenewedBy == pairs[i + 1])
+            if (_leases.Find(pairs[i]) is { } lease && lease.RenewedBy == pairs[i + 1]
+                && (lease.Deadline is null || lease.Deadline <= context.Timestamp.UnixMilliseconds))
             {
                 PendingChange[] deletes = _leases.DeletesOf(lease.Id);
                 long used = _history.EntryBytes;

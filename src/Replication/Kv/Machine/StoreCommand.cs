@@ -32,7 +32,8 @@ internal enum StoreCommandKind : byte
     /// <summary>The lease.</summary>
     KeepAlive = 7,
 
-    /// <summary>The reading of the lease clock from which to advance it.</summary>
+    /// <summary>The reading of the lease clock from which to advance it. Format 4 adds the elapsed time and the
+    /// limit of the next step.</summary>
     AdvanceLeaseClock = 8,
 
     /// <summary>The lease. This kind and the later ones may take long to apply.</summary>
@@ -50,6 +51,9 @@ internal enum StoreCommandKind : byte
     /// <summary>Applies the retention policy: maximum age, limits.</summary>
     Retain = 13,
 
+    /// <summary>In a switchover: the version of the link state, a range of lease ids, and their balances.</summary>
+    AdoptLeases = 14,
+
     /// <summary>Like <see cref="Begin"/>, and moves the store to format 4.</summary>
     Upgrade = 28,
 }
@@ -64,6 +68,9 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public bool IsTentative { get; init; }
 
     public bool HasRanges { get; init; }
+
+    /// <summary>Gets whether a transaction that is being proposed sets a deadline or changes an expiry.</summary>
+    public bool SetsExpiry { get; init; }
 
     /// <summary>Gets the revision that the store must include, and the timestamp that the entry must exceed.</summary>
     public StorePosition After { get; init; }
@@ -116,7 +123,7 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
         ArrayBufferWriter<byte> header = new(64);
         MessagePackWriter writer = new(header);
         envelope.Write(ref writer);
-        writer.Write(NeedsUpgrade ? GroupFormat.Upgraded : Format);
+        writer.Write(NeedsUpgrade || SetsExpiry ? GroupFormat.Upgraded : Format);
         writer.Write((byte)Kind);
         writer.Write((IsTentative ? 1 : 0) | (HasRanges ? 2 : 0));
         writer.Write(After.Timestamp.Value);

@@ -12,7 +12,8 @@ using Replication.Storage.Engine.Snapshots;
 namespace Replication.Kv.Shell;
 
 /// <summary>Reads a store for its links.</summary>
-internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, StoreWriter writer) : ILinkedData
+internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, StoreWriter writer)
+    : ILinkedData, ILinkedLeases
 {
     private const int WindowKeys = 2048;
 
@@ -96,6 +97,20 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
         {
             // Without the hold, the standby may have to copy a new snapshot.
         }
+    }
+
+    public LeasePage ReadLeases(EngineSnapshot state, long from, int maxBytes)
+    {
+        int count = Math.Max(1, maxBytes / LeaseBalance.MaxBytes);
+        LeaseBalance[] page = [.. LeaseBalance.ReadAll(state, from, replica.Duties!.Machine.Timers).Take(count)];
+        return new(from, page.Length < count ? long.MaxValue : page[^1].Id + 1, LeaseBalance.ToNumbers(page));
+    }
+
+    public async ValueTask AdoptLeasesAsync(long version, LeasePage page, CancellationToken cancellationToken)
+    {
+        long[] numbers = [version, page.From, page.Before, .. page.Balances!];
+        var command = StoreCommand.Of(StoreCommandKind.AdoptLeases, numbers);
+        await writer.ExecuteAsync(command, "the leases", cancellationToken).ConfigureAwait(false);
     }
 
     public async ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken)

@@ -109,6 +109,11 @@ internal sealed class StoreWriter(LocalReplica replica)
         try
         {
             head = replica.Head ?? await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+            if (command.SetsExpiry && !head.IsUpgraded)
+            {
+                head = await replica.RequireUpgradeAsync("a deadline or a change of expiry", cancellationToken)
+                    .ConfigureAwait(false);
+            }
         }
         catch (QuorumUnavailableException error)
         {

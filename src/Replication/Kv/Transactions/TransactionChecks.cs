@@ -35,6 +35,11 @@ internal static class TransactionChecks
                 throw new ArgumentException($"A put has both a time to live and lease {operation.LeaseId}. Give one.");
             }
 
+            if (operation.ExpiresAt is { } deadline)
+            {
+                _ = LeaseRow.CheckDeadline(deadline);
+            }
+
             operation.Query?.Validate();
             bytes += operation.Query is { Range: var range }
                 ? range.From.Length + range.To.Length

@@ -9,7 +9,7 @@ namespace Replication.Kv.Transactions;
 /// <summary>The MessagePack forms of a transaction and of its result.</summary>
 /// <remarks>A transaction is three counted lists. A condition is target, key, comparison, number and bytes. A key
 /// operation is kind, key, value, lease, time to live and delta; a range operation is kind, from, to, limit, reverse,
-/// keys-only and count-only.</remarks>
+/// keys-only and count-only. In format 4, a deadline can take the place of the time to live.</remarks>
 internal static class TransactionCodec
 {
     /// <summary>Validates and encodes a transaction.</summary>
@@ -34,11 +34,12 @@ internal static class TransactionCodec
         return new StoreCommand(StoreCommandKind.Transaction, body.WrittenMemory)
         {
             HasRanges = transaction.Operations.Any(operation => operation.Query is not null),
+            SetsExpiry = transaction.Operations.Any(operation => operation.NeedsUpgrade),
         };
     }
 
     /// <summary>Decodes a transaction; null if it is malformed.</summary>
-    public static KeyValueTransaction? TryRead(ReadOnlyMemory<byte> body)
+    public static KeyValueTransaction? TryRead(ReadOnlyMemory<byte> body, bool isUpgraded = true)
     {
         try
         {
@@ -62,7 +63,9 @@ internal static class TransactionCodec
                 transaction.Else(ReadOperation(ref reader));
             }
 
-            return reader.End ? transaction : null;
+            return reader.End && (isUpgraded || !transaction.Operations.Any(operation => operation.NeedsUpgrade))
+                ? transaction
+                : null;
         }
         catch (MessagePackSerializationException)
         {
@@ -135,7 +138,8 @@ internal static class TransactionCodec
                 writer.Write(operation.Key.Span);
                 writer.Write(operation.Value.Span);
                 writer.Write(operation.LeaseId);
-                writer.Write(operation.Ttl is { } ttl ? LeaseRow.CheckTtl(ttl) : 0);
+                writer.Write(operation.Ttl is { } ttl ? LeaseRow.CheckTtl(ttl)
+                    : operation.ExpiresAt is { } deadline ? LeaseRow.CheckDeadline(deadline) : 0);
                 writer.Write(operation.Delta);
             }
         }
@@ -143,8 +147,8 @@ internal static class TransactionCodec
 
     private static TxnOperation ReadOperation(ref StrictReader reader)
     {
-        var kind = (TxnOperationKind)reader.ReadInRange(0, (int)TxnOperationKind.DeleteRange);
-        return kind >= TxnOperationKind.GetRange
+        var kind = (TxnOperationKind)reader.ReadInRange(0, (int)TxnOperationKind.SetExpiry);
+        return kind is TxnOperationKind.GetRange or TxnOperationKind.DeleteRange
             ? new TxnOperation(kind)
             {
                 Query = new(new KeyRange { From = reader.ReadBytesMemory(), To = reader.ReadBytesMemory() })
@@ -155,13 +159,22 @@ internal static class TransactionCodec
                     CountOnly = reader.ReadBoolean(),
                 },
             }
-            : new TxnOperation(kind, ReadKey(ref reader))
-            {
-                Value = ReadBytes(ref reader, 0, KeyValueFormat.ValueBytesMax),
-                LeaseId = reader.ReadInt64(),
-                Ttl = reader.ReadInRange(0, LeaseRow.MaxTtl) is > 0 and long ms ? TimeSpan.FromMilliseconds(ms) : null,
-                Delta = reader.ReadInt64(),
-            };
+            : ReadKeyOperation(ref reader, kind);
+    }
+
+    private static TxnOperation ReadKeyOperation(ref StrictReader reader, TxnOperationKind kind)
+    {
+        ReadOnlyMemory<byte> key = ReadKey(ref reader);
+        ReadOnlyMemory<byte> value = ReadBytes(ref reader, 0, KeyValueFormat.ValueBytesMax);
+        (long lease, long expiry) = (reader.ReadInt64(), reader.ReadInRange(0, LeaseRow.MaxDeadline));
+        return new TxnOperation(kind, key)
+        {
+            Value = value,
+            LeaseId = lease,
+            Ttl = expiry is > 0 and <= LeaseRow.MaxTtl ? TimeSpan.FromMilliseconds(expiry) : null,
+            ExpiresAt = expiry > LeaseRow.MaxTtl ? DateTimeOffset.FromUnixTimeMilliseconds(expiry) : null,
+            Delta = reader.ReadInt64(),
+        };
     }
 
     private static ReadOnlyMemory<byte> ReadKey(ref StrictReader reader) =>

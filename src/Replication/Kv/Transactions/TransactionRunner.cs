@@ -102,6 +102,11 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
             case TxnOperationKind.Delete when _state.Get(operation.Key, withValue: false) is not null:
                 _state.Set(DeleteOf(operation.Key));
                 return new() { Count = 1 };
+            case TxnOperationKind.Put or TxnOperationKind.SetExpiry
+                when operation.ExpiresAt is not null && !head.AreLinksUpgraded:
+                return Fail(StoreError.UpgradePending, 0);
+            case TxnOperationKind.SetExpiry when _state.Get(operation.Key, withValue: true) is { } item:
+                return SetExpiry(operation, item);
             case TxnOperationKind.Put:
                 return Put(operation);
             case TxnOperationKind.Increment:
@@ -124,7 +129,19 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
             return Fail(StoreError.LeaseNotFound, put.LeaseId);
         }
 
-        return Store(change, put.Ttl) is not 0 and long lease ? new() { LeaseId = lease } : Nothing;
+        return Store(change, put.Ttl, put.ExpiresAt) is not 0 and long lease ? new() { LeaseId = lease } : Nothing;
+    }
+
+    // The value is written again, so that watches, links and backups see the change.
+    private TxnOperationResult SetExpiry(TxnOperation operation, in KeyValueItem item)
+    {
+        if (item.LeaseId == 0 && !operation.HasExpiry)
+        {
+            return new() { Count = 1 };
+        }
+
+        PendingChange change = _state.Edit(operation.Key) with { Value = item.Value.ToArray(), Lease = 0, Ttl = 0 };
+        return new() { Count = 1, LeaseId = Store(change, operation.Ttl, operation.ExpiresAt) };
     }
 
     private TxnOperationResult Increment(TxnOperation increment)
@@ -144,12 +161,12 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         return new() { Number = (long)sum, LeaseId = lease };
     }
 
-    private long Store(PendingChange change, TimeSpan? ttl)
+    private long Store(PendingChange change, TimeSpan? ttl, DateTimeOffset? deadline = null)
     {
-        if (ttl is { Ticks: long ticks })
+        if ((deadline?.ToUnixTimeMilliseconds() ?? ttl?.Ticks / TimeSpan.TicksPerMillisecond) is { } expiry)
         {
             _newLeases++;
-            change = change with { Lease = head.LastLeaseId + _newLeases, Ttl = ticks / TimeSpan.TicksPerMillisecond };
+            change = change with { Lease = head.LastLeaseId + _newLeases, Ttl = expiry };
         }
 
         _state.Set(change);

@@ -39,7 +39,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
     }
 
     // A trim takes no position, so only its timestamp tells whether it arrived before the promotion.
-    protected override void Promoted(in ApplyContext context) => _head.Epochs[^1] =
+    protected override void Promoted(in ApplyContext context, bool keepsLeases) => _head.Epochs[^1] =
         _head.Epochs[^1] with { AfterTimestamp = new(Math.Max(_head.WrittenThrough, _head.Progress.Closed)) };
 
     private long? FindRecord(KeySpace space, bool last) =>

@@ -78,7 +78,7 @@ public sealed class MutatedCommandTests
         (long lease, long revision) = (head.LastLeaseId - random.Next(3), head.Revision - random.Next(10));
         return random.Next(24) switch
         {
-            0 => Numbers(Begin, 77, random.Next(5), 64, 2000, 8000, 4000, 20),
+            0 => Numbers(head.Revision > 150 ? Upgrade : Begin, 77, random.Next(5), 64, 2000, 8000, 4000, 20),
             1 => Numbers(Retain, 500, 2000, 8000, random.Next(300, 4000), 20),
             2 => Numbers(Grant, 5000),
             3 => Numbers(KeepAlive, lease),
@@ -87,6 +87,9 @@ public sealed class MutatedCommandTests
             6 => Numbers(Compact, revision),
             7 => Numbers(Hold, random.Next(3), revision, 1000),
             8 => Numbers(AdvanceLeaseClock, head.LeaseClock),
+            23 => random.Next(2) == 0
+                ? Numbers(AdvanceLeaseClock, head.LeaseClock, 100, 200)
+                : Numbers(AdoptLeases, 0, 0, 100, lease, 5000, 100, 0),
             < 13 => new(
                 random.Next(2) == 0 ? Batch : MergedPuts,
                 TestReplica.Command(TestReplica.Put(Key(), "1"), TestReplica.Append(Key(), "2"))
@@ -102,7 +105,7 @@ public sealed class MutatedCommandTests
         StoreCommand Numbers(StoreCommandKind kind, params long[] numbers) => StoreCommand.Of(
             kind, [.. numbers.Select(number => random.Next(8) == 0 ? Extremes[random.Next(Extremes.Length)] : number)]);
 
-        TxnOperation Operation() => random.Next(7) switch
+        TxnOperation Operation() => random.Next(head.IsUpgraded ? 10 : 7) switch
         {
             0 => Put(Key(), "5", Hour),
             1 => Put(Key(), "6", leaseId: lease),
@@ -110,6 +113,9 @@ public sealed class MutatedCommandTests
             3 => Delete(Key()),
             4 => DeleteRange(new KeyRange(Key(), "5"), 2),
             5 => GetRange(new(new KeyRange(Key(), "5")) { Reverse = random.Next(2) == 0 }),
+            7 => PutUntil(Key(), "7", DateTimeOffset.UnixEpoch.AddYears(60)),
+            8 => ExpireAfter(Key(), Hour),
+            9 => Persist(Key()),
             _ => Get(Key()),
         };
     }
