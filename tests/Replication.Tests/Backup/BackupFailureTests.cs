@@ -55,6 +55,18 @@ public sealed class BackupFailureTests : BackupTestBase
     }
 
     [Fact]
+    public async Task An_unreadable_older_backup_blocks_neither_a_full_backup_nor_its_restore()
+    {
+        await WriteTwoBackupsAsync();
+        await using FileStream locked =
+            new(Path.Combine(Folder, "backup-000002.manifest.json"), FileMode.Open, FileAccess.Write, FileShare.None);
+
+        await FailsAsync(BackupError.Unavailable, "Cannot read", BackUpAsync(incremental: true));
+        Assert.Matches("could not be compared", Assert.Single((await BackUpAsync()).Warnings));
+        Assert.Matches("could not be compared", (await RestoreToAsync(new InMemoryFileSystem()))[0].Warnings[0]);
+    }
+
+    [Fact]
     public async Task Bad_requests_change_nothing()
     {
         InMemoryFileSystem disk = new();

@@ -75,6 +75,23 @@ public sealed class RewindTests : BackupTestBase
     }
 
     [Fact]
+    public async Task A_store_that_was_deleted_after_the_time_is_named()
+    {
+        await Source.CreateStoreAsync("gone");
+        await BackUpAsync();
+        await Task.Delay(5);
+        HybridTimestamp time = (await Store.PutAsync("k", "")).Position.Timestamp;
+        await Task.Delay(5);
+        await Source.DeleteStoreAsync("gone");
+        await BackUpAsync(incremental: true);
+        Assert.Empty((await BackUpAsync(incremental: true)).Warnings);
+
+        RestoredGroup restored = (await RestoreToAsync(new InMemoryFileSystem(), new() { Timestamp = time }))[0];
+
+        Assert.Matches("Backup 1, .* not restored: gone", restored.Warnings[0]);
+    }
+
+    [Fact]
     public async Task A_second_restore_finds_the_writes_that_the_first_one_dropped()
     {
         TransactionResult early = await Store.PutAsync("k", "early");

@@ -105,7 +105,8 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
         }
 
         // If this write fails, it may still have taken effect, so the files and both backups' holds stay.
-        await location.WriteAsync(manifest with { IsPreferred = better is null }).ConfigureAwait(false);
+        await location.WriteAsync(manifest with { IsPreferred = better is null && location.ReadWarning is null })
+            .ConfigureAwait(false);
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);

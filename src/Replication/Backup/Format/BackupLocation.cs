@@ -22,6 +22,10 @@ internal sealed partial class BackupLocation(
     /// <summary>Gets the numbers of the backups that have a manifest.</summary>
     public IEnumerable<int> Complete => Numbers.Where(number => names.Contains(ManifestName(number)));
 
+    /// <summary>Gets a warning if the storage refused a file that only served for comparing backups, for example
+    /// because it is archived.</summary>
+    public string? ReadWarning { get; private set; }
+
     private int[] Numbers => field ??=
     [
         .. names.Select(name => NumberedName().Match(name)).Where(match => match.Success)
@@ -89,7 +93,7 @@ internal sealed partial class BackupLocation(
             : chain;
     }
 
-    /// <summary>Reads the intact manifests before a number, newest first.</summary>
+    /// <summary>Reads the intact manifests before a number, newest first, until the storage refuses one.</summary>
     public async IAsyncEnumerable<Manifest> ReadBeforeAsync(int number)
     {
         foreach (int older in Numbers.Where(each => each < number && names.Contains(ManifestName(each))))
@@ -103,6 +107,11 @@ internal sealed partial class BackupLocation(
             {
                 // A damaged backup must not block the others. Verifying reports it.
                 continue;
+            }
+            catch (BackupException error)
+            {
+                NoteUnreadable(error);
+                yield break;
             }
 
             yield return manifest;
@@ -143,6 +152,11 @@ internal sealed partial class BackupLocation(
         catch (BackupException error) when (error.Error == BackupError.Damaged)
         {
             // Restoring this copy reports the damage.
+            return null;
+        }
+        catch (BackupException error) when (error.Error == BackupError.Unavailable)
+        {
+            NoteUnreadable(error);
             return null;
         }
     }
@@ -189,6 +203,9 @@ internal sealed partial class BackupLocation(
             + "another backup by its number, or take a full backup.";
         return new(BackupError.Damaged, message) { File = name };
     }
+
+    private void NoteUnreadable(BackupException error) =>
+        ReadWarning ??= $"The backup could not be compared with all others in its location. {error.Message}";
 
     private static string ManifestName(int number) => $"backup-{number:D6}.manifest.json";
 

@@ -24,8 +24,12 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
     public async Task<string?> FindBetterAsync(Manifest backup)
     {
         List<GroupCopy> open = [.. backup.Groups.Where(copy => !backup.IsPreferred && Matters(copy))];
-        await foreach (Manifest older in location.ReadBeforeAsync(backup.Number).TakeWhile(_ => open.Count > 0)
-            .ConfigureAwait(false))
+        if (open.Count == 0)
+        {
+            return null;
+        }
+
+        await foreach (Manifest older in location.ReadBeforeAsync(backup.Number).ConfigureAwait(false))
         {
             foreach (GroupState state in open.Select(copy => copy.State))
             {
@@ -38,6 +42,10 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
 
             // A preferred backup was already compared with those before it.
             open.RemoveAll(copy => older.IsPreferred && older.Find(copy.State.Name) is not null);
+            if (open.Count == 0)
+            {
+                break;
+            }
         }
 
         return null;
@@ -53,6 +61,7 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
             warnings.AddRange(origin?.WarningsFor(name) ?? []);
         }
 
+        warnings.AddRange(location.ReadWarning is { } unread ? [unread] : []);
         return groups.Count > 0 ? warnings : [.. warnings, .. backup.Omissions ?? []];
     }
 

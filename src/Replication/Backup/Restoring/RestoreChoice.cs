@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Primitives;
 
 namespace Replication.Backup.Restoring;
 
@@ -15,9 +16,28 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
         RestoreChoice choice = options.Backup is null
             ? await SearchAsync(location, ranking, newest, options).ConfigureAwait(false)
             : await PlanAsync(location, ranking, newest, options).ConfigureAwait(false);
-        List<string> warnings = await ranking.WarningsForAsync(choice.Backup).ConfigureAwait(false);
         string? better = await ranking.FindBetterAsync(newest).ConfigureAwait(false);
+        List<string> warnings = await ranking.WarningsForAsync(choice.Backup).ConfigureAwait(false);
+        if (options is { Timestamp: { } time, Groups.Count: 0 }
+            && await FindDeletedAsync(location, choice.Backup, time).ConfigureAwait(false) is { } deleted)
+        {
+            warnings.Add(deleted);
+        }
+
         return choice with { Warnings = better is null ? warnings : [better, .. warnings] };
+    }
+
+    // Going back in time does not bring back a group that was deleted as a whole.
+    private static async Task<string?> FindDeletedAsync(BackupLocation location, Manifest chosen, HybridTimestamp time)
+    {
+        Manifest? before = await location.ReadBeforeAsync(chosen.Number)
+            .FirstOrDefaultAsync(backup => backup.CreatedAt.ToUnixTimeMilliseconds() <= time.UnixMilliseconds)
+            .ConfigureAwait(false);
+        string[] names =
+            [.. (before?.Groups ?? []).Select(copy => copy.State.Name).Where(name => chosen.Find(name) is null)];
+        return names.Length == 0 ? null
+            : $"Backup {before!.Number}, the last before that time, has groups that were not restored: "
+                + $"{string.Join(", ", names)}. To restore them, select that backup by its number.";
     }
 
     // Takes the newest backup that fits the options. If none does, the error is that of the newest.
