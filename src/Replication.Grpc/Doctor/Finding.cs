@@ -31,6 +31,7 @@ internal enum FindingKind
     ClockJump,
     ExpiringCertificate,
     MixedVersions,
+    UpgradePending,
     NotAMember,
 }
 

@@ -20,6 +20,11 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets whether the group had a leader in either survey, or is newer than the first.</summary>
     public bool HasLeader => _earlier is null || KnowsLeader(view) || KnowsLeader(_earlier);
 
+    /// <summary>Gets whether the group keeps an older format although it has a leader and all its members work.
+    /// </summary>
+    public bool IsUpgradeHeld => _earlier is { UpgradeWaitsFor.Length: > 0 } && view.UpgradeWaitsFor.Length > 0
+        && KnowsLeader(view) && Members.All(member => ProblemOf(member) is null);
+
     /// <summary>Tells whether the leader hears from a member.</summary>
     public bool IsHeard(int node) => view.Status.Leader?.NodeId == node || PeerOf(view, node) is { IsActive: true };
 

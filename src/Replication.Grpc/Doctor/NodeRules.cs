@@ -20,7 +20,7 @@ internal static class NodeRules
         after.Nodes
             .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
-            .Concat(Clocks(before, after)).Concat(Versions(after)).Concat(Outsiders(before, after));
+            .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after));
 
     /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
     public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
@@ -162,7 +162,7 @@ internal static class NodeRules
         { Nodes = [node.Id] };
     }
 
-    private static IEnumerable<Finding> Versions(Survey survey)
+    private static IEnumerable<Finding> Versions(Survey survey, IReadOnlyList<GroupHealth> groups)
     {
         IGrouping<(int Protocol, string Version), int>[] versions =
         [
@@ -177,6 +177,16 @@ internal static class NodeRules
             yield return new(
                 FindingKind.MixedVersions, Severity.Warning, $"The nodes run {string.Join("; ", parts)}.",
                 "Finish the rolling upgrade, one node at a time. New features wait until every node has them.");
+            yield break;
+        }
+
+        foreach (var held in groups.Where(group => group.IsUpgradeHeld).GroupBy(group => group.View.UpgradeWaitsFor))
+        {
+            yield return new(
+                FindingKind.UpgradePending, Severity.Warning,
+                $"The format upgrade waits for {held.Key}. New features are refused, and rollback is still possible.",
+                "To finish it, restart every node without '--hold-upgrade true' and '--enable-revisions false'.")
+            { Groups = [.. held.Select(group => group.Name)] };
         }
     }
 }

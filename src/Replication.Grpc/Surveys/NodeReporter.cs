@@ -1,5 +1,7 @@
 using System.Reflection;
+using GroupStatus = Replication.Groups.GroupStatus;
 using Replication.Geo;
+using Replication.Groups.Formats;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Dashboard;
@@ -9,7 +11,6 @@ using Replication.Raft;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 using Replication.Transport;
-using GroupStatus = Replication.Groups.GroupStatus;
 
 namespace Replication.Grpc.Surveys;
 
@@ -168,6 +169,9 @@ internal sealed class NodeReporter(
             Links = { geo?.Links.Select(Describe) ?? [] },
             IndexBytes = indexBytes,
             GrownBytes = grownBytes,
+            UpgradeWaitsFor = group is { Engine: CopyOnWriteEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
+                ? gate.NameMissing(status.Raft.Leader)
+                : "",
         };
     }
 }

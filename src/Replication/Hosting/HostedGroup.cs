@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Geo.Shell;
 using Replication.Groups;
+using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Duties;
@@ -41,6 +42,9 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
 
     /// <summary>Gets the background work of a log.</summary>
     public LogDuties? LogDuties { get; init; }
+
+    /// <summary>Gets the format gate of a store or log.</summary>
+    public FormatGate? Gate => (FormatGate?)Duties?.Gate ?? LogDuties;
 
     /// <summary>Gets the machine of a replicated log, below its client sessions.</summary>
     public LogStateMachine? LogMachine { get; init; }

@@ -133,6 +133,7 @@ public sealed class CatalogRecoveryTests : IDisposable
 
     [Theory]
     [InlineData("format1.zip")]
+    [InlineData("9b31b873.zip")]
     [InlineData(null)]
     public async Task A_directory_with_a_catalog_opens(string? fixture)
     {

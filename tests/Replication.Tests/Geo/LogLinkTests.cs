@@ -44,8 +44,8 @@ public sealed class LogLinkTests
     public async Task A_refused_link_leaves_both_logs_in_format_1()
     {
         await using Sites sites = new();
-        Site east = await sites.AddAsync("east", configure: options => options.CheckpointLogBytes = 64 << 10);
-        Site west = await sites.AddAsync("west", configure: options => options.CheckpointLogBytes = 64 << 10);
+        Site east = await sites.AddAsync("east", configure: Configure);
+        Site west = await sites.AddAsync("west", configure: Configure);
         LinkArbiter log = new((await sites.AddAsync("third")).Address, LogSites.Name, TimeSpan.FromSeconds(5));
         (GroupLinks links, LinkDefinition link) = (west.LogLinks(), west.From(east));
 
@@ -62,6 +62,9 @@ public sealed class LogLinkTests
             await HostCluster.UntilAsync(() => site.Host.Status(LogSites.Name).CheckpointId.Index >= last.Id.Index);
             Assert.Equal(1, FormatOf(site));
         }
+
+        static void Configure(ReplicaHostOptions options) =>
+            (options.CheckpointLogBytes, options.HoldUpgrade) = (64 << 10, true);
     }
 
     [Fact]

@@ -20,7 +20,7 @@ internal sealed class RollingUpgrade : SimulationActor
 
     /// <summary>Tells whether a node holds the upgrade to format 4. On a quarter of the seeds, each node does so until
     /// its first restart, so that the upgrade happens during the faults or never.</summary>
-    public bool Holds(SimulatedNode node) => _cluster.Config.Seed % 4 == 3 && node.Boots <= 1;
+    public bool Holds(SimulatedNode node) => _cluster.Config.Seed % 4 == 3 && node.Boots == 0;
 
     public void Begin()
     {

@@ -1,0 +1,46 @@
+using System.IO.Compression;
+using Replication.Backup;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Tests.Hosting;
+
+namespace Replication.Tests.Backup;
+
+/// <summary>Restores the chains that write-backup-fixture made with the tool of a commit.</summary>
+public sealed class ReleasedBackupTests : BackupTestBase
+{
+    private static readonly string Fixtures = Path.Combine(AppContext.BaseDirectory, "Backup");
+
+    public static TheoryData<string> Chains => [.. new DirectoryInfo(Fixtures).GetFiles("*.zip").Select(at => at.Name)];
+
+    [Theory]
+    [MemberData(nameof(Chains))]
+    public async Task Each_backup_of_a_chain_is_restored_whole(string fixture)
+    {
+        await ZipFile.ExtractToDirectoryAsync(Path.Combine(Fixtures, fixture), Folder);
+        IReadOnlyList<BackupInfo> backups = await BackupArchive.VerifyAsync(Location);
+        Assert.Equal([false, true, true], backups.Select(backup => backup.Groups.Any(group => group.IsIncremental)));
+        for (int last = 1; last <= backups.Count; last++)
+        {
+            ReplicaHost host = await RestoreAsync(new() { Backup = last });
+            KeyValueStore store = host.KeyValueStore("kv");
+            string[] rounds = [.. Enumerable.Range(1, last).Select(round => $"{round}")];
+
+            Assert.Equal(rounds, await ValuesAsync(host.KeyValueStore("created"), ""));
+            Assert.Equal(rounds[^1..], await ValuesAsync(store, "newest/"));
+            Assert.Equal(rounds, await host.ReplicatedLog("log").ReadAsync(1)
+                .Select(record => HostCluster.Text(record.Value)).ToArrayAsync());
+            foreach (string prefix in (string[])["leased/", "ttl/"])
+            {
+                Assert.Equal(rounds, await ValuesAsync(store, prefix));
+                await foreach (KeyValueItem item in store.EnumerateAsync(prefix))
+                {
+                    Assert.Equal(TimeSpan.FromDays(365), (await store.GetLeaseAsync(item.LeaseId))?.Ttl);
+                }
+            }
+        }
+    }
+
+    private static ValueTask<string[]> ValuesAsync(KeyValueStore store, string prefix) =>
+        store.EnumerateAsync(prefix).Select(item => HostCluster.Text(item.Value)).ToArrayAsync();
+}

@@ -1,0 +1,186 @@
+using System.Text;
+using KvProcesses.Clients;
+using KvProcesses.Processes;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.SystemTests.Nodes;
+using Xunit.Abstractions;
+
+namespace Replication.SystemTests.Upgrades;
+
+/// <summary>Three processes of a release, and the steps that move them between it and this build under load.</summary>
+public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, params string[] nodeOptions)
+    : IAsyncLifetime, IDisposable
+{
+    private readonly TemporaryDirectory _build = new("replication-release");
+    private readonly CancellationTokenSource _stop = new();
+
+    protected static string Current => KvNodeProgram.Assembly;
+
+    protected ITestOutputHelper Output => output;
+
+    protected string Folder => _build.Path;
+
+    protected string Released { get; private set; } = null!;
+
+    private protected LoadedCluster Cluster { get; private set; } = null!;
+
+    public async Task InitializeAsync()
+    {
+        Released = await ReleasedNode.BuildAsync(commit, _build.Path);
+
+        // A short log makes a stopped node need a snapshot soon.
+        Cluster = await LoadedCluster.InitializeWithAsync(
+            Released, ["--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "1MiB", .. nodeOptions]);
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        if (Cluster is not null)
+        {
+            await Cluster.DisposeAsync();
+        }
+    }
+
+    public void Dispose()
+    {
+        _stop.Dispose();
+        _build.Dispose();
+    }
+
+    /// <summary>Stops the load, compares the replicas, and returns the inserted keys.</summary>
+    protected async Task<List<string>> AssertNothingLostAsync(Task<List<string>> inserts, int node)
+    {
+        await _stop.CancelAsync();
+        List<string> inserted = await inserts;
+        await Cluster.StopLoadAsync();
+        await Cluster.AssertNothingLostAsync(compareReplicas: true);
+        Assert.Equal(0, Cluster.Load.Counters.StaleReads);
+        Assert.NotEmpty(inserted);
+        Assert.Empty(inserted.Except(await Cluster.Client.ScanReplicaAsync(node)
+            .Where(item => item.Key.Span.SequenceEqual(item.Value.Span))
+            .Select(item => Encoding.ASCII.GetString(item.Key.Span)).ToListAsync()));
+        output.WriteLine($"{Cluster.Acknowledged} overwrites and {inserted.Count} inserts were acknowledged.");
+        return inserted;
+    }
+
+    protected async Task AssertReleaseCannotOpenAsync(int node)
+    {
+        await StopAsync(node);
+        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
+            () => Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Released }));
+        output.WriteLine(error.Message);
+        Assert.Matches("(format|version) 4", error.Message);
+        await StartAsync(node, Current);
+    }
+
+    protected async Task AssertReleaseCannotJoinAsync()
+    {
+        using ReplicationClient client = Connect(await Cluster.LeaderAsync());
+        int node = await Cluster.Nodes.StartNewAsync();
+        MembershipChange add = new() { Voters = [new(new(node), Cluster.Nodes.Addresses[node])] };
+        using CancellationTokenSource limit = new(LoadedCluster.Patience);
+
+        Task<Exception?> attempt = TryAddAsync(limit.Token);
+        await LoadedCluster.EventuallyAsync("the leader refuses the node", () => Task.FromResult(
+            Cluster.Nodes.NodeIds.SelectMany(id => Cluster.Nodes[id].Log.Recent(200))
+                .Any(line => line.Contains($"ignores node {node}"))));
+        limit.CancelAfter(TimeSpan.FromSeconds(2));
+
+        Assert.NotNull(await attempt);
+        output.WriteLine((await attempt)!.Message);
+        Assert.Equal([1, 2, 3], (await Cluster.Client.MembersAsync(1))!.Voters);
+        await StopAsync(node);
+        await Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
+        await LoadedCluster.EventuallyAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
+
+        Task<Exception?> TryAddAsync(CancellationToken token) =>
+            Record.ExceptionAsync(() => client.ChangeMembershipAsync(ClusterClient.Group, add, token));
+    }
+
+    protected ReplicationClient Connect(int node) => new(new() { Endpoints = { Cluster.Nodes.Addresses[node] } });
+
+    // The cluster's load overwrites its keys, which could hide an early loss. These keys are written once.
+    protected async Task<List<string>> InsertAsync()
+    {
+        List<string> acknowledged = [];
+        for (int i = 0; i < 100_000 && !_stop.IsCancellationRequested; i++)
+        {
+            byte[] key = Encoding.ASCII.GetBytes($"insert-{i}");
+            KeyValueWriteResult result = await Cluster.Client.Store.PutAsync(key, key);
+            if (result.Outcome == WriteOutcome.Committed)
+            {
+                acknowledged.Add($"insert-{i}");
+            }
+
+            await Task.Delay(2);
+        }
+
+        return acknowledged;
+    }
+
+    // KvNode has no command to move leadership, but a leader hands it over when it stops.
+    protected async Task CommitWithAsync(int leader, int follower)
+    {
+        for (int attempt = 0; attempt < 20; attempt++)
+        {
+            await Cluster.LeaderAsync();
+            NodeView? before = await Cluster.Client.ViewAsync(leader);
+            if (before is not { IsLeader: true })
+            {
+                await RestartAsync(follower, Cluster.Nodes[follower].Launch.Assembly);
+                continue;
+            }
+
+            await Cluster.MoreWritesAsync(200);
+            if ((await Cluster.Client.ViewAsync(leader))?.Term == before.Term)
+            {
+                return;
+            }
+        }
+
+        Assert.Fail($"Node {leader} never stayed the leader of node {follower} for 200 writes.");
+    }
+
+    protected async Task RestartAsync(int node, string assembly, bool needsSnapshot = false)
+    {
+        await StopAsync(node);
+        if (needsSnapshot)
+        {
+            long missed = await CommitNewEntriesAsync();
+            foreach (int other in Cluster.Nodes.NodeIds.Where(id => id != node))
+            {
+                await LoadedCluster.EventuallyAsync($"node {other} compacts entry {missed}", async () =>
+                    (await Cluster.Client.ViewAsync(other))?.CompactedIndex > missed);
+            }
+        }
+
+        await StartAsync(node, assembly);
+    }
+
+    protected async Task StopAsync(int node)
+    {
+        Assert.True(Cluster.Nodes.IsRunning(node), string.Join('\n', Cluster.Nodes[node].Log.Recent(20)));
+        Cluster.Nodes[node].Terminate();
+        Assert.Equal(0, await Cluster.Nodes[node].WaitForExitAsync(LoadedCluster.Patience));
+    }
+
+    protected async Task StartAsync(int node, string assembly, params string[] options)
+    {
+        await Cluster.Nodes.StartAsync(
+            node, launch => launch with { Assembly = assembly, Options = [.. launch.Options, .. options] });
+        long committed = await CommitNewEntriesAsync();
+        await LoadedCluster.EventuallyAsync($"node {node} applies entry {committed}", async () =>
+            (await Cluster.Client.ViewAsync(node))?.AppliedIndex >= committed);
+    }
+
+    private async Task<long> CommitNewEntriesAsync()
+    {
+        await Cluster.MoreWritesAsync(200);
+        NodeView?[] views = await Task.WhenAll(Cluster.Nodes.NodeIds.Select(Cluster.Client.ViewAsync));
+        return views.OfType<NodeView>().Max(view => view.CommitIndex);
+    }
+}
