@@ -12,6 +12,8 @@ principals:
 
 gateways: [gateway.example.com]
 
+bindToPrincipal: true
+
 rules:
   - principals: [orders]
     stores: [kv]

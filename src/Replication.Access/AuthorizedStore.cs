@@ -1,3 +1,4 @@
+using Replication.Access.Binding;
 using Replication.Access.Filtering;
 using Replication.Access.Rules;
 using Replication.Kv;
@@ -10,7 +11,7 @@ namespace Replication.Access;
 /// rights throws <see cref="AccessDeniedException"/> before it has an effect. This class implements the interface
 /// itself, so that a new member cannot be forwarded without a check.</remarks>
 /// <param name="store">The store, which is not owned. Unless it is a <see cref="KeyValueStore"/>, using a lease needs
-/// rights on all keys.</param>
+/// rights on all keys, and a policy with <c>bindToPrincipal</c> denies leases and retry sessions.</param>
 /// <param name="access">Supplies the policy.</param>
 /// <param name="principal">The caller.</param>
 public sealed class AuthorizedStore(IKeyValueStore store, AccessController access, Principal principal) : IKeyValueStore
@@ -81,13 +82,13 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request = default,
         CancellationToken cancellationToken = default) =>
         BatchFilter.Check(Check("Put"), new KeyValueOperation(KeyValueOperationKind.Put, key))
-            .ApplyAsync(store.PutAsync(key, value, request, cancellationToken));
+            .ApplyAsync(store.PutAsync(key, value, principal.Translate(request), cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> DeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request = default, CancellationToken cancellationToken = default) =>
         BatchFilter.Check(Check("Delete"), new KeyValueOperation(KeyValueOperationKind.Delete, key))
-            .ApplyAsync(store.DeleteAsync(key, request, cancellationToken));
+            .ApplyAsync(store.DeleteAsync(key, principal.Translate(request), cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> CompareAndSetAsync(
@@ -100,25 +101,25 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request = default,
         CancellationToken cancellationToken = default) =>
         BatchFilter.Check(Check("Append"), new KeyValueOperation(KeyValueOperationKind.Append, key))
-            .ApplyAsync(store.AppendAsync(key, suffix, request, cancellationToken));
+            .ApplyAsync(store.AppendAsync(key, suffix, principal.Translate(request), cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request = default, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(InSession(request).WriteAsync(batch, request, cancellationToken));
+        CheckBatch(batch).ApplyAsync(store.WriteAsync(batch, InSession(request), cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<KeyValueWriteResult> CommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default) =>
-        CheckBatch(batch).ApplyAsync(InSession(options.Request).CommitBatchAsync(batch, options, cancellationToken));
+        CheckBatch(batch).ApplyAsync(store.CommitBatchAsync(batch, InSession(options), cancellationToken));
 
     /// <inheritdoc/>
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default) =>
         TransactionFilter.Check(Check("Txn"), transaction) is { } filter
-            ? filter.CommitAsync(InSession(options.Request), options, cancellationToken)
-            : InSession(options.Request).CommitAsync(transaction, options, cancellationToken);
+            ? filter.CommitAsync(store, InSession(options), cancellationToken)
+            : store.CommitAsync(transaction, InSession(options), cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<TentativeWrite> WriteTentativeAsync(
@@ -149,20 +150,21 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default) =>
-        Demand(AccessRights.Write, "GrantLease").GrantLeaseAsync(ttl, cancellationToken);
+        LeaseBinding.GrantAsync(Check("GrantLease"), Demand(AccessRights.Write, "GrantLease"), ttl, cancellationToken);
 
     /// <inheritdoc/>
     public async ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default)
     {
-        await DemandLeaseAsync(leaseId, "KeepAlive", cancellationToken).ConfigureAwait(false);
-        return await store.KeepAliveAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        return await DemandLeaseAsync(leaseId, revokes: false, cancellationToken).ConfigureAwait(false)
+            ? await store.KeepAliveAsync(leaseId, cancellationToken).ConfigureAwait(false)
+            : null;
     }
 
     /// <inheritdoc/>
     public async ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default)
     {
-        await DemandLeaseAsync(leaseId, "RevokeLease", cancellationToken).ConfigureAwait(false);
-        return await store.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        return await DemandLeaseAsync(leaseId, revokes: true, cancellationToken).ConfigureAwait(false)
+            && await store.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
     }
 
     /// <inheritdoc/>
@@ -175,12 +177,18 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
 
     /// <inheritdoc/>
     public ValueTask<ClientSession> OpenSessionAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        Demand(AccessRights.Write, "OpenSession").OpenSessionAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null, CancellationToken cancellationToken = default)
+    {
+        AccessCheck check = Check("OpenSession");
+        check.Any(AccessRights.Write, KeyRange.All);
+        return !check.Binds ? store.OpenSessionAsync(timeout, cancellationToken)
+            : store is not KeyValueStore local ? throw Owners.NeedsNode(check, "a session")
+            : SessionBinding.OpenAsync(check, local.OpenBoundSessionAsync, timeout, cancellationToken);
+    }
 
     /// <inheritdoc/>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
-        Demand(AccessRights.Write, "CloseSession").CloseSessionAsync(session, cancellationToken);
+        Demand(AccessRights.Write, "CloseSession").CloseSessionAsync(principal.Translate(session), cancellationToken);
 
     private static async ValueTask<KeyValueReadResult> MaskAsync(ValueTask<KeyValueReadResult> read, JsonMask mask)
     {
@@ -197,8 +205,17 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         access.DemandAny(principal, AccessRights.Read, Name, range, operation);
 
     // A request id changes its session, even if the request only reads.
-    private IKeyValueStore InSession(RequestId request) =>
-        request == default ? store : Demand(AccessRights.Write, "Session");
+    private RequestId InSession(RequestId request)
+    {
+        if (request != default)
+        {
+            Demand(AccessRights.Write, "Session");
+        }
+
+        return principal.Translate(request);
+    }
+
+    private CommitOptions InSession(CommitOptions options) => options with { Request = InSession(options.Request) };
 
     private IKeyValueStore Demand(AccessRights anyOf, string operation)
     {
@@ -206,7 +223,12 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         return store;
     }
 
-    private async ValueTask DemandLeaseAsync(long leaseId, string operation, CancellationToken token) =>
+    // Returns false if the lease is known not to exist.
+    private async ValueTask<bool> DemandLeaseAsync(long leaseId, bool revokes, CancellationToken token)
+    {
+        AccessCheck check = Check(revokes ? "RevokeLease" : "KeepAlive");
         LeaseCheck.ThrowIfRejected(
-            await LeaseCheck.BeforeWriteAsync(Check(operation), store, [leaseId], token).ConfigureAwait(false));
+            await LeaseCheck.BeforeWriteAsync(check, store, [leaseId], token).ConfigureAwait(false));
+        return LeaseBinding.DemandUse(check, store, leaseId, revokes);
+    }
 }

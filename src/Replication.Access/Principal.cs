@@ -1,7 +1,9 @@
 using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Replication.Access.Binding;
 using Replication.Access.Rules;
+using Replication.Primitives;
 
 namespace Replication.Access;
 
@@ -17,6 +19,9 @@ public sealed class Principal
     private const int UriTag = 6;
 
     private string? _serialized;
+
+    // Boxed, so that it is published atomically.
+    private object? _owner;
 
     /// <summary>Gets a caller without credentials. It has no rights under any policy.</summary>
     public static Principal Anonymous { get; } = new();
@@ -44,6 +49,9 @@ public sealed class Principal
 
     /// <summary>Gets or sets the rights under the policy that evaluated this principal last.</summary>
     internal RightsProfile? Profile { get; set; }
+
+    /// <inheritdoc cref="Owners.Of"/>
+    internal OwnerId? Owner => (OwnerId?)(_owner ??= Owners.Of(this));
 
     /// <summary>Gets the DNS name with which a certificate attests a region.</summary>
     public static string RegionName(string region) => region + RegionSuffix;

@@ -79,17 +79,14 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
         bool existed = await base.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false);
         try
         {
-            // A revoke reports no position, but a linearizable read of any key finds one that includes it.
             if (Session() is { } session)
             {
-                KeyValueReadResult read = await base
-                    .GetAsync(new byte[1], ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
-                session.Observe(read.Position, isWrite: true);
+                session.Observe(await FindPositionAsync(cancellationToken).ConfigureAwait(false), isWrite: true);
             }
 
             return existed;
         }
-        catch (QuorumUnavailableException)
+        catch (ReplicationException error) when (error is QuorumUnavailableException or WriteFailedException)
         {
             throw new WriteFailedException(WriteOutcome.Indeterminate, RejectReason.None);
         }
@@ -99,6 +96,36 @@ internal sealed class ConfiguredStore(IKeyValueStore store) : DelegatingKeyValue
 
     private static bool RefusesToken(KeyValueStoreException error) => error.Error
         is StoreError.SessionLost or StoreError.TokenForeign or StoreError.FutureRevision or StoreError.FutureTimestamp;
+
+    // A revoke reports no position. An empty transaction finds one without naming a key that a policy might deny.
+    private async Task<StorePosition> FindPositionAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await base.CommitAsync(new() { AllowsEmpty = true }, default, cancellationToken)
+                .ConfigureAwait(false)).EnsureCommitted().Position;
+        }
+        catch (ArgumentException)
+        {
+            // Release 0.2 refuses it.
+            return await ReadPositionAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<StorePosition> ReadPositionAsync(CancellationToken cancellationToken)
+    {
+        ReadConsistency level = ReadConsistency.Linearizable;
+        try
+        {
+            // A range read skips the keys that a policy hides.
+            RangeQuery first = new(KeyRange.All) { Limit = 1, KeysOnly = true };
+            return (await base.ReadRangeAsync(first, level, cancellationToken).ConfigureAwait(false)).Position;
+        }
+        catch (KeyValueStoreException error) when (error.Error == StoreError.NotMergeable)
+        {
+            return (await base.GetAsync(new byte[1], level, cancellationToken).ConfigureAwait(false)).Position;
+        }
+    }
 
     private ChangeBatch Observe(ChangeBatch batch)
     {

@@ -44,7 +44,7 @@ public static class CoordinationExtensions
     /// <summary>Reads the leader of an election linearizably. Returns null if there is no candidate.</summary>
     public static async Task<ElectionLeader?> GetLeaderAsync(
         this IKeyValueStore store, string name, CancellationToken cancellationToken = default) =>
-        (await LockQueue.OfElection(store, name).ReadAsync(cancellationToken).ConfigureAwait(false)).Leader;
+        (await LockQueue.OfElection(store, name).ReadFrontAsync(cancellationToken).ConfigureAwait(false)).Leader;
 
     /// <summary>Streams the current leader of an election and then later ones, or null for none. It continues through
     /// outages until canceled, and skips leaders that are already replaced.</summary>

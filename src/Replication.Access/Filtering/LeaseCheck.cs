@@ -14,7 +14,9 @@ internal static class LeaseCheck
     public static async ValueTask DemandAsync(
         AccessCheck check, AccessRights rights, IKeyValueStore store, long[] leases, CancellationToken token)
     {
-        if (leases is [] || (check.Rights.Common(KeyRange.All) & rights) != 0)
+        // The check of the owner, which follows, also needs a replica that has caught up.
+        bool hasAllKeys = (check.Rights.Common(KeyRange.All) & rights) != 0;
+        if (leases is [] || (hasAllKeys && !(check.Binds && store is KeyValueStore)))
         {
             return;
         }
@@ -28,7 +30,7 @@ internal static class LeaseCheck
         await replica.CatchUpLocallyAsync(token).ConfigureAwait(false);
         await replica.RequireHeadAsync(token).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
-        foreach (long lease in leases.Where(id => id is > 0 and < long.MaxValue))
+        foreach (long lease in leases.Where(id => !hasAllKeys && id is > 0 and < long.MaxValue))
         {
             if (replica.Read(lease, (state, id) => ((EngineSnapshot)state).Rows(SystemTable.LeasedKeys, id, id + 1)
                 .Any(row => (check.Rights.At(row.Key.AsSpan(SystemRows.PrefixBytes)).Rights & rights) == 0)))

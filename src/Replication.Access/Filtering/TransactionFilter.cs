@@ -1,5 +1,7 @@
+using Replication.Access.Binding;
 using Replication.Access.Rules;
 using Replication.Kv;
+using Replication.Kv.Transactions;
 
 namespace Replication.Access.Filtering;
 
@@ -59,6 +61,7 @@ internal sealed class TransactionFilter
             return rejected;
         }
 
+        LeaseBinding.DemandAttach(_check, store, Transaction);
         TransactionResult result = await store.CommitAsync(Transaction, options, token).ConfigureAwait(false);
         Queue<TxnOperationResult> parts = new(result.Results);
         return parts.Count == 0
@@ -69,6 +72,7 @@ internal sealed class TransactionFilter
     public async ValueTask<TentativeWrite> WriteTentativeAsync(IKeyValueStore store, CancellationToken token)
     {
         LeaseCheck.ThrowIfRejected(await CheckLeasesAsync(store, token).ConfigureAwait(false));
+        LeaseBinding.DemandAttach(_check, store, Transaction);
         return await store.WriteTentativeAsync(Transaction, token).ConfigureAwait(false);
     }
 
@@ -79,6 +83,10 @@ internal sealed class TransactionFilter
         {
             case TxnOperationKind.Get:
                 return check.Key(AccessRights.Read, key).Mask is null;
+            case TxnOperationKind.Put when KeyStamp.OffsetOf(operation) is > 0 and int offset:
+                // The store chooses the rest of the key.
+                check.All(AccessRights.Write, KeyRange.Prefix(operation.Key[..offset]));
+                return operation.LeaseId == 0;
             case TxnOperationKind.Put:
                 check.Key(AccessRights.Write, key);
                 return operation.LeaseId == 0;

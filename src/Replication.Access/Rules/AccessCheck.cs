@@ -7,6 +7,11 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
 {
     public StoreRights Rights { get; } = access.Policy.RightsOf(principal, store);
 
+    /// <summary>Gets whether leases and retry sessions are bound to their principal.</summary>
+    public bool Binds { get; } = access.Policy.Document.BindsToPrincipal;
+
+    public Principal Principal => principal;
+
     public static string PlacementProblem(string? region) => "a residency rule forbids placement "
         + (region is null ? "where no certificate attests a region" : $"in region '{region}'");
 

@@ -17,7 +17,7 @@ internal static class PolicyParser
             throw version.Error($"Version '{version.Text}' is not supported. This release reads version 1.");
         }
 
-        root.Only("version", "principals", "gateways", "rules", "residency", "tests");
+        root.Only("version", "principals", "gateways", "rules", "residency", "tests", "bindToPrincipal");
         Dictionary<string, IdentityPattern[]> principals = [];
         foreach ((string name, YamlValue value) in root["principals"]?.Entries ?? [])
         {
@@ -31,7 +31,8 @@ internal static class PolicyParser
             Each(root["gateways"], CertificateName) ?? [],
             Each(root.Required("rules"), rule => Rule(rule, principals))!,
             Each(root["residency"], Residency) ?? [],
-            Each(root["tests"], Test) ?? []);
+            Each(root["tests"], Test) ?? [],
+            root["bindToPrincipal"]?.Boolean ?? false);
     }
 
     private static T[]? Each<T>(YamlValue? list, Func<YamlValue, T> read) => list?.Items.Select(read).ToArray();

@@ -70,6 +70,9 @@ internal interface IServedStore
     /// <summary>Gets the store without access checks, for probes whose values do not reach the caller.</summary>
     IServedStore Unguarded => this;
 
+    /// <summary>Gets a key for probes. A standby that copies a prefix refuses all other keys.</summary>
+    byte[] ProbeKey => [0];
+
     /// <summary>Gets what measures the gets that share a read.</summary>
     RequestMeter Requests => RequestMeter.None;
 

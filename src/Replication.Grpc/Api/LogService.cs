@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 using Replication.Log;
@@ -16,12 +17,12 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
     public override Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context) => WriteAsync(
         request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
         log => log.CheckRecord(request.Value.Memory),
-        log => log.AppendAsync(request.Value.Memory, request.Request.ToStore(), context.ShortWorkToken()));
+        log => log.AppendAsync(request.Value.Memory, context.RequestOf(request.Request), context.ShortWorkToken()));
 
     public override Task<LogWriteResponse> Trim(LogTrimRequest request, ServerCallContext context) => WriteAsync(
         request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
         _ => CheckPosition(request.Before),
-        log => log.TrimAsync(request.Before, request.Request.ToStore(), context.ShortWorkToken()));
+        log => log.TrimAsync(request.Before, context.RequestOf(request.Request), context.ShortWorkToken()));
 
     public override Task<LogReadResponse> Read(LogReadRequest request, ServerCallContext context)
     {
@@ -56,12 +57,15 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         }
     }
 
-    public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
-        calls.OpenSessionAsync(
-            request, Find(request.Group, WriteOutcome.Rejected).OpenSessionAsync, context.WorkToken());
+    public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context)
+    {
+        ReplicatedLog log = Find(request.Group, WriteOutcome.Rejected);
+        var open = context.Opener(request.Group, log.OpenSessionAsync, log.OpenBoundSessionAsync);
+        return calls.OpenSessionAsync(request, open, context.WorkToken());
+    }
 
     public override Task<CloseSessionResponse> CloseSession(CloseSessionRequest request, ServerCallContext context) =>
-        calls.CloseSessionAsync(request, Find(request.Group).CloseSessionAsync, context.WorkToken());
+        calls.CloseSessionAsync(request, context.Closer(Find(request.Group).CloseSessionAsync), context.WorkToken());
 
     private static void CheckPosition(long position) => ArgumentOutOfRangeException.ThrowIfLessThan(position, 1);
 

@@ -10,7 +10,6 @@ internal sealed class ReadBudget(TimeProvider time)
 {
     // Leaves time for the error to reach the caller.
     private const double LastLevelShare = 0.75;
-    private static readonly byte[] AnyKey = [0];
 
     public delegate ValueTask<T> Read<TQuery, T>(
         IServedStore store, TQuery query, ReadConsistency consistency, CancellationToken cancellationToken);
@@ -32,6 +31,7 @@ internal sealed class ReadBudget(TimeProvider time)
         Task<T> pending, IServedStore store, TQuery query, ReadConsistency level, CallLimits limits,
         Read<TQuery, T> read)
     {
+        byte[] anyKey = store.Unguarded.ProbeKey;
         TimeSpan share = limits.Timeout!.Value * Math.Min(1.0 / level.Chain().Count(), LastLevelShare);
         try
         {
@@ -42,7 +42,7 @@ internal sealed class ReadBudget(TimeProvider time)
             // The read ends with the call's token. The probe runs to ReadTimeout, so that the store learns that it has
             // no quorum and lets later reads fall back at once.
             _ = ObserveAsync(pending);
-            _ = ObserveAsync(store.Unguarded.GetAsync(AnyKey, level, CancellationToken.None).AsTask());
+            _ = ObserveAsync(store.Unguarded.GetAsync(anyKey, level, CancellationToken.None).AsTask());
         }
 
         if (level.Fallback is { } next)
@@ -52,7 +52,7 @@ internal sealed class ReadBudget(TimeProvider time)
         }
 
         KeyValueReadResult local = await store.Unguarded
-            .GetAsync(AnyKey, ReadConsistency.ConsistentPrefix, limits.CancellationToken).ConfigureAwait(false);
+            .GetAsync(anyKey, ReadConsistency.ConsistentPrefix, limits.CancellationToken).ConfigureAwait(false);
         bool isSession = level.Level == ReadLevel.Session;
         string goal = isSession ? "reach the session token" : $"meet the staleness bound of {level.MaxStaleness}";
         throw new KeyValueStoreException(

@@ -86,6 +86,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
         public bool MergesKeys => store.MergesKeys;
 
+        public byte[] ProbeKey => store.Replica.Head?.Geo.Source?.Prefix is [_, ..] prefix ? prefix : [0];
+
         public IKeyValueStore Inner => store;
 
         public RequestMeter Requests => store.Requests;

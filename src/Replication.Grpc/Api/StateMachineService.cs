@@ -2,6 +2,7 @@ using System.Buffers;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
 using Replication.Kv;
@@ -27,7 +28,7 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
         StateMachineResult result = await calls.RunAsync(
             group, WriteOutcome.Rejected,
             () => served.ProposeValidatedAsync(
-                request.Command.Memory, request.Request.ToStore(), context.ShortWorkToken()))
+                request.Command.Memory, context.RequestOf(request.Request), context.ShortWorkToken()))
             .ConfigureAwait(false);
         return new ProposeResponse
         {
@@ -58,12 +59,15 @@ internal sealed class StateMachineService(GroupCalls calls, ILogger logger) : St
             () => served.QueryAsync(machine => Answer(machine, request), consistency, context.WorkToken()));
     }
 
-    public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context) =>
-        calls.OpenSessionAsync(
-            request, Find(request.Group, WriteOutcome.Rejected).OpenSessionAsync, context.WorkToken());
+    public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context)
+    {
+        ServedMachine served = Find(request.Group, WriteOutcome.Rejected);
+        var open = context.Opener(request.Group, served.OpenSessionAsync, served.OpenBoundSessionAsync);
+        return calls.OpenSessionAsync(request, open, context.WorkToken());
+    }
 
     public override Task<CloseSessionResponse> CloseSession(CloseSessionRequest request, ServerCallContext context) =>
-        calls.CloseSessionAsync(request, Find(request.Group).CloseSessionAsync, context.WorkToken());
+        calls.CloseSessionAsync(request, context.Closer(Find(request.Group).CloseSessionAsync), context.WorkToken());
 
     private ServedMachine Find(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
         calls.Find(group, $"{nameof(IRemotelyAccessible)} state machine", outcome, host => host.FindMachine(group));

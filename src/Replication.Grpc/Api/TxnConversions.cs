@@ -1,5 +1,6 @@
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
+using Replication.Kv.Transactions;
 using Operand = Replication.Grpc.Api.V1.TxnCompare.OperandOneofCase;
 
 namespace Replication.Grpc.Api;
@@ -16,6 +17,7 @@ internal static class TxnConversions
         new()
         {
             Group = group,
+            AllowEmpty = transaction.AllowsEmpty,
             Conditions = { transaction.Conditions.Map(ToApi) },
             Then = { transaction.ThenOperations.Map(ToApi) },
             Otherwise = { transaction.ElseOperations.Map(ToApi) },
@@ -24,8 +26,9 @@ internal static class TxnConversions
             SessionTokens = { options.Session },
         };
 
-    public static KeyValueTransaction ToStore(this TxnRequest request) => new KeyValueTransaction()
-        .If(request.Conditions.Map(ToStore)).Then(request.Then.Map(ToStore)).Else(request.Otherwise.Map(ToStore));
+    public static KeyValueTransaction ToStore(this TxnRequest request) =>
+        new KeyValueTransaction { AllowsEmpty = request.AllowEmpty }.If(request.Conditions.Map(ToStore))
+            .Then(request.Then.Map(ToStore)).Else(request.Otherwise.Map(ToStore));
 
     public static DurabilityLevel? ToApi(this WriteDurability durability) =>
         durability.Link is { } link ? new() { GeoLink = link, Copies = GeoGuard }
@@ -100,6 +103,10 @@ internal static class TxnConversions
         return operation.Kind switch
         {
             _ when operation.NeedsUpgrade => ExpiryConversions.ToApi(operation, key, value),
+            TxnOperationKind.Put when KeyStamp.OffsetOf(operation) is > 0 and int offset => new()
+            {
+                Put = new() { Key = key, Value = value, TtlMs = ttl, LeaseId = operation.LeaseId, StampAt = offset },
+            },
             TxnOperationKind.Put =>
                 new() { Put = new() { Key = key, Value = value, TtlMs = ttl, LeaseId = operation.LeaseId } },
             TxnOperationKind.Delete => new() { Delete = key },
@@ -113,6 +120,9 @@ internal static class TxnConversions
 
     private static TxnOperation ToStore(TxnOp operation) => operation switch
     {
+        { Put: { StampAt: not 0 } put } =>
+            TxnOperation.Put(put.Key.Memory, put.Value.Memory, Durations.FromOptionalMs(put.TtlMs), put.LeaseId)
+                .StampedAt(put.StampAt),
         { Put: { } put } =>
             TxnOperation.Put(put.Key.Memory, put.Value.Memory, Durations.FromOptionalMs(put.TtlMs), put.LeaseId),
         { PutUntil: { } put } => ExpiryConversions.ToStore(put),

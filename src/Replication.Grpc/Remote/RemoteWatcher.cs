@@ -1,8 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using Google.Protobuf;
 using Grpc.Core;
-using Replication.Access;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -89,13 +87,14 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
                 request = new(request) { FromRevision = last.Revision + 1, HistoryId = last.HistoryId };
             }
 
-            await LeaveAsync(started.Endpoint!, watch.Failure!, requireLeader, token).ConfigureAwait(false);
+            await LeaveAsync(started.Endpoint!, watch.Failure!, request, requireLeader, token).ConfigureAwait(false);
             started = await ResumeAsync(request, requireLeader, token).ConfigureAwait(false);
         }
     }
 
     /// <summary>Throws if a failure ends the watch. Otherwise prepares to resume it elsewhere.</summary>
-    private async Task LeaveAsync(Endpoint node, CallException failure, bool requireLeader, CancellationToken token)
+    private async Task LeaveAsync(
+        Endpoint node, CallException failure, ChangesRequest request, bool requireLeader, CancellationToken token)
     {
         RemoteResult<Subscription> ended = new() { Failure = failure, Error = ErrorDetails.Find(failure) };
         bool needsLeader = requireLeader && ended.Error?.Reason is RejectReason.NoQuorum or RejectReason.NotLeader;
@@ -112,29 +111,19 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         await Task.Delay(ResumePause, caller.Time, token).ConfigureAwait(false);
         if (needsLeader)
         {
-            try
-            {
-                await ProbeAsync(StoreMethods.Get, new() { Group = name, Key = ByteString.CopyFrom(0) }, token)
-                    .ConfigureAwait(false);
-            }
-            catch (AccessDeniedException)
-            {
-                // A range read skips the keys that the policy hides.
-                RangeRequest first = new() { Group = name, Query = new() { Limit = 1, KeysOnly = true } };
-                await ProbeAsync(StoreMethods.Range, first, token).ConfigureAwait(false);
-            }
+            await ProbeAsync(request.Keys, token).ConfigureAwait(false);
         }
     }
 
-    // A linearizable read fails unless some node has a leader.
-    private async Task ProbeAsync<TRequest, TResponse>(
-        RemoteMethod<TRequest, TResponse> method, TRequest probe, CancellationToken token)
-        where TResponse : class
+    // A linearizable read fails unless some node has a leader. The watched keys are ones that the caller may read.
+    private async Task ProbeAsync(KeySelector keys, CancellationToken token)
     {
-        var read = await caller.CallAsync(method, probe, CallKind.Read, token).ConfigureAwait(false);
+        RangeRequest probe = new() { Group = name, Query = new() { Keys = keys, Limit = 1, KeysOnly = true } };
+        var read = await caller.CallAsync(StoreMethods.Range, probe, CallKind.Read, token).ConfigureAwait(false);
 
-        // A standby refuses the read only after its leader has confirmed it.
-        if (read is { Response: null, Error: not { Reason: RejectReason.NotPrimary } })
+        // These refusals come only after a leader has confirmed the read.
+        if (read.Response is null
+            && read.Error is not ({ Reason: RejectReason.NotPrimary } or { StoreError: StoreErrorCode.NotMergeable }))
         {
             throw calls.ReadFailure(read, token);
         }

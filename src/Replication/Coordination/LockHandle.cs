@@ -53,7 +53,7 @@ public sealed class LockHandle : IAsyncDisposable
             while (state.Leader?.FencingToken == FencingToken)
             {
                 await queue.WaitForChangeAsync(KeyRange.Key(Key), state.Position, lost).ConfigureAwait(false);
-                state = await queue.ReadWithRetryAsync(default, lost).ConfigureAwait(false);
+                state = await queue.ReadFrontWithRetryAsync(lost).ConfigureAwait(false);
             }
         }
         finally

@@ -2,10 +2,14 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Kv.Transactions;
 
 namespace Replication.Coordination;
 
 /// <summary>The keys of a lock or election: one leased key per contender. The oldest one holds the lock.</summary>
+/// <remarks>The store stamps each key with its revision, so neighbors in the queue are neighbors in key order. Keys
+/// from clients or stores of release 0.2 have no stamp. They sort first, and must all be read to find their order.
+/// </remarks>
 internal sealed class LockQueue
 {
     private readonly string _prefix;
@@ -24,22 +28,53 @@ internal sealed class LockQueue
 
     public IKeyValueStore Store { get; }
 
+    private int StampOffset => _range.From.Length;
+
     public static LockQueue OfLock(IKeyValueStore store, string name) => new(store, "_locks", name);
 
     public static LockQueue OfElection(IKeyValueStore store, string name) => new(store, "_elections", name);
 
-    public byte[] NewKey() => ValueFormats.Encode($"{_prefix}{Guid.NewGuid():N}");
-
-    public async Task<State> ReadAsync(CancellationToken cancellationToken)
+    /// <summary>Adds a key to the end of the queue, and returns it. Not idempotent.</summary>
+    public async Task<byte[]> JoinAsync(byte[] value, long leaseId, CancellationToken cancellationToken)
     {
-        List<KeyValuePage> pages = await Store
-            .EnumeratePagesAsync(new RangeQuery(_range), ReadConsistency.Linearizable, cancellationToken)
-            .ToListAsync(cancellationToken).ConfigureAwait(false);
-        return new([.. pages.SelectMany(page => page.Items).OrderBy(item => item.CreateRevision)], pages[0].Position);
+        byte[] key = ValueFormats.Encode($"{_prefix}{Guid.NewGuid():N}");
+        KeyValueTransaction join =
+            new KeyValueTransaction().Then(TxnOperation.Put(key, value, leaseId: leaseId).StampedAt(StampOffset));
+        TransactionResult result = await Store.CommitAsync(join, default, cancellationToken).ConfigureAwait(false);
+        return result.EnsureCommitted().Results is [{ Number: > 0 and long revision }]
+            ? KeyStamp.Apply(key, StampOffset, revision)
+            : key;
     }
 
-    public Task<State> ReadWithRetryAsync(CancellationToken giveUp, CancellationToken cancellationToken) =>
-        Backoff.RetryAsync(() => ReadAsync(cancellationToken), giveUp, cancellationToken);
+    /// <summary>Reads a part of the queue that includes the holder.</summary>
+    public async Task<State> ReadFrontAsync(CancellationToken cancellationToken)
+    {
+        KeyValuePage page = await ReadPageAsync(new(_range) { Limit = 1 }, cancellationToken).ConfigureAwait(false);
+        return !page.HasMore || IsStamped(page.Items[0].Key)
+            ? State.Of([page])
+            : await ReadPagesAsync(_range, untilStamped: true, cancellationToken).ConfigureAwait(false);
+    }
+
+    public Task<State> ReadFrontWithRetryAsync(CancellationToken cancellationToken) =>
+        Backoff.RetryAsync(() => ReadFrontAsync(cancellationToken), default, cancellationToken);
+
+    /// <summary>Reads a part of the queue that includes a key and, unless it is the oldest, an older one.</summary>
+    public async Task<State> ReadAheadAsync(byte[] key, CancellationToken cancellationToken)
+    {
+        KeyRange range = _range;
+        if (IsStamped(key))
+        {
+            range = _range.Through(key, reverse: false);
+            KeyValuePage page = await ReadPageAsync(new(range) { Limit = 2, Reverse = true }, cancellationToken)
+                .ConfigureAwait(false);
+            if (!page.HasMore || (page.Items is [_, var ahead] && IsStamped(ahead.Key)))
+            {
+                return State.Of([page]);
+            }
+        }
+
+        return await ReadPagesAsync(range, untilStamped: false, cancellationToken).ConfigureAwait(false);
+    }
 
     /// <summary>Waits until a key may have changed. The caller must read the queue again to know.</summary>
     public async Task WaitForChangeAsync(KeyRange keys, StorePosition after, CancellationToken cancellationToken)
@@ -66,7 +101,7 @@ internal sealed class LockQueue
         State? previous = null;
         while (true)
         {
-            State state = await ReadWithRetryAsync(default, cancellationToken).ConfigureAwait(false);
+            State state = await ReadFrontWithRetryAsync(cancellationToken).ConfigureAwait(false);
             if (previous is null || state.Leader != previous.Leader)
             {
                 yield return state.Leader;
@@ -78,11 +113,36 @@ internal sealed class LockQueue
         }
     }
 
-    /// <summary>The contenders at one position, oldest first.</summary>
+    private bool IsStamped(ReadOnlyMemory<byte> key) => key.Span[StampOffset..] is [KeyStamp.Marker, ..];
+
+    private ValueTask<KeyValuePage> ReadPageAsync(RangeQuery query, CancellationToken cancellationToken) =>
+        Store.ReadRangeAsync(query, ReadConsistency.Linearizable, cancellationToken);
+
+    private async Task<State> ReadPagesAsync(KeyRange range, bool untilStamped, CancellationToken cancellationToken)
+    {
+        List<KeyValuePage> pages = [];
+        await foreach (KeyValuePage page in Store
+            .EnumeratePagesAsync(new RangeQuery(range), ReadConsistency.Linearizable, cancellationToken)
+            .ConfigureAwait(false))
+        {
+            pages.Add(page);
+            if (untilStamped && page.Items is [.., var last] && IsStamped(last.Key))
+            {
+                break;
+            }
+        }
+
+        return State.Of(pages);
+    }
+
+    /// <summary>Some contenders at one position, oldest first.</summary>
     public sealed record State(List<KeyValueItem> Entries, StorePosition Position)
     {
         public ElectionLeader? Leader => Entries is [var first, ..]
             ? new(first.ValueAsString(), new FencingToken(Position.Epoch, first.CreateRevision))
             : null;
+
+        public static State Of(List<KeyValuePage> pages) =>
+            new([.. pages.SelectMany(page => page.Items).OrderBy(item => item.CreateRevision)], pages[0].Position);
     }
 }

@@ -1,104 +1,232 @@
+using System.Diagnostics;
+using Replication.Errors;
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Coordination;
 
 /// <summary>One caller's wait for a lock.</summary>
 /// <param name="queue">The lock.</param>
 /// <param name="value">The value of the caller's key.</param>
-/// <param name="stopWaiting">Ends the wait for other holders, but no call that could still win a free lock.</param>
-/// <param name="giveUp">Ends the retries after transient errors.</param>
-internal sealed class LockRequest(
-    LockQueue queue, byte[] value, CancellationToken stopWaiting, CancellationToken giveUp)
+/// <param name="timeout">How long the caller waits; null for no limit.</param>
+internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeout)
 {
     private static readonly TimeSpan DefaultTtl = TimeSpan.FromSeconds(15);
-    private static readonly TimeSpan MinRetryTime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MaxTimer = TimeSpan.FromDays(49);
+
+    // A short timeout must not end a call that could still win a free lock.
+    private static readonly TimeSpan MinCallTime = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MinLeaveTime = TimeSpan.FromSeconds(1);
+
+    private readonly long _startedAt = Stopwatch.GetTimestamp();
+    private bool _hasWaited;
+    private bool _hasTimedOut;
+
+    private TimeSpan Elapsed => Stopwatch.GetElapsedTime(_startedAt);
 
     public static async Task<LockHandle?> RunAsync(
         LockQueue queue, byte[] value, TimeSpan? ttl, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        using CancellationTokenSource stopWaiting = new(), giveUp = new();
-        if (timeout != Timeout.InfiniteTimeSpan && timeout <= MaxTimer)
+        TimeSpan? limit = timeout == Timeout.InfiniteTimeSpan || timeout > MaxTimer ? null : timeout;
+        ArgumentOutOfRangeException.ThrowIfLessThan(limit ?? default, TimeSpan.Zero, nameof(timeout));
+        LockRequest request = new(queue, value, limit);
+        try
         {
-            ArgumentOutOfRangeException.ThrowIfLessThan(timeout, TimeSpan.Zero);
-            stopWaiting.CancelAfter(timeout);
-            giveUp.CancelAfter(timeout > MinRetryTime ? timeout : MinRetryTime);
+            return await request.AcquireAsync(ttl ?? DefaultTtl, cancellationToken).ConfigureAwait(false);
         }
+        catch (ReplicationException) when (request is { _hasWaited: true, _hasTimedOut: true })
+        {
+            return null;
+        }
+    }
 
+    // A waiter excludes nobody, so it keeps its place through an outage for as long as the store keeps its lease.
+    private static async Task KeepPlaceAsync(LeaseRenewer lease, CancellationTokenSource waiting)
+    {
+        await lease.RunAsync(TimeSpan.MaxValue, renewed: null, ShouldRetry, waiting.Token)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await waiting.CancelAsync().ConfigureAwait(false);
+
+        bool ShouldRetry(Exception error) =>
+            error is WriteFailedException or OperationCanceledException || lease.Age < lease.Period;
+    }
+
+    private async Task<LockHandle?> AcquireAsync(TimeSpan ttl, CancellationToken cancellationToken)
+    {
         // Callers that do not wait stay out of a busy queue, where they could keep each other from a free lock.
         if (timeout == TimeSpan.Zero
-            && await queue.ReadWithRetryAsync(giveUp.Token, cancellationToken).ConfigureAwait(false)
-                is { Entries.Count: > 0 })
+            && await CallAsync(queue.ReadFrontAsync, cancellationToken).ConfigureAwait(false) is { Entries.Count: > 0 })
         {
             return null;
         }
 
-        LockRequest request = new(queue, value, stopWaiting.Token, giveUp.Token);
-        LockHandle? handle;
-        do
+        for (Backoff backoff = new(); ; await backoff.DelayAsync(cancellationToken).ConfigureAwait(false))
         {
-            handle = await request.TryWithNewLeaseAsync(ttl ?? DefaultTtl, cancellationToken).ConfigureAwait(false);
+            LockHandle? handle = await TryWithNewLeaseAsync(ttl, cancellationToken).ConfigureAwait(false);
+            if (handle is not null || _hasTimedOut)
+            {
+                return handle;
+            }
+
+            if (Elapsed >= timeout && Elapsed >= MinCallTime)
+            {
+                throw GiveUp(cause: null);
+            }
         }
-        while (handle is null && !stopWaiting.IsCancellationRequested);
-        return handle;
     }
 
     /// <summary>Returns null after the timeout, or if the caller lost its lease or key while it waited.</summary>
     private async Task<LockHandle?> TryWithNewLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken)
     {
-        LeaseHandle lease = await Backoff.RetryAsync(
-            () => LeaseHandle.OpenAsync(queue.Store, ttl, TimeProvider.System, cancellationToken), giveUp,
-            cancellationToken).ConfigureAwait(false);
+        LeaseRenewer lease = await CallAsync(
+            token => LeaseRenewer.GrantAsync(queue.Store, ttl, TimeProvider.System, token), cancellationToken)
+            .ConfigureAwait(false);
         LockHandle? handle = null;
         try
         {
-            using var alive = CancellationTokenSource.CreateLinkedTokenSource(lease.Lost, cancellationToken);
-            byte[] key = queue.NewKey();
-            await Backoff.RetryAsync(() => EnqueueAsync(key, lease.Id, alive.Token), giveUp, alive.Token)
-                .ConfigureAwait(false);
-            LockQueue.State? state = await WaitForTurnAsync(key, alive.Token).ConfigureAwait(false);
-            handle = state is null || lease.Lost.IsCancellationRequested ? null : new LockHandle(queue, state, lease);
-        }
-        catch (Exception error)
-            when (error is OperationCanceledException or KeyValueStoreException { Error: StoreError.LeaseNotFound })
-        {
-            cancellationToken.ThrowIfCancellationRequested();
+            LockQueue.State? turn = await QueueAsync(lease, cancellationToken).ConfigureAwait(false);
+            if (turn is not null && await RefreshAsync(lease, cancellationToken).ConfigureAwait(false))
+            {
+                handle = new LockHandle(queue, turn, new LeaseHandle(lease));
+            }
+
+            return handle;
         }
         finally
         {
             if (handle is null)
             {
-                // This also keeps an indeterminate put from creating the key later.
-                await lease.DisposeAsync().ConfigureAwait(false);
+                // This also keeps an indeterminate put from creating the key later. It ends by itself.
+                Task leaving = lease.TryRevokeAsync();
+                await leaving.WaitAsync(TimeLeft(MinLeaveTime), CancellationToken.None)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
-
-        return handle;
     }
 
-    private async Task<TransactionResult> EnqueueAsync(byte[] key, long leaseId, CancellationToken cancellationToken)
+    // A holder needs a recent renewal. The first one may have waited for the end of an outage.
+    private async Task<bool> RefreshAsync(LeaseRenewer lease, CancellationToken cancellationToken)
     {
-        KeyValueTransaction once =
-            new KeyValueTransaction().If(TxnCondition.Absent(key)).Then(TxnOperation.Put(key, value, leaseId: leaseId));
-        return (await queue.Store.CommitAsync(once, default, cancellationToken).ConfigureAwait(false))
-            .EnsureCommitted();
+        for (int attempt = 0; attempt < 2 && !lease.IsFresh; attempt++)
+        {
+            await CallAsync(token => lease.RenewAsync(TimeSpan.MaxValue, token), cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        return lease.IsFresh;
+    }
+
+    private async Task<LockQueue.State?> QueueAsync(LeaseRenewer lease, CancellationToken cancellationToken)
+    {
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task renewing = KeepPlaceAsync(lease, waiting);
+        try
+        {
+            long id = lease.Lease.Id;
+            if (await CallAsync(token => JoinAsync(id, token), waiting.Token).ConfigureAwait(false) is { } key)
+            {
+                return await WaitForTurnAsync(key, waiting.Token).ConfigureAwait(false);
+            }
+
+            // The key may exist under a name that the caller never learns, and would block the queue.
+            await CallAsync(token => queue.Store.RevokeLeaseAsync(id, token).AsTask(), waiting.Token)
+                .ConfigureAwait(false);
+            return null;
+        }
+        catch (Exception error)
+            when (error is OperationCanceledException or KeyValueStoreException { Error: StoreError.LeaseNotFound })
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return null;
+        }
+        finally
+        {
+            await waiting.CancelAsync().ConfigureAwait(false);
+            await renewing.ConfigureAwait(false);
+        }
+    }
+
+    // Returns null if the outcome is unknown.
+    private async Task<byte[]?> JoinAsync(long leaseId, CancellationToken token)
+    {
+        try
+        {
+            return await queue.JoinAsync(value, leaseId, token).ConfigureAwait(false);
+        }
+        catch (WriteFailedException error) when (error.Outcome == WriteOutcome.Indeterminate)
+        {
+            token.ThrowIfCancellationRequested();
+            return null;
+        }
     }
 
     private async Task<LockQueue.State?> WaitForTurnAsync(byte[] key, CancellationToken cancellationToken)
     {
-        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(stopWaiting, cancellationToken);
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(TimeLeft(TimeSpan.Zero));
         while (true)
         {
-            LockQueue.State state = await queue.ReadWithRetryAsync(giveUp, cancellationToken).ConfigureAwait(false);
+            LockQueue.State state =
+                await CallAsync(token => queue.ReadAheadAsync(key, token), cancellationToken).ConfigureAwait(false);
             int place = state.Entries.FindIndex(entry => entry.Key.Span.SequenceEqual(key));
             if (place <= 0)
             {
                 return place == 0 ? state : null;
             }
 
-            // Each waiter watches only its predecessor, so a release wakes one waiter.
-            await queue.WaitForChangeAsync(KeyRange.Key(state.Entries[place - 1].Key), state.Position, waiting.Token)
-                .ConfigureAwait(false);
+            try
+            {
+                // Each waiter watches only its predecessor, so a release wakes one waiter.
+                _hasWaited = true;
+                await queue.WaitForChangeAsync(KeyRange.Key(state.Entries[place - 1].Key), state.Position, limit.Token)
+                    .ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+            {
+                _hasTimedOut = limit.IsCancellationRequested;
+                return null;
+            }
         }
+    }
+
+    /// <summary>Repeats a call after transient errors, and cancels it when the time is up.</summary>
+    private async Task<T> CallAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        limit.CancelAfter(TimeLeft(MinCallTime));
+        ReplicationException? cause = null;
+        try
+        {
+            return await Backoff.RetryAsync(AttemptAsync, default, limit.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (limit.IsCancellationRequested)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw GiveUp(cause);
+        }
+
+        async Task<T> AttemptAsync()
+        {
+            try
+            {
+                return await call(limit.Token).ConfigureAwait(false);
+            }
+            catch (ReplicationException error) when (!limit.IsCancellationRequested)
+            {
+                cause = error;
+                throw;
+            }
+        }
+    }
+
+    private TimeSpan TimeLeft(TimeSpan atLeast) =>
+        timeout - Elapsed is not { } left ? Timeout.InfiniteTimeSpan : left > atLeast ? left : atLeast;
+
+    private ReplicationException GiveUp(ReplicationException? cause)
+    {
+        _hasTimedOut = true;
+        return cause ?? new QuorumUnavailableException(
+            $"Store '{queue.Store.Name}' did not complete a lock request within {Elapsed.TotalSeconds:0.#} s. Check "
+            + "the endpoints, and that a majority of the nodes is running.", RejectReason.NoQuorum, default);
     }
 }

@@ -55,6 +55,9 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets whether the application supplied the state machine or the engine.</summary>
     public bool IsUserCode => Engine is not CopyOnWriteEngine;
 
+    /// <summary>Gets or sets a live view of the host's groups.</summary>
+    public IEnumerable<HostedGroup> Siblings { get; set; } = [];
+
     /// <summary>Gets the client of the running group.</summary>
     public GroupClient Client => _client!;
 
@@ -90,6 +93,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         Requests = new RequestMeter(metrics.RequestDuration, Name, metrics.Node);
         metrics.GroupStarted(Name);
         client.IdBase = record.IdBase;
+        client.RequireUpgrade = new UpgradeEvidence(this).RequireAsync;
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }

@@ -106,6 +106,7 @@ internal sealed class HostedGroups : IDisposable
             return;
         }
 
+        group.Siblings = _groups.Select(named => named.Value);
         _groups[group.Name] = group;
         NamesChanged();
     }

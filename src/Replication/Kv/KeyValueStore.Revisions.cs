@@ -151,6 +151,20 @@ public sealed partial class KeyValueStore
         return _replica.Links;
     }
 
+    /// <summary>Grants a lease and records its owner in the same log entry.</summary>
+    internal async ValueTask<LeaseInfo> GrantBoundLeaseAsync(
+        TimeSpan ttl, OwnerId owner, CancellationToken cancellationToken)
+    {
+        long milliseconds = LeaseRow.CheckTtl(ttl);
+        await _replica.RequireUpgradeAsync(OwnerId.Feature, cancellationToken).ConfigureAwait(false);
+        var command = StoreCommand.Of(StoreCommandKind.Grant, milliseconds, owner.High, owner.Low);
+        long id = await ExecuteAsync("lease", command, "the lease", cancellationToken).ConfigureAwait(false);
+        return Renewed(id, milliseconds);
+    }
+
+    /// <inheritdoc cref="IdleWatchers.Visits"/>
+    internal long WatcherVisits => _watches.Idle.Visits;
+
     /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
     internal void EndWatches(Exception reason) => _watches.Idle.End(reason);
 

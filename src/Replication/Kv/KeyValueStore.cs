@@ -204,6 +204,10 @@ public sealed partial class KeyValueStore : IKeyValueStore
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
 
+    /// <inheritdoc cref="GroupSessions.OpenBoundAsync"/>
+    internal ValueTask<TimeSpan> OpenBoundSessionAsync(long id, TimeSpan? timeout, CancellationToken token) =>
+        GroupSessions.OpenBoundAsync(_group, id, timeout ?? _sessionTimeout, token);
+
     /// <summary>Closes a client session: later writes with its request ids are Rejected(SessionExpired).</summary>
     /// <param name="session">The session.</param>
     /// <param name="cancellationToken">Stops the wait; the session may be closed nevertheless.</param>

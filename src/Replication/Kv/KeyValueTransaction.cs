@@ -18,6 +18,10 @@ public sealed class KeyValueTransaction
     /// <summary>Gets the operations that run otherwise.</summary>
     public IReadOnlyList<TxnOperation> ElseOperations => _else;
 
+    /// <summary>Gets whether it may be empty. It then only reports a position that follows all earlier writes.
+    /// </summary>
+    internal bool AllowsEmpty { get; init; }
+
     internal IEnumerable<TxnOperation> Operations => _then.Concat(_else);
 
     /// <summary>Adds conditions.</summary>

@@ -48,10 +48,10 @@ internal sealed class ClientSessionTable
     }
 
     /// <summary>Opens a session.</summary>
-    /// <returns>Whether it was opened; false if the table is full.</returns>
+    /// <returns>Whether it was opened; false if the table is full or the id is taken.</returns>
     public bool TryOpen(long id, long timeoutMilliseconds, HybridTimestamp now)
     {
-        if (_byId.Count >= _limits.SessionsMax)
+        if (_byId.Count >= _limits.SessionsMax || _byId.ContainsKey(id))
         {
             return false;
         }

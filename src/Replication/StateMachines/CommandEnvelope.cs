@@ -19,14 +19,23 @@ internal enum CommandKind : byte
 
     /// <summary>A client session is given up.</summary>
     CloseSession = 4,
+
+    /// <summary>A client session is opened under a number that its proposer chose. Only in format 4.</summary>
+    OpenBoundSession = 5,
 }
 
 /// <summary>The head of an entry's payload: the format's number, the kind, the kind's fields, all as MessagePack; then
 /// the command, raw.</summary>
 internal readonly record struct CommandEnvelope
 {
-    /// <summary>The first byte of every payload.</summary>
+    /// <summary>The first byte of a payload.</summary>
     public const byte Format = 1;
+
+    /// <summary>The first byte for a kind that release 0.2 lacks. It would skip such a kind in format 1.</summary>
+    public const byte UpgradedFormat = 4;
+
+    /// <summary>The lowest number of a bound session. No log index reaches it.</summary>
+    public const long MinBoundSession = 1L << 62;
 
     /// <summary>Gets the bytes of the most common one: that of a command without a request id.</summary>
     public static ReadOnlySpan<byte> Plain => [Format, (byte)CommandKind.Command];
@@ -47,6 +56,9 @@ internal readonly record struct CommandEnvelope
     public static CommandEnvelope ForOpening(TimeSpan timeout) =>
         new() { Kind = CommandKind.OpenSession, TimeoutMilliseconds = (long)timeout.TotalMilliseconds };
 
+    public static CommandEnvelope ForOpening(TimeSpan timeout, long sessionId) =>
+        ForOpening(timeout) with { Kind = CommandKind.OpenBoundSession, Request = new RequestId(sessionId, 0, 0) };
+
     public static CommandEnvelope ForClosing(long sessionId) =>
         new() { Kind = CommandKind.CloseSession, Request = new RequestId(sessionId, 0, 0) };
 
@@ -57,7 +69,7 @@ internal readonly record struct CommandEnvelope
     {
         envelope = default;
         command = default;
-        return !payload.IsEmpty && payload.Span[0] == Format && TryRead(payload, out envelope, out command);
+        return payload.Span is [Format or UpgradedFormat, ..] && TryRead(payload, out envelope, out command);
     }
 
     /// <summary>Reads the head of a payload.</summary>
@@ -76,11 +88,11 @@ internal readonly record struct CommandEnvelope
             return false;
         }
 
-        if (payload.Span[0] != Format)
+        if (payload.Span[0] is not (Format or UpgradedFormat))
         {
             throw new NewerFormatException(
-                $"An entry has payload format {payload.Span[0]}; this release supports format {Format}. Upgrade this "
-                + "node.");
+                $"An entry has payload format {payload.Span[0]}; this release supports formats {Format} and "
+                + $"{UpgradedFormat}. Upgrade this node.");
         }
 
         try
@@ -94,7 +106,8 @@ internal readonly record struct CommandEnvelope
             return false;
         }
 
-        return envelope.IsValid && (envelope.Kind <= CommandKind.SessionCommand || command.IsEmpty);
+        return envelope.IsValid && payload.Span[0] == envelope.OwnFormat
+            && (envelope.Kind <= CommandKind.SessionCommand || command.IsEmpty);
     }
 
     /// <summary>Gets how many bytes <see cref="Write"/> takes.</summary>
@@ -104,12 +117,14 @@ internal readonly record struct CommandEnvelope
             + MessagePackSize.OfInteger(Request.Sequence) + MessagePackSize.OfInteger(Request.AcknowledgedBelow),
         CommandKind.OpenSession => MessagePackSize.OfInteger(TimeoutMilliseconds),
         CommandKind.CloseSession => MessagePackSize.OfInteger(Request.SessionId),
+        CommandKind.OpenBoundSession =>
+            MessagePackSize.OfInteger(TimeoutMilliseconds) + MessagePackSize.OfInteger(Request.SessionId),
         _ => 0,
     };
 
     public void Write(ref MessagePackWriter writer)
     {
-        writer.Write(Format);
+        writer.Write(OwnFormat);
         writer.Write((byte)Kind);
         switch (Kind)
         {
@@ -122,6 +137,10 @@ internal readonly record struct CommandEnvelope
                 writer.Write(TimeoutMilliseconds);
                 break;
             case CommandKind.CloseSession:
+                writer.Write(Request.SessionId);
+                break;
+            case CommandKind.OpenBoundSession:
+                writer.Write(TimeoutMilliseconds);
                 writer.Write(Request.SessionId);
                 break;
             default:
@@ -146,6 +165,8 @@ internal readonly record struct CommandEnvelope
         return buffer.Take();
     }
 
+    private byte OwnFormat => Kind == CommandKind.OpenBoundSession ? UpgradedFormat : Format;
+
     private bool IsValid => Kind switch
     {
         CommandKind.Command => true,
@@ -154,6 +175,8 @@ internal readonly record struct CommandEnvelope
         CommandKind.OpenSession => TimeoutMilliseconds >= SessionLimits.TimeoutMin.TotalMilliseconds
             && TimeoutMilliseconds <= SessionLimits.TimeoutMax.TotalMilliseconds,
         CommandKind.CloseSession => Request.SessionId > 0,
+        CommandKind.OpenBoundSession =>
+            Request.SessionId >= MinBoundSession && (this with { Kind = CommandKind.OpenSession }).IsValid,
         _ => false,
     };
 
@@ -170,6 +193,12 @@ internal readonly record struct CommandEnvelope
             CommandKind.OpenSession => new CommandEnvelope { Kind = kind, TimeoutMilliseconds = reader.ReadInt64() },
             CommandKind.CloseSession =>
                 new CommandEnvelope { Kind = kind, Request = new RequestId(reader.ReadInt64(), 0, 0) },
+            CommandKind.OpenBoundSession => new CommandEnvelope
+            {
+                Kind = kind,
+                TimeoutMilliseconds = reader.ReadInt64(),
+                Request = new RequestId(reader.ReadInt64(), 0, 0),
+            },
             _ => new CommandEnvelope { Kind = kind },
         };
     }

@@ -180,9 +180,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             case CommandKind.SessionCommand:
                 ApplyOnce(context, envelope.Request, body, result);
                 break;
-            case CommandKind.OpenSession:
-                bool isOpened = _sessions.TryOpen(
-                    IdBase + context.Id.Index.Value, envelope.TimeoutMilliseconds, context.Timestamp);
+            case CommandKind.OpenSession or CommandKind.OpenBoundSession:
+                long id = envelope.Request.IsNone ? IdBase + context.Id.Index.Value : envelope.Request.SessionId;
+                bool isOpened = _sessions.TryOpen(id, envelope.TimeoutMilliseconds, context.Timestamp);
                 CommandResult.Write(isOpened ? CommandResultCode.SessionOpened : CommandResultCode.SessionsFull,
                     result);
                 break;
@@ -197,8 +197,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private void ApplyOnce(
         in ApplyContext context, RequestId request, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
-        // Tells a retry from another command under the same number. Who may write to this group may use any session of
-        // it. The hash is part of the format and does not withstand forgers: see docs/access-policy.md.
+        // Tells a retry from another command under the same number. Any writer may use a session that is not
+        // bound. The hash is part of the format and does not withstand forgers: see docs/access-policy.md.
         UInt128 hash = XxHash128.HashToUInt128(command.Span);
         switch (_sessions.Judge(request, hash, context.Timestamp, out StoredResult stored))
         {

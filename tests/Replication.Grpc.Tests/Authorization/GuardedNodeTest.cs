@@ -42,7 +42,7 @@ public abstract class GuardedNodeTest : IAsyncLifetime
         Cluster = new(_members)
         {
             TransportTime = Issuer,
-            Define = definition => Array.ForEach(["log", "audit"], definition.ReplicatedLogs.Add),
+            Define = Define,
             Configure = (node, options) => Secure(options, node, regions[node - 1]).Access.AuditLog = "audit",
         };
     }
@@ -82,6 +82,9 @@ public abstract class GuardedNodeTest : IAsyncLifetime
         Assert.Contains(words, denial.Message, StringComparison.Ordinal);
         return denial;
     }
+
+    protected virtual void Define(Hosting.ReplicaHostDefinition node) =>
+        Array.ForEach(["log", "audit"], node.ReplicatedLogs.Add);
 
     protected string PathOf(string name) => Path.Combine(Folder, name);
 

@@ -56,6 +56,10 @@ public sealed class CommandEnvelopeTests
     [InlineData("010300")]
     [InlineData("0103cd03e8ff")]
     [InlineData("010401ff")]
+    [InlineData("0401")]
+    [InlineData("0405cd03e801")]
+    [InlineData("040500cf4000000000000000")]
+    [InlineData("0105cd03e8cf4000000000000000")]
     public void A_malformed_payload_is_answered_and_executes_nothing(string hex)
     {
         byte[] payload = Convert.FromHexString(hex);

@@ -75,7 +75,8 @@ internal sealed class GroupRestore(
     }
 
     private static bool IsStoreRow(KeyValueRecord record) => record.Space == KeySpace.System
-        && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys;
+        && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys
+            or SystemTable.LeaseOwners;
 
     private StoreHead? Install(IKeyValueEngine engine, GroupCopy copy, Stream data, LogId id)
     {

@@ -25,6 +25,10 @@ internal abstract class GroupClient
     /// <summary>Gets or sets the offset of session ids; see <see cref="Storage.Identity.GroupRecord.IdBase"/>.</summary>
     public long IdBase { get; set; }
 
+    /// <summary>Gets or sets what throws unless all members support a named feature of release 0.3.</summary>
+    public Func<string, CancellationToken, ValueTask> RequireUpgrade { get; set; } =
+        static (feature, _) => throw new NotSupportedException($"Only a hosted group supports {feature}.");
+
     /// <summary>Gets the node's monotonic clock.</summary>
     public virtual Instant Now => throw new NotSupportedException($"{GetType().Name} has no clock.");
 

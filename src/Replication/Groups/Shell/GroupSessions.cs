@@ -14,6 +14,23 @@ internal static class GroupSessions
         GroupClient group, TimeSpan timeout, CancellationToken cancellationToken)
     {
         byte[] payload = CommandEnvelope.ForOpening(timeout).ToPayload([]);
+        long index = await CommitOpeningAsync(group, payload, cancellationToken).ConfigureAwait(false);
+        return new ClientSession(group.IdBase + index, timeout);
+    }
+
+    /// <summary>Opens a session under a given number, once the group is upgraded. Returns its timeout.</summary>
+    public static async ValueTask<TimeSpan> OpenBoundAsync(
+        GroupClient group, long id, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        byte[] payload = CommandEnvelope.ForOpening(CheckedTimeout(timeout), id).ToPayload([]);
+        await group.RequireUpgrade(OwnerId.Feature, cancellationToken).ConfigureAwait(false);
+        await CommitOpeningAsync(group, payload, cancellationToken).ConfigureAwait(false);
+        return timeout;
+    }
+
+    private static async ValueTask<long> CommitOpeningAsync(
+        GroupClient group, byte[] payload, CancellationToken cancellationToken)
+    {
         ProposalCompletion completion = await group.ProposeAsync(payload, cancellationToken).ConfigureAwait(false);
         if (completion.Outcome != WriteOutcome.Committed)
         {
@@ -34,7 +51,7 @@ internal static class GroupSessions
                 completion.Leader);
         }
 
-        return new ClientSession(group.IdBase + result.Id.Index.Value, timeout);
+        return result.Id.Index.Value;
     }
 
     /// <summary>Closes a session: its results are forgotten at once.</summary>

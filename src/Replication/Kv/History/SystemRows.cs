@@ -31,6 +31,9 @@ internal enum SystemTable : byte
     /// <summary>By report and row.</summary>
     Divergence = 7,
 
+    /// <summary>By lease id. The first two fields are the owner.</summary>
+    LeaseOwners = 11,
+
     /// <summary>By 0 and merged key. The fields are its sequence number and whether it is a tombstone.</summary>
     MergeStates = 16,
 

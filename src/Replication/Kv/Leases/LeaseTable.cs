@@ -15,7 +15,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     public const int TickMilliseconds = 5000;
 
     private const int FirstStepMilliseconds = 250;
-    private const int IdBits = 44;
+    internal const int IdBits = 44;
     private const int RowBytes = 320;
     private const int TimerBytes = 128;
 
@@ -93,6 +93,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     public void Remove(long id)
     {
         head.Leases--;
+        LeaseOwners.Remove(engine, head, id);
         head.LeaseBytes -= RowBytes + TimerBytes;
         engine.DeleteRow(SystemRows.KeyOf(SystemTable.Leases, id));
         timers.Notify(new LeaseRow { Id = id });

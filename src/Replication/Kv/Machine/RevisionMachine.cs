@@ -171,6 +171,8 @@ internal sealed class RevisionMachine
                 }
 
                 break;
+            case (StoreCommandKind.Grant, [long ttl, long high, long low]) when Head.IsUpgraded:
+                return GrantTo(context, ttl, new OwnerId(high, low));
             case (StoreCommandKind.Compact, [long revision]):
                 return WithAvailableRevision(_history.Compact(revision));
             case (StoreCommandKind.Hold, [long id, long revision, >= 0 and long duration])
@@ -191,6 +193,17 @@ internal sealed class RevisionMachine
         }
 
         return (StoreError.None, 0);
+    }
+
+    private (StoreError, long)? GrantTo(in ApplyContext context, long ttl, OwnerId owner)
+    {
+        (StoreError, long)? result = Execute(context, StoreCommandKind.Grant, [ttl]);
+        if (result is (StoreError.None, long lease))
+        {
+            LeaseOwners.Add(_engine, Head, lease, owner);
+        }
+
+        return result;
     }
 
     private (StoreError, long) WithAvailableRevision(StoreError error) =>

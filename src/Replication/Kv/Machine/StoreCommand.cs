@@ -26,7 +26,7 @@ internal enum StoreCommandKind : byte
     /// <summary>Only advances log time.</summary>
     Tick = 5,
 
-    /// <summary>The time to live.</summary>
+    /// <summary>The time to live and, in an upgraded store, optionally the two halves of an owner.</summary>
     Grant = 6,
 
     /// <summary>The lease.</summary>

@@ -10,14 +10,18 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
 {
     private const int PassBytes = 4 << 20;
 
-    // A pass costs time for each watcher. Pausing after it leaves the processors to the writers.
+    // A pass costs time for each watcher that it visits. Pausing after it leaves the processors to the writers.
     private const int WatchersPerPauseMillisecond = 250;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiters = [];
+    private readonly KeyWatchers _byKey = new();
     private volatile bool _hasWaiters;
     private Exception? _end;
     private int _signals;
+
+    /// <summary>Gets how many watchers all passes together have visited.</summary>
+    public long Visits { get; private set; }
 
     /// <summary>Notes that the store has published changes. Never blocks.</summary>
     public void Signal()
@@ -36,6 +40,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         lock (_gate)
         {
             _end ??= reason;
+            _byKey.WakeAll();
         }
 
         Array.ForEach(Waiters(), waiter => waiter.TrySetResult());
@@ -55,7 +60,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         Waiter waiter = new(range) { Position = position };
         lock (_gate)
         {
-            _hasWaiters = _end is null ? _waiters.Add(waiter) : throw HostErrors.For(_end);
+            _hasWaiters = _end is null ? _byKey.TryAdd(waiter) || _waiters.Add(waiter) : throw HostErrors.For(_end);
         }
 
         Interlocked.MemoryBarrier();
@@ -71,7 +76,8 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         lock (_gate)
         {
             _waiters.Remove(waiter);
-            _hasWaiters = _waiters.Count > 0;
+            _byKey.Remove(waiter);
+            _hasWaiters = _waiters.Count > 0 || _byKey.Position is not null;
             return _end is null ? waiter.Position : throw HostErrors.For(_end);
         }
     }
@@ -96,24 +102,32 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         {
             handled = Volatile.Read(ref _signals);
             Waiter[] waiters = Waiters();
-            CatchUp([.. waiters], replica.Head!);
-            await Task.Delay(waiters.Length / WatchersPerPauseMillisecond).ConfigureAwait(false);
+            int visits = waiters.Length + CatchUp([.. waiters], replica.Head!);
+            lock (_gate)
+            {
+                _waiters.RemoveWhere(waiter => !waiter.Task.IsCompleted && _end is null && _byKey.TryAdd(waiter));
+            }
+
+            Visits += visits;
+            await Task.Delay(visits / WatchersPerPauseMillisecond).ConfigureAwait(false);
         }
         while (Interlocked.Add(ref _signals, -handled) > 0);
     }
 
-    private void CatchUp(List<Waiter> behind, StoreHead head)
+    // Returns how many watchers it has woken by their key.
+    private int CatchUp(List<Waiter> behind, StoreHead head)
     {
+        int woken = 0;
         Predicate<Waiter> isDone = waiter => waiter.Task.IsCompleted || !IsBehind(waiter.Position, head);
         try
         {
-            for (behind.RemoveAll(isDone); behind.Count > 0; behind.RemoveAll(isDone))
+            for (behind.RemoveAll(isDone); Oldest(behind, head) is { } from; behind.RemoveAll(isDone))
             {
-                HistoryMark from = behind.MinBy(waiter => (waiter.Position.Offset, waiter.Position.Revision))!.Position;
                 (ChangeIndex keys, HistoryMark end) = feed.ReadKeys(from, PassBytes);
                 lock (_gate)
                 {
                     behind.ForEach(waiter => waiter.Offer(keys, end));
+                    woken += _byKey.Offer(from, keys, end);
                 }
             }
         }
@@ -121,12 +135,30 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         {
             // Each watcher reads for itself, and reports the error if it concerns it.
             behind.ForEach(waiter => waiter.TrySetResult());
+            lock (_gate)
+            {
+                _byKey.WakeAll();
+            }
+        }
+
+        return woken;
+    }
+
+    private HistoryMark? Oldest(List<Waiter> behind, StoreHead head)
+    {
+        HistoryMark? oldest = behind.MinBy(waiter => (waiter.Position.Offset, waiter.Position.Revision))?.Position;
+        lock (_gate)
+        {
+            return _byKey.Position is { } shared && IsBehind(shared, head)
+                && (oldest is null || KeyWatchers.Precedes(shared, oldest.Value)) ? shared : oldest;
         }
     }
 
-    private sealed class Waiter(KeyRange range)
+    internal sealed class Waiter(KeyRange range)
         : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
+        public byte[]? Key { get; } = KeyWatchers.KeyOf(range);
+
         public HistoryMark Position { get; set; }
 
         public void Offer(ChangeIndex keys, in HistoryMark end)

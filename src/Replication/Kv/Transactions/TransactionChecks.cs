@@ -13,7 +13,7 @@ internal static class TransactionChecks
     {
         ArgumentNullException.ThrowIfNull(transaction);
         int parts = transaction.Conditions.Count + transaction.ThenOperations.Count + transaction.ElseOperations.Count;
-        if (parts == 0 || parts > limits.BatchOperationsMax)
+        if ((parts == 0 && !transaction.AllowsEmpty) || parts > limits.BatchOperationsMax)
         {
             throw new ArgumentException(
                 $"The transaction has {parts} conditions and operations; it must have 1 to "

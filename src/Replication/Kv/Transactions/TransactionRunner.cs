@@ -107,6 +107,9 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
                 return Fail(StoreError.UpgradePending, 0);
             case TxnOperationKind.SetExpiry when _state.Get(operation.Key, withValue: true) is { } item:
                 return SetExpiry(operation, item);
+            case TxnOperationKind.Put when StampedKey(operation) is { } key:
+                TxnOperationResult put = Put(TxnOperation.Put(key, operation.Value, operation.Ttl, operation.LeaseId));
+                return new() { LeaseId = put.LeaseId, Number = head.Revision + 1 };
             case TxnOperationKind.Put:
                 return Put(operation);
             case TxnOperationKind.Increment:
@@ -143,6 +146,11 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         PendingChange change = _state.Edit(operation.Key) with { Value = item.Value.ToArray(), Lease = 0, Ttl = 0 };
         return new() { Count = 1, LeaseId = Store(change, operation.Ttl, operation.ExpiresAt) };
     }
+
+    // Merge rules and costs were checked for the key as it was sent, so the stamped one must be new and not merged.
+    private byte[]? StampedKey(TxnOperation put) => head.IsUpgraded && KeyStamp.OffsetOf(put) is > 0 and int offset
+        && KeyStamp.Apply(put.Key.Span, offset, head.Revision + 1) is var key
+        && head.Geo.Mesh?.TypeOf(key) is null && _state.Get(key, withValue: false) is null ? key : null;
 
     private TxnOperationResult Increment(TxnOperation increment)
     {

@@ -1,0 +1,36 @@
+using System.Security.Cryptography;
+using Replication.Access.Rules;
+using Replication.Primitives;
+using Replication.Sessions;
+using Replication.StateMachines;
+
+namespace Replication.Access.Binding;
+
+/// <summary>Binds retry sessions to their principal.</summary>
+/// <remarks>The caller gets a random id, and the group knows the session by a hash of that id and the owner. For anyone
+/// else, the same id names a session that does not exist. So no write needs a lookup, and a session cannot outlive its
+/// binding. The ids are translated even after the setting is turned off.</remarks>
+internal static class SessionBinding
+{
+    // Callers' ids lie above the log indexes, and below 2^48, where the client for two clusters adds its tag.
+    private const long RandomBits = (1L << 44) - 1;
+    private const long MinId = 15L << 44;
+
+    public static async ValueTask<ClientSession> OpenAsync(
+        AccessCheck check, Func<long, TimeSpan?, CancellationToken, ValueTask<TimeSpan>> open, TimeSpan? timeout,
+        CancellationToken cancellationToken)
+    {
+        long id = MinId | (BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & RandomBits);
+        long stored = StoredId(Owners.Require(check, "a session"), id);
+        return new ClientSession(id, await open(stored, timeout, cancellationToken).ConfigureAwait(false));
+    }
+
+    public static RequestId Translate(this Principal principal, RequestId request) => request.SessionId < MinId
+        ? request
+        : request with { SessionId = StoredId(principal.Owner ?? default, request.SessionId) };
+
+    public static ClientSession Translate(this Principal principal, ClientSession session) =>
+        session is { Id: >= MinId } ? new(StoredId(principal.Owner ?? default, session.Id), session.Timeout) : session;
+
+    private static long StoredId(OwnerId owner, long id) => CommandEnvelope.MinBoundSession | (owner.Hash(id) >>> 2);
+}

@@ -1,0 +1,111 @@
+using Replication.Kv;
+
+namespace Replication.Coordination;
+
+/// <summary>Keeps a lease alive until the store says that it is gone. By itself, it promises no exclusivity.</summary>
+internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, LeaseInfo lease, long sentAt)
+{
+    private const int MaxSlowGrants = 3;
+    private static readonly TimeSpan MinAttemptTimeout = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan RevokeTimeout = TimeSpan.FromSeconds(5);
+
+    // Timers are limited to 49 days.
+    private static readonly TimeSpan MaxPeriod = TimeSpan.FromDays(30);
+
+    private long _sentAt = sentAt;
+
+    public LeaseInfo Lease => lease;
+
+    public TimeProvider Time => time;
+
+    /// <summary>Gets the time to live, or as much of it as a timer can measure.</summary>
+    public TimeSpan Period => lease.Ttl < MaxPeriod ? lease.Ttl : MaxPeriod;
+
+    /// <summary>Gets the time since the last acknowledged grant or keep-alive was sent. The store started its own
+    /// timer later than that. Thread-safe.</summary>
+    public TimeSpan Age => time.GetElapsedTime(Volatile.Read(ref _sentAt));
+
+    /// <summary>Gets whether enough time is left to renew the lease before a holder must give it up.</summary>
+    public bool IsFresh => Age < Period / 2;
+
+    public static async Task<LeaseRenewer> GrantAsync(
+        IKeyValueStore store, TimeSpan ttl, TimeProvider time, CancellationToken cancellationToken)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            long now = time.GetTimestamp();
+            LeaseRenewer renewer =
+                new(store, time, await store.GrantLeaseAsync(ttl, cancellationToken).ConfigureAwait(false), now);
+
+            // A grant may have waited for an election.
+            if (renewer.IsFresh || attempt == MaxSlowGrants)
+            {
+                return renewer;
+            }
+        }
+    }
+
+    /// <summary>Gets how long it is until the lease reaches an age.</summary>
+    public TimeSpan Until(TimeSpan age) => TimeSpan.FromTicks(Math.Max(0, (age - Age).Ticks));
+
+    /// <summary>Renews every quarter of the time to live, and returns when the lease is gone.</summary>
+    /// <param name="maxAge">Also returns at this age, after which it neither sends nor accepts a renewal.</param>
+    /// <param name="renewed">Runs after each renewal.</param>
+    /// <param name="shouldRetry">Tells whether to go on after an error, which is otherwise thrown.</param>
+    /// <param name="cancellationToken">Stops the renewals.</param>
+    public async Task RunAsync(
+        TimeSpan maxAge, Action? renewed, Func<Exception, bool> shouldRetry, CancellationToken cancellationToken)
+    {
+        Backoff? backoff = null;
+        while (true)
+        {
+            await (backoff?.DelayAsync(cancellationToken) ?? Task.Delay(Until(Period / 4), time, cancellationToken))
+                .ConfigureAwait(false);
+
+            // A call to a failed leader must not use up the whole time to live.
+            using CancellationTokenSource timeout =
+                new(Period / 4 > MinAttemptTimeout ? Period / 4 : MinAttemptTimeout, time);
+            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+            try
+            {
+                if (!await RenewAsync(maxAge, attempt.Token).ConfigureAwait(false))
+                {
+                    return;
+                }
+            }
+            catch (Exception error) when (cancellationToken.IsCancellationRequested || shouldRetry(error))
+            {
+                backoff ??= new(time: time);
+                continue;
+            }
+
+            backoff = null;
+            renewed?.Invoke();
+        }
+    }
+
+    /// <summary>Sends one keep-alive. Returns false if the lease is gone, or has reached an age.</summary>
+    public async Task<bool> RenewAsync(TimeSpan maxAge, CancellationToken cancellationToken)
+    {
+        // After a pause, this may run before the timer that reports the loss.
+        long now = time.GetTimestamp();
+        if (Age >= maxAge || await store.KeepAliveAsync(lease.Id, cancellationToken).ConfigureAwait(false) is null
+            || Age >= maxAge)
+        {
+            return false;
+        }
+
+        Volatile.Write(ref _sentAt, now);
+        return true;
+    }
+
+    /// <summary>Tries for up to 5 s to revoke the lease, and returns whether it is known to be gone.</summary>
+    public async Task<bool> TryRevokeAsync()
+    {
+        using CancellationTokenSource timeout = new(RevokeTimeout, time);
+        Task revoke =
+            Backoff.RetryAsync(() => store.RevokeLeaseAsync(lease.Id, timeout.Token).AsTask(), default, timeout.Token);
+        await revoke.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return revoke.IsCompletedSuccessfully;
+    }
+}

@@ -1,0 +1,154 @@
+using Replication.Access;
+using Replication.Backup;
+using Replication.Coordination;
+using Replication.Grpc.Tests.Linking;
+using Replication.Grpc.Tests.Security;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Sessions;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
+using Replication.Transport.InMemory;
+
+namespace Replication.Grpc.Tests.Authorization;
+
+public sealed class BindingContinuityTests : IAsyncLifetime
+{
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+    private static readonly Guid Cluster = Guid.NewGuid();
+    private static readonly ClusterMember Member = new(new(1), new("http://127.0.0.1:1"));
+    private static readonly byte[] Key = [1];
+
+    private readonly string _backups = Directory.CreateTempSubdirectory("replication-binding-").FullName;
+
+    private AccessController Access { get; } = new(AccessPolicy.Parse(
+        "{version: 1, bindToPrincipal: true, rules: [{principals: '*', stores: '*', allow: [read, write]}]}"));
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public async Task DisposeAsync()
+    {
+        await Access.DisposeAsync();
+        Directory.Delete(_backups, recursive: true);
+    }
+
+    [Fact]
+    public async Task Owners_survive_a_restart_and_a_full_backup_and_an_increment_seals_its_leases()
+    {
+        InMemoryFileSystem disk = new(), restoredDisk = new();
+        DirectoryBackupStorage location = new(_backups);
+        long early, late;
+        RequestId request;
+        await using (ReplicaHost host = await StartAsync(disk))
+        {
+            early = await GrantAsync(host);
+            request = (await As("ana", host).OpenSessionAsync()).Next();
+
+            // Enough for a checkpoint.
+            await host.KeyValueStore("kv").PutAsync(Key, new byte[200_000]);
+            await host.BackupAsync(location, new() { Incremental = true });
+            late = await GrantAsync(host);
+            await host.BackupAsync(location, new() { Incremental = true });
+        }
+
+        await using ReplicaHost restarted = await StartAsync(disk);
+        await AssertBoundAsync(restarted, early);
+        await AssertBoundAsync(restarted, late);
+        Assert.Equal(RejectReason.SessionExpired, (await As("bob", restarted).PutAsync(Key, Key, request)).Reason);
+        Assert.Equal(WriteOutcome.Committed, (await As("ana", restarted).PutAsync(Key, Key, request)).Outcome);
+
+        await BackupArchive.RestoreAsync(location, restoredDisk, Cluster, Member);
+        await using ReplicaHost restored = await StartAsync(restoredDisk);
+        await AssertBoundAsync(restored, early);
+        await AssertSealedAsync(restored, late);
+        Assert.Equal(RejectReason.SessionExpired, (await As("ana", restored).PutAsync(Key, Key, request)).Reason);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task A_lease_that_came_through_a_link_is_renewed_but_takes_no_more_keys(bool isForced)
+    {
+        using TestAuthority authority = new();
+        await using Site east = await new Site(authority).StartAsync(), west = await new Site(authority).StartAsync();
+        await west.FollowAsync(east);
+        long id = await GrantAsync(east.Nodes[1]);
+        await west.ReachAsync((await east.Store.PutAsync("last", "")).Revision);
+        await Assert.ThrowsAsync<Errors.NotPrimaryException>(
+            () => As("ana", west.Nodes[1]).KeepAliveAsync(id).AsTask());
+
+        await Site.RetryAsync(() => isForced ? west.Links.FailoverAsync("dr") : west.Links.SwitchoverAsync("dr"));
+
+        await AssertSealedAsync(west.Nodes[1], id);
+        await AssertBoundAsync(west.Nodes[1], await GrantAsync(west.Nodes[1]));
+    }
+
+    [Fact]
+    public async Task Before_the_upgrade_nothing_is_handed_out_unbound_and_no_key_is_stamped()
+    {
+        await using ReplicaHost host = await StartAsync(new(), holdsUpgrade: true);
+        Func<Task>[] calls =
+        [
+            () => GrantAsync(host),
+            () => As("ana", host).OpenSessionAsync().AsTask(),
+            () => host.StateMachine<Recipes.Counter>("counter").OpenBoundSessionAsync(long.MaxValue, null, default)
+                .AsTask(),
+        ];
+        await Assert.AllAsync(calls, async call =>
+            Assert.Equal(StoreError.UpgradePending, (await Assert.ThrowsAsync<KeyValueStoreException>(call)).Error));
+
+        await using LockHandle held = await host.KeyValueStore("kv").AcquireLockAsync("a", Hour);
+        Assert.Matches("^_locks/a/[0-9a-f]{32}$", held.Key);
+    }
+
+    private static async Task<ReplicaHost> StartAsync(InMemoryFileSystem disk, bool holdsUpgrade = false)
+    {
+        if (!DataDirectory.IsInitialized(disk))
+        {
+            DataDirectory.Initialize(disk, Cluster, Member.NodeId, [Member], Guid.NewGuid());
+        }
+
+        return await ReplicaHost.StartAsync(new()
+        {
+            Options = new()
+            {
+                ClusterId = Cluster,
+                NodeId = Member.NodeId,
+                HoldUpgrade = holdsUpgrade,
+                CheckpointLogBytes = 64 << 10,
+                ReadTimeout = LoopbackCluster.Patience,
+                WriteTimeout = LoopbackCluster.Patience,
+            },
+            Directory = DataDirectory.Open(disk, Cluster, Member.NodeId),
+            Records = new SegmentRecordLogFactory(),
+            Transport = new InMemoryNetwork().CreateTransport(Member.NodeId),
+            KeyValueStores = { "kv" },
+            StateMachines = { ["counter"] = new Recipes.Counter() },
+        });
+    }
+
+    private AuthorizedStore As(string subject, ReplicaHost host) =>
+        new(host.KeyValueStore("kv"), Access, new() { Subject = subject });
+
+    private async Task<long> GrantAsync(ReplicaHost host)
+    {
+        long id = (await As("ana", host).GrantLeaseAsync(Hour)).Id;
+        await As("ana", host).PutAsync($"ana/{id}", "", leaseId: id);
+        return id;
+    }
+
+    private async Task AssertBoundAsync(ReplicaHost host, long id)
+    {
+        await Assert.ThrowsAsync<AccessDeniedException>(() => As("bob", host).PutAsync("bob", "", leaseId: id));
+        await As("ana", host).PutAsync($"more/{id}", "", leaseId: id);
+    }
+
+    private async Task AssertSealedAsync(ReplicaHost host, long id)
+    {
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(
+            () => As("bob", host).PutAsync("bob", "", leaseId: id));
+        Assert.Contains("owner is unknown", error.Message, StringComparison.Ordinal);
+        await As("ana", host).PutAsync($"ana/{id}", "changed", leaseId: id);
+        Assert.NotNull(await As("ana", host).KeepAliveAsync(id));
+    }
+}
