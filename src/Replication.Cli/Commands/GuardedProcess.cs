@@ -7,20 +7,33 @@ namespace Replication.Cli.Commands;
 /// <summary>Runs a program that must not outlast a lock. It shares this process's standard streams.</summary>
 internal static class GuardedProcess
 {
+    private const int SigHup = 1;
+    private const int SigKill = 9;
     private const int SigPipe = 13;
+    private const int SigTerm = 15;
+    private const int SignaledExitBase = 128;
+
+    private static readonly TimeSpan ReapInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan OrphanInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan KillInterval = TimeSpan.FromMilliseconds(10);
 
     private static readonly (PosixSignal Signal, int Number)[] Forwarded =
         [(PosixSignal.SIGHUP, 1), (PosixSignal.SIGINT, 2), (PosixSignal.SIGQUIT, 3), (PosixSignal.SIGTERM, 15)];
 
-    /// <summary>Returns the program's exit code. Kills it and its descendants when the lock is lost.</summary>
-    public static async Task<int> RunAsync(ProcessStartInfo start, CancellationToken lost)
+    /// <summary>Returns the program's exit code, once its orphans have ended too. Kills it and its descendants when
+    /// the lock is lost.</summary>
+    public static async Task<int> RunAsync(ProcessStartInfo start, Orphans? orphans, CancellationToken lost)
     {
         using Process process = Start(start);
+        int stops = 0;
         PosixSignalRegistration[] signals = Array.ConvertAll(Forwarded, each =>
             PosixSignalRegistration.Create(each.Signal, context =>
             {
                 // This process must keep renewing the lock for as long as the program runs.
                 context.Cancel = true;
+
+                // A program that survives SIGHUP has only reloaded its settings.
+                Interlocked.Add(ref stops, each.Number != SigHup || process.HasExited ? 1 : 0);
                 if (!OperatingSystem.IsWindows() && !process.HasExited)
                 {
                     _ = SendSignal(process.Id, each.Number);
@@ -28,13 +41,20 @@ internal static class GuardedProcess
             }));
         try
         {
-            await process.WaitForExitAsync(lost);
+            Task exit = process.WaitForExitAsync(lost);
+            while (await Task.WhenAny(exit, Task.Delay(ReapInterval, CancellationToken.None)) != exit)
+            {
+                orphans?.Collect(process.Id);
+            }
+
+            await exit;
+            bool hungUp = process.ExitCode == SignaledExitBase + SigHup;
+            await WaitForOrphansAsync(orphans, () => hungUp || Volatile.Read(ref stops) > 0, lost);
         }
         catch (OperationCanceledException)
         {
             // There is no grace period: the next holder may start at any moment.
-            process.Kill(entireProcessTree: true);
-            await process.WaitForExitAsync(CancellationToken.None);
+            await KillAsync(process, orphans);
         }
         finally
         {
@@ -42,6 +62,43 @@ internal static class GuardedProcess
         }
 
         return process.ExitCode;
+    }
+
+    // Each process gets SIGTERM only after its parent has ended, so a parent can stop its workers in its own way.
+    private static async Task WaitForOrphansAsync(Orphans? orphans, Func<bool> isStopping, CancellationToken lost)
+    {
+        const int QuietRounds = 5;
+        HashSet<int> signaled = [];
+        for (long round = 0; orphans?.Collect(program: null) is [_, ..] running; round++)
+        {
+            signaled.IntersectWith(running);
+            foreach (int id in running.Where(id => isStopping() && signaled.Add(id)))
+            {
+                _ = SendSignal(id, SigTerm);
+            }
+
+            if (round == QuietRounds)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"The program has ended. The lock is held until its children end: {string.Join(", ", running)}. "
+                    + "If they are meant to outlive it, use --ignore-children.");
+            }
+
+            await Task.Delay(OrphanInterval, lost);
+        }
+    }
+
+    private static async Task KillAsync(Process process, Orphans? orphans)
+    {
+        orphans?.Collect(process.Id).ForEach(id => _ = SendSignal(id, SigKill));
+        process.Kill(entireProcessTree: true);
+        await process.WaitForExitAsync();
+
+        // Each round makes orphans of the next generation. Another user's processes cannot be killed.
+        while (orphans?.Collect(program: null).FindAll(id => SendSignal(id, SigKill) == 0) is [_, ..])
+        {
+            await Task.Delay(KillInterval);
+        }
     }
 
     private static Process Start(ProcessStartInfo start)

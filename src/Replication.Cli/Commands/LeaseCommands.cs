@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
@@ -11,9 +10,6 @@ namespace Replication.Cli.Commands;
 /// <summary>The commands for leases.</summary>
 internal static class LeaseCommands
 {
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan MaxRenewalInterval = TimeSpan.FromHours(1);
-
     private static readonly Argument<TimeSpan> Ttl =
         CommandLine.Argument("TTL", "the time to live, such as 30s", StoreText.Ttl);
 
@@ -41,29 +37,15 @@ internal static class LeaseCommands
     private static async Task KeepAliveAsync(ClientContext context, CancellationToken stop)
     {
         RemoteKeyValueStore store = await context.OpenStoreAsync();
-        TimeSpan ttl = TimeSpan.Zero;
-        long renewedAt = 0;
-        while (true)
+        long id = context.Arguments.GetValue(Id);
+        if (context.Arguments.GetValue(Once))
         {
-            long sentAt = Stopwatch.GetTimestamp();
-            try
-            {
-                LeaseInfo lease =
-                    await store.KeepAliveAsync(context.Arguments.GetValue(Id), stop) ?? throw NotFound(context);
-                Print(context, lease);
-                if (context.Arguments.GetValue(Once))
-                {
-                    return;
-                }
-
-                (ttl, renewedAt) = (lease.Ttl, sentAt);
-                await Task.Delay(ttl / 3 < MaxRenewalInterval ? ttl / 3 : MaxRenewalInterval, stop);
-            }
-            catch (WriteFailedException) when (Stopwatch.GetElapsedTime(renewedAt) < ttl)
-            {
-                await Task.Delay(RetryDelay, stop);
-            }
+            Print(context, await store.KeepAliveAsync(id, stop) ?? throw NotFound(context));
+            return;
         }
+
+        await new KeepAliveLoop(store, id, lease => Print(context, lease)).RunAsync(stop);
+        throw NotFound(context);
     }
 
     private static async Task RevokeAsync(ClientContext context)

@@ -31,13 +31,22 @@ internal static class LockCommands
 
     private static readonly Option<bool> Follow = CommandLine.Flag("--follow", "without VALUE: print each new leader");
 
+    private static readonly Option<bool> IgnoreChildren =
+        CommandLine.Flag("--ignore-children", "release when the program ends, even if its children still run");
+
     public static Command Lock() => ClientContext.Define(
-        new Command("lock", "Hold a lock until Ctrl+C, or while a program runs.") { Name, Program, Ttl, Wait },
+        new Command("lock", "Hold a lock until Ctrl+C, or while a program runs.")
+        {
+            Name, Program, Ttl, Wait, IgnoreChildren,
+        },
         context => HoldAsync(context, "Lock", (store, name, ttl, stop) =>
             store.TryAcquireLockAsync(name, context.Arguments.GetValue(Wait) ?? Timeout.InfiniteTimeSpan, ttl, stop)));
 
     public static Command Elect() => ClientContext.Define(
-        new Command("elect", "Campaign in an election, or print its leader.") { Name, Value, Program, Ttl, Follow },
+        new Command("elect", "Campaign in an election, or print its leader.")
+        {
+            Name, Value, Program, Ttl, Follow, IgnoreChildren,
+        },
         ElectAsync);
 
     private static Task ElectAsync(ClientContext context)
@@ -93,7 +102,8 @@ internal static class LockCommands
             start.Environment["REPLICATION_FENCING_TOKEN"] = $"{held.FencingToken}";
             start.Environment["REPLICATION_LOCK_KEY"] = held.Key;
             start.Environment["REPLICATION_LEASE"] = $"{held.LeaseId}";
-            context.ExitCode = (ExitCode)await GuardedProcess.RunAsync(start, held.Lost);
+            Orphans? orphans = context.Arguments.GetValue(IgnoreChildren) ? null : Orphans.TryAdopt();
+            context.ExitCode = (ExitCode)await GuardedProcess.RunAsync(start, orphans, held.Lost);
             return;
         }
 
