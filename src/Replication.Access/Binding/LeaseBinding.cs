@@ -55,7 +55,7 @@ internal static class LeaseBinding
     private static bool DemandOwner(in AccessCheck check, EngineSnapshot state, long lease) =>
         LeaseOwners.Find(state, lease) is { } owner && owner != check.Principal.Owner
             ? throw check.Deny($"lease {lease}", "the lease belongs to another principal")
-            : lease <= ((StoreHead)state.Metadata!).LastLeaseId;
+            : lease <= ((StoreHead)state.Metadata!).LastLeaseId || state.Row(SystemTable.Leases, lease) is not null;
 
     private static bool DemandNewKey(in AccessCheck check, EngineSnapshot state, long lease) =>
         LeaseOwners.IsInherited((StoreHead)state.Metadata!, lease) && LeaseOwners.Find(state, lease) is null
