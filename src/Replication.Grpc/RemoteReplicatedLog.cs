@@ -75,6 +75,17 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
     }
 
     /// <inheritdoc/>
+    public IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        new RemoteLogReader(Name, _caller, cursor)
+            .ReadAsync(LogCursor.PositionAfter(cursor), consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(
+        LogCursor cursor, CancellationToken cancellationToken = default) =>
+        new RemoteLogReader(Name, _caller, cursor).SubscribeAsync(LogCursor.PositionAfter(cursor), cancellationToken);
+
+    /// <inheritdoc/>
     public ValueTask<LogAppendResult> TrimAsync(
         long before, RequestId request = default, CancellationToken cancellationToken = default)
     {

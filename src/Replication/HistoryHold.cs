@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication.Kv.History;
 
 namespace Replication;
 
@@ -11,27 +12,53 @@ internal sealed class HistoryHold(IKeyValueHistory store, long revision)
     private static readonly TimeSpan Duration = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan RenewInterval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan ReleaseWait = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan SlowPage = TimeSpan.FromMilliseconds(250);
 
-    private readonly long _id = Random.Shared.NextInt64(1, long.MaxValue);
+    private readonly long _id = ScanHolds.IdOf(Random.Shared.NextInt64());
+    private readonly TaskCompletionSource _ended = new();
     private Task _lastCall = Task.CompletedTask;
     private long? _sentAt;
+    private bool _wasSent;
 
-    public void RenewIfDue()
+    public void RenewIfDue(bool isLastPage)
     {
         if (_sentAt is not { } sentAt || (_lastCall.IsCompleted && Stopwatch.GetElapsedTime(sentAt) >= RenewInterval))
         {
+            _lastCall = isLastPage && _sentAt is null ? HoldIfSlowAsync() : SendAsync(Duration);
             _sentAt = Stopwatch.GetTimestamp();
-            _lastCall = SendAsync(Duration);
         }
     }
 
-    /// <summary>Waits briefly for the release, which then continues until the store's own timeout.</summary>
-    public async Task ReleaseAsync() =>
-        await SendAsync(TimeSpan.Zero).WaitAsync(ReleaseWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    /// <summary>Releases the hold, or leaves it for a watch to catch up. Waits briefly for the call, which then
+    /// continues until the store's own timeout.</summary>
+    public async Task EndAsync(bool lingers)
+    {
+        _ended.SetResult();
+        await SendLastAsync().WaitAsync(ReleaseWait).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        async Task SendLastAsync()
+        {
+            await _lastCall.ConfigureAwait(false);
+            if (_wasSent)
+            {
+                await SendAsync(lingers ? ScanHolds.Linger : TimeSpan.Zero).ConfigureAwait(false);
+            }
+        }
+    }
+
+    // A list of one page costs no write, unless its caller takes long over it.
+    private async Task HoldIfSlowAsync()
+    {
+        await _ended.Task.WaitAsync(SlowPage).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!_ended.Task.IsCompleted)
+        {
+            await SendAsync(Duration).ConfigureAwait(false);
+        }
+    }
 
     private async Task SendAsync(TimeSpan duration)
     {
-        await _lastCall.ConfigureAwait(false);
+        _wasSent = true;
         try
         {
             await store.HoldHistoryAsync(_id, revision, duration).ConfigureAwait(false);

@@ -33,8 +33,20 @@ public interface IReplicatedLog
 
     /// <summary>Reads from a position, which may lie beyond the end, and follows new records until cancelled.</summary>
     /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
-    /// <exception cref="KeyValueStoreException">SessionLost: a failback replaced an earlier record.</exception>
+    /// <exception cref="KeyValueStoreException">SessionLost: a record that it has passed was lost.</exception>
     IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default);
+
+    /// <summary>Reads from after a saved <see cref="LogRecord.Cursor"/> to the current end of the log.</summary>
+    /// <exception cref="Errors.LogTrimmedException">The next record was trimmed.</exception>
+    /// <exception cref="KeyValueStoreException">SessionLost: the cursor is not in this log's history.</exception>
+    IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not support cursors.");
+
+    /// <summary>Follows the records after a saved <see cref="LogRecord.Cursor"/> until cancelled.</summary>
+    /// <inheritdoc cref="ReadAfterAsync" path="/exception"/>
+    IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken = default) =>
+        throw new NotSupportedException($"{GetType().Name} does not support cursors.");
 
     /// <summary>Removes all records before a position.</summary>
     /// <returns>The outcome and, if committed, the first position kept.</returns>

@@ -32,7 +32,7 @@ public static class KeyValueRangeExtensions
         [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         await foreach (KeyValuePage page in
-            reader.EnumeratePagesAsync(query, consistency, cancellationToken).ConfigureAwait(false))
+            PagesOf(reader, query, consistency, precedesWatch: false, cancellationToken).ConfigureAwait(false))
         {
             foreach (KeyValueItem item in page.Items)
             {
@@ -43,19 +43,12 @@ public static class KeyValueRangeExtensions
     }
 
     /// <summary>Enumerates the pages of a query. There is at least one, and a watch can continue after its position.
-    /// </summary>
+    /// For that, the history stays held for a minute after the last page.</summary>
     /// <inheritdoc cref="EnumerateAsync(IKeyValueReader, string, ReadConsistency, CancellationToken)"/>
     public static IAsyncEnumerable<KeyValuePage> EnumeratePagesAsync(
         this IKeyValueReader reader, RangeQuery query, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(reader);
-        ArgumentNullException.ThrowIfNull(query);
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
-        return query.CountOnly
-            ? throw new ArgumentException("A count-only query has no keys to enumerate. Use CountAsync.", nameof(query))
-            : new PagedScan(reader).ReadAsync(query, consistency, cancellationToken);
-    }
+        CancellationToken cancellationToken = default) =>
+        PagesOf(reader, query, consistency, precedesWatch: true, cancellationToken);
 
     /// <summary>Counts the keys that start with a prefix.</summary>
     public static Task<long> CountAsync(
@@ -122,6 +115,18 @@ public static class KeyValueRangeExtensions
         this IKeyValueHistory store, string prefix, long fromRevision = 0,
         CancellationToken cancellationToken = default) =>
         WatchAsync(store, KeyRange.Prefix(Encode(prefix)), fromRevision, cancellationToken);
+
+    private static IAsyncEnumerable<KeyValuePage> PagesOf(
+        IKeyValueReader reader, RangeQuery query, ReadConsistency consistency, bool precedesWatch,
+        CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(reader);
+        ArgumentNullException.ThrowIfNull(query);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(query.Limit);
+        return query.CountOnly
+            ? throw new ArgumentException("A count-only query has no keys to enumerate. Use CountAsync.", nameof(query))
+            : new PagedScan(reader, precedesWatch).ReadAsync(query, consistency, cancellationToken);
+    }
 
     private static IAsyncEnumerable<KeyValueChange> WatchAsync(
         IKeyValueHistory store, KeyRange range, long fromRevision, CancellationToken cancellationToken)

@@ -4,7 +4,9 @@ using Replication.Kv;
 namespace Replication;
 
 /// <summary>Reads all pages of a range, at the revision of the first page if the store has revisions.</summary>
-internal sealed class PagedScan(IKeyValueReader reader)
+/// <param name="reader">The store.</param>
+/// <param name="precedesWatch">Whether the caller learns the position, and so may go on to watch from it.</param>
+internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
 {
     /// <summary>Returns null if the reader does not support range queries.</summary>
     public static async ValueTask<KeyValuePage?> TryReadRangeAsync(
@@ -26,20 +28,33 @@ internal sealed class PagedScan(IKeyValueReader reader)
         RangeQuery query, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         HistoryHold? hold = null;
+        StorePosition pinned = default;
+        bool isComplete = false;
         try
         {
             while (await ReadPageAsync(query, consistency, cancellationToken).ConfigureAwait(false) is { } page)
             {
-                if (hold is null && page is { HasMore: true, Revision: > 0 } && reader is IKeyValueHistory history)
+                if (hold is null && page.Revision > 0 && (page.HasMore || precedesWatch)
+                    && reader is IKeyValueHistory history)
                 {
-                    consistency = ReadConsistency.Snapshot(page.Revision, page.Position.HistoryId);
-                    hold = new HistoryHold(history, page.Revision);
+                    pinned = page.Position;
+                    consistency = ReadConsistency.Snapshot(pinned.Revision, pinned.HistoryId);
+                    hold = new HistoryHold(history, pinned.Revision);
+                }
+                else if (hold is not null && page.Position.HistoryId != pinned.HistoryId)
+                {
+                    // A recovery can keep another write under the same revision. Only a token's timestamp shows that.
+                    await ReadPageAsync(
+                        query with { Limit = 1 }, ReadConsistency.Session(SessionToken.At(pinned)), cancellationToken)
+                        .ConfigureAwait(false);
+                    pinned = page.Position;
                 }
 
-                hold?.RenewIfDue();
+                hold?.RenewIfDue(isLastPage: !page.HasMore);
                 yield return page;
                 if (!page.HasMore)
                 {
+                    isComplete = true;
                     yield break;
                 }
 
@@ -57,7 +72,7 @@ internal sealed class PagedScan(IKeyValueReader reader)
         }
         finally
         {
-            await (hold?.ReleaseAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+            await (hold?.EndAsync(lingers: precedesWatch && isComplete) ?? Task.CompletedTask).ConfigureAwait(false);
         }
     }
 

@@ -32,6 +32,26 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
         }
     }
 
+    public async IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        ReplicatedLog log = (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name);
+        await foreach (var record in log.ReadAfterAsync(cursor, consistency, cancellationToken).ConfigureAwait(false))
+        {
+            yield return record;
+        }
+    }
+
+    public async IAsyncEnumerable<LogRecord> SubscribeAfterAsync(
+        LogCursor cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        ReplicatedLog log = (await node.WaitForStartAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name);
+        await foreach (LogRecord record in log.SubscribeAfterAsync(cursor, cancellationToken).ConfigureAwait(false))
+        {
+            yield return record;
+        }
+    }
+
     public async ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)

@@ -19,6 +19,10 @@ internal static class LogCommands
             ? position
             : throw new FormatException("positions start at 1"));
 
+    private static readonly Option<LogCursor?> After = CommandLine.Option<LogCursor?>(
+        "--after", "CURSOR", "continue after the cursor of a record, from --json; fails if that record was lost",
+        text => LogCursor.Parse(text.Trim().Trim('"')));
+
     private static readonly Option<int?> Limit =
         CommandLine.Number("--limit", "maximum records to print (default: all)", int.MaxValue);
 
@@ -42,7 +46,7 @@ internal static class LogCommands
             },
             AppendAsync, hasStore: false),
         ClientContext.Define(
-            new("read", "Print records in order.") { Name, From, Limit, Follow, Consistency },
+            new("read", "Print records in order.") { Name, From, After, Limit, Follow, Consistency },
             context => OutputPipe.WhileOpenAsync(stop => ReadAsync(context, stop)), hasStore: false),
     };
 
@@ -70,11 +74,20 @@ internal static class LogCommands
             (true, null or { Level: ReadLevel.ConsistentPrefix }) => ReadConsistency.ConsistentPrefix,
             _ => throw new ArgumentException("--follow prints records as a node receives them. Omit --consistency."),
         };
+        (long? from, LogCursor? after) = (context.Arguments.GetValue(From), context.Arguments.GetValue(After));
+        if (from is not null && after is not null)
+        {
+            throw new ArgumentException("Give either --from or --after.");
+        }
+
         RemoteReplicatedLog log = await OpenAsync(context);
-        long from = context.Arguments.GetValue(From) ?? await OldestAsync(log, level);
-        IAsyncEnumerable<LogRecord> records = context.Arguments.GetValue(Follow)
-            ? log.SubscribeAsync(from, cancellationToken: stop)
-            : log.ReadAsync(from, level, stop);
+        IAsyncEnumerable<LogRecord> records = (context.Arguments.GetValue(Follow), after) switch
+        {
+            (true, { } cursor) => log.SubscribeAfterAsync(cursor, stop),
+            (false, { } cursor) => log.ReadAfterAsync(cursor, level, stop),
+            (true, null) => log.SubscribeAsync(from ?? await OldestAsync(log, level), stop),
+            (false, null) => log.ReadAsync(from ?? await OldestAsync(log, level), level, stop),
+        };
         records = context.Arguments.GetValue(Limit) is int limit ? records.Take(limit) : records;
         try
         {

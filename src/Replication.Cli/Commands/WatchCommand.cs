@@ -4,6 +4,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
 
@@ -12,6 +13,10 @@ internal static class WatchCommand
 {
     private static readonly Option<long> FromRevision = CommandLine.Option(
         "--from-revision", "NUMBER", "the first revision to print (default: the next one)", Quantities.LongCount);
+
+    private static readonly Option<SessionToken> After = CommandLine.Option(
+        "--after", "TOKEN", "continue after the sessionToken of a result or change; fails if that revision was lost",
+        text => SessionToken.Parse(text.Trim().Trim('"')));
 
     private static readonly Option<bool> Previous = CommandLine.Flag("--previous", "also print previous values");
 
@@ -29,13 +34,20 @@ internal static class WatchCommand
 
     public static Command Create() => ClientContext.Define(
         new Command("watch", "Print the changes of a key, a range or all keys.") { StoreOptions.OptionalKey }
-            .WithRange().With(FromRevision, Previous, Progress, Limit, NoFollow),
+            .WithRange().With(FromRevision, After, Previous, Progress, Limit, NoFollow),
         context => OutputPipe.WhileOpenAsync(stop => WatchAsync(context, stop)));
 
     private static async Task WatchAsync(ClientContext context, CancellationToken stop)
     {
         ChangeQuery query = QueryOf(context.Arguments);
         RemoteKeyValueStore store = await context.OpenStoreAsync();
+        if (context.Arguments.GetValue(After) is { } token)
+        {
+            query = query.FromRevision == 0
+                ? query.ContinueAfter(PositionIn(token, store.Name))
+                : throw new ArgumentException("Give either --from-revision or --after.");
+        }
+
         bool showsProgress = query.ProgressInterval is not null;
         long remaining = context.Arguments.GetValue(Limit) ?? long.MaxValue;
         long last = long.MaxValue;
@@ -79,6 +91,12 @@ internal static class WatchCommand
             ProgressInterval = parsed.GetValue(Progress),
         };
     }
+
+    private static StorePosition PositionIn(SessionToken token, string store) =>
+        Array.FindAll(token.Positions.ToArray(), each => each.StoreId == GroupId.FromName(store).Value) is [var only]
+            ? only
+            : throw new ArgumentException(
+                $"--after needs a token with one position in store '{store}'. Give that of a scan or a change there.");
 
     private static string TextOf(KeyValueChange change) =>
         $"{change.Revision}\t{(change.IsDelete ? "DELETE" : "PUT")}\t{DataText.Row(change.Item)}"

@@ -26,6 +26,7 @@ internal static class DataText
         { "position", record.Position },
         { "time", DateTimeOffset.FromUnixTimeMilliseconds(record.Timestamp.UnixMilliseconds).UtcDateTime },
         Property("value", record.Value.Span),
+        { "cursor", record.Cursor.ToString() },
     };
 
     public static KeyValuePair<string, JsonNode?> Property(string name, ReadOnlySpan<byte> data) => Utf8.IsValid(data)

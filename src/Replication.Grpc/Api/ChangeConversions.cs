@@ -21,6 +21,7 @@ internal static class ChangeConversions
             Keys = query.Range.ToApi(),
             FromRevision = query.FromRevision,
             HistoryId = query.HistoryId,
+            AfterTimestamp = query.AfterTimestamp.Value,
             IncludePrevious = query.IncludePrevious,
             MaxBytes = query.MaxBytes,
             ProgressIntervalMs = Durations.ToMs(query.ProgressInterval.GetValueOrDefault()),
@@ -34,6 +35,7 @@ internal static class ChangeConversions
         {
             FromRevision = request.FromRevision,
             HistoryId = request.HistoryId,
+            AfterTimestamp = new(request.AfterTimestamp),
             IncludePrevious = request.IncludePrevious,
             ProgressInterval = Durations.FromOptionalMs(request.ProgressIntervalMs),
             RequireLeader = request.RequireLeader,

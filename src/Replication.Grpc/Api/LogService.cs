@@ -4,7 +4,6 @@ using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Log.Links;
 
 namespace Replication.Grpc.Api;
 
@@ -99,7 +98,8 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         {
             ReadConsistency level = Validate(log.Name, request);
             LogCursor cursor = request.Cursor is { } at ? new(at.HistoryId, at.Position, new(at.Timestamp)) : default;
-            if (request.WithinCluster || !log.Barrier.Knows(cursor))
+            await log.ReachAsync(cursor, token).ConfigureAwait(false);
+            if (request.WithinCluster)
             {
                 await log.Barrier.CatchUpAsync(mayUseLease: false, token).ConfigureAwait(false);
             }

@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
@@ -33,7 +31,9 @@ internal sealed class FollowingLog(string name, PrimaryCaller caller, WriteDurab
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
         return caller.StreamAsync<LogRecord>(
-            (at, last, end) => ContinueAsync(at, from, last, next => at.Log.ReadAsync(next, consistency, end), end),
+            (at, last, end) => last.Position > 0
+                ? at.Log.ReadAfterAsync(last.Cursor, consistency, end)
+                : at.Log.ReadAsync(from, consistency, end),
             waits: false, cancellationToken);
     }
 
@@ -41,9 +41,21 @@ internal sealed class FollowingLog(string name, PrimaryCaller caller, WriteDurab
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
         return caller.StreamAsync<LogRecord>(
-            (at, last, end) => ContinueAsync(at, from, last, next => at.Log.SubscribeAsync(next, end), end),
+            (at, last, end) =>
+                last.Position > 0 ? at.Log.SubscribeAfterAsync(last.Cursor, end) : at.Log.SubscribeAsync(from, end),
             waits: true, cancellationToken);
     }
+
+    public IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        caller.StreamAsync<LogRecord>(
+            (at, last, end) => at.Log.ReadAfterAsync(last.Position > 0 ? last.Cursor : cursor, consistency, end),
+            waits: false, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken) =>
+        caller.StreamAsync<LogRecord>(
+            (at, last, end) => at.Log.SubscribeAfterAsync(last.Position > 0 ? last.Cursor : cursor, end),
+            waits: true, cancellationToken);
 
     public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         caller.CallAsync(
@@ -60,38 +72,4 @@ internal sealed class FollowingLog(string name, PrimaryCaller caller, WriteDurab
 
     private static LogAppendResult Rejected(RejectReason reason) =>
         new() { Outcome = WriteOutcome.Rejected, Reason = reason };
-
-    // After a failover, the new primary reuses the positions of lost records.
-    private static async Task<bool> IsLostAsync(Primary at, LogRecord seen, CancellationToken token)
-    {
-        try
-        {
-            LogRecord kept = await at.Log.ReadAsync(seen.Position, ReadConsistency.Linearizable, token)
-                .FirstOrDefaultAsync(token).ConfigureAwait(false);
-            return kept.Timestamp != seen.Timestamp || !kept.Value.Span.SequenceEqual(seen.Value.Span);
-        }
-        catch (LogTrimmedException)
-        {
-            // A reader may trim what it has processed. If later records are gone too, reading them fails.
-            return false;
-        }
-    }
-
-    private async IAsyncEnumerable<LogRecord> ContinueAsync(
-        Primary at, long from, LogRecord last, Func<long, IAsyncEnumerable<LogRecord>> read,
-        [EnumeratorCancellation] CancellationToken token)
-    {
-        if (last.Position > 0 && await IsLostAsync(at, last, token).ConfigureAwait(false))
-        {
-            throw new KeyValueStoreException(
-                StoreError.SessionLost,
-                $"Record {last.Position} of log '{name}' was delivered, but then lost in a failover. Read again from "
-                + "the position after the failover's cut.");
-        }
-
-        await foreach (LogRecord record in read(Math.Max(from, last.Position + 1)).ConfigureAwait(false))
-        {
-            yield return record;
-        }
-    }
 }

@@ -10,7 +10,7 @@ namespace Replication.Grpc.Remote;
 /// </summary>
 /// <remarks>A subscription uses long polling rather than the Subscribe stream. Each poll then gets the deadline, health
 /// checks and failover of an ordinary read, and a slow consumer holds nothing on the node.</remarks>
-internal sealed class RemoteLogReader(string name, RemoteCaller caller)
+internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCursor start = default)
 {
     private const uint PollMs = 1000;
 
@@ -41,7 +41,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
             foreach (LogItem item in page.Records.TakeWhile(item => item.Position < end))
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                yield return RecordOf(item);
+                yield return RecordOf(item, page);
             }
         }
         while (request.From < end);
@@ -68,7 +68,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
             foreach (LogItem item in page.Records)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                yield return RecordOf(item);
+                yield return RecordOf(item, page);
             }
 
             request = After(request, page);
@@ -78,8 +78,13 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
     private static LogReadRequest After(LogReadRequest request, LogReadResponse page) =>
         new(request) { From = request.From + page.Records.Count, Cursor = page.Cursor };
 
-    private static LogRecord RecordOf(LogItem item) =>
-        new() { Position = item.Position, Timestamp = new(item.Timestamp), Value = item.Value.Memory };
+    private static LogRecord RecordOf(LogItem item, LogReadResponse page) => new()
+    {
+        Position = item.Position,
+        Timestamp = new(item.Timestamp),
+        Value = item.Value.Memory,
+        HistoryId = page.Cursor?.HistoryId ?? 0,
+    };
 
     // Such a call has used up its timeout, with pauses, so repeating it does not spin.
     private bool IsOutage(in RemoteResult<LogReadResponse> result) =>
@@ -89,6 +94,12 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller)
     private LogReadRequest RequestOf(long from, ReadConsistency level)
     {
         LogReadRequest request = new() { Group = name, From = from, Level = Api.ReadConversions.BasicLevelOf(level) };
+        if (start.Position > 0)
+        {
+            request.Cursor =
+                new() { HistoryId = start.HistoryId, Position = start.Position, Timestamp = start.Timestamp.Value };
+        }
+
         if (level.Level == Kv.ReadLevel.BoundedStaleness)
         {
             request.MaxStalenessMs = level.MaxStaleness.TotalMilliseconds;

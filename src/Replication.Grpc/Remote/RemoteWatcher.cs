@@ -84,7 +84,12 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
 
             if (position is { } last)
             {
-                request = new(request) { FromRevision = last.Revision + 1, HistoryId = last.HistoryId };
+                request = new(request)
+                {
+                    FromRevision = last.Revision + 1,
+                    HistoryId = last.HistoryId,
+                    AfterTimestamp = last.Timestamp.Value,
+                };
             }
 
             await LeaveAsync(started.Endpoint!, watch.Failure!, request, requireLeader, token).ConfigureAwait(false);

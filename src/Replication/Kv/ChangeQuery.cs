@@ -1,3 +1,5 @@
+using Replication.Primitives;
+
 namespace Replication.Kv;
 
 /// <summary>Selects changes for the change feed or a watch.</summary>
@@ -27,9 +29,17 @@ public sealed record ChangeQuery(KeyRange Range)
     /// seconds. By default it waits.</summary>
     public bool RequireLeader { get; init; }
 
+    /// <summary>Gets the timestamp of the position that the query follows; 0 if unknown. It exposes a revision that a
+    /// lost majority committed in place of one that the recovered node kept.</summary>
+    internal HybridTimestamp AfterTimestamp { get; init; }
+
     /// <summary>Gets the query for the changes after the position of a read, a write or a batch.</summary>
-    public ChangeQuery ContinueAfter(StorePosition position) =>
-        this with { FromRevision = position.Revision + 1, HistoryId = position.HistoryId };
+    public ChangeQuery ContinueAfter(StorePosition position) => this with
+    {
+        FromRevision = position.Revision + 1,
+        HistoryId = position.HistoryId,
+        AfterTimestamp = position.Timestamp,
+    };
 
     internal static ChangeQuery Validated(ChangeQuery query)
     {

@@ -25,8 +25,8 @@ internal static class StoreErrors
                 $"{subject} is more than 1 s ahead of the leader's clock. Check it, and synchronize the clocks.",
             StoreError.SessionNotReady => $"this node is at revision {number}, behind {subject}, and cannot catch up "
                 + "now. Retry, or read at another node.",
-            StoreError.SessionLost => $"{subject} is from a part of the history that was lost in a recovery. Start "
-                + "again from the current state.",
+            StoreError.SessionLost => $"{subject} is from a part of the history that was lost in a recovery, "
+                + "restore or failover. Start again from the current state.",
             StoreError.TokenForeign =>
                 $"{subject} is from another cluster or store. Check the endpoints, or start a new session.",
             StoreError.LeaseNotFound => $"lease {number} has expired, was revoked, never existed, or is the time to "

@@ -14,6 +14,12 @@ public readonly record struct LogRecord
 
     /// <summary>Gets its bytes.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
+
+    /// <summary>Gets the id of the history in which it was appended; 0 if the log has none.</summary>
+    public long HistoryId { get; init; }
+
+    /// <summary>Gets what a consumer saves to continue after this record.</summary>
+    public LogCursor Cursor => new(HistoryId, Position, Timestamp);
 }
 
 /// <summary>How an append or a trim ended.</summary>

@@ -6,7 +6,6 @@ using Replication.Geo.State;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Shell;
-using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Log.Shell;
 using Replication.Primitives;
@@ -46,7 +45,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(recordBytesMax);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogCommandCodec.RecordBytesMax);
         _group = group;
-        _pages = new LogPages(group.Name, machine.Engine) { MayHavePredecessor = group.IdBase > 0 };
+        _pages = new LogPages(group.Name, machine.Engine);
         _recordBytesMax = recordBytesMax;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
         _resultOf = ResultOf;
@@ -118,7 +117,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         long from, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return ReadPagesAsync(from, consistency, cancellationToken);
+        return ReadPagesAsync(from, default, consistency, cancellationToken);
     }
 
     /// <summary>Reads records in order without gaps and goes on with those that are appended later, as this node
@@ -130,8 +129,18 @@ public sealed class ReplicatedLog : IReplicatedLog
     public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return FollowAsync(from, cancellationToken);
+        return FollowAsync(from, default, cancellationToken);
     }
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<LogRecord> ReadAfterAsync(
+        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        ReadPagesAsync(LogCursor.PositionAfter(cursor), cursor, consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(
+        LogCursor cursor, CancellationToken cancellationToken = default) =>
+        FollowAsync(LogCursor.PositionAfter(cursor), cursor, cancellationToken);
 
     /// <summary>Gives up all records before a position.</summary>
     /// <param name="before">The first position that is kept; beyond the end all records are given up.</param>
@@ -230,6 +239,22 @@ public sealed class ReplicatedLog : IReplicatedLog
         }
     }
 
+    /// <summary>Catches up if this node lacks a cursor's record, so that lag is not taken for a loss.</summary>
+    internal ValueTask ReachAsync(LogCursor cursor, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return cursor.Position == 0 || _pages.Includes(cursor)
+                ? ValueTask.CompletedTask
+                : Barrier.CatchUpAsync(mayUseLease: false, cancellationToken);
+        }
+        catch (ObjectDisposedException)
+        {
+            _group.ThrowIfStopped();
+            throw;
+        }
+    }
+
     /// <inheritdoc cref="LogPages.Read"/>
     internal LogCursor ReadPage(long from, long end, List<LogRecord> page, LogCursor cursor)
     {
@@ -251,11 +276,12 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     private async IAsyncEnumerable<LogRecord> ReadPagesAsync(
-        long from, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
+        long from, LogCursor cursor, ReadConsistency consistency,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        await ReachAsync(cursor, cancellationToken).ConfigureAwait(false);
         long end = await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
         var page = new List<LogRecord>();
-        LogCursor cursor = default;
         do
         {
             cursor = ReadPage(from, end, page, cursor);
@@ -276,11 +302,11 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     private async IAsyncEnumerable<LogRecord> FollowAsync(
-        long from, [EnumeratorCancellation] CancellationToken cancellationToken)
+        long from, LogCursor cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        _group.ThrowIfUnreadable();
+        await AwaitCursorAsync(cursor, cancellationToken).ConfigureAwait(false);
         var page = new List<LogRecord>();
-        for (LogCursor cursor = default; ;)
+        while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
             Task published = _published.Next();
@@ -295,6 +321,24 @@ public sealed class ReplicatedLog : IReplicatedLog
             if (page.Count == 0)
             {
                 await published.WaitAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    // A subscription waits out an outage, also at its start.
+    private async ValueTask AwaitCursorAsync(LogCursor cursor, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            _group.ThrowIfUnreadable();
+            try
+            {
+                await ReachAsync(cursor, cancellationToken).ConfigureAwait(false);
+                return;
+            }
+            catch (QuorumUnavailableException)
+            {
+                await _group.DelayAsync(TimeSpan.FromMilliseconds(100), cancellationToken).ConfigureAwait(false);
             }
         }
     }

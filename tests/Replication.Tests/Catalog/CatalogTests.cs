@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
-using Replication.Log.Links;
 using Replication.Primitives;
 using Replication.Sessions;
 using Replication.Storage.Files;

@@ -120,6 +120,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         HistoryHold[] holds = Array.FindAll(head.Holds, hold => hold.Id != id);
         if (milliseconds > 0)
         {
+            holds = head.IsUpgraded && holds.Length >= MaxHolds ? ScanHolds.MakeRoom(holds, now) : holds;
             StoreError error = holds.Length < MaxHolds ? CheckRetained(revision) : StoreError.TooManyHolds;
             if (error != StoreError.None)
             {

@@ -22,7 +22,7 @@ internal sealed class ChangeFeed(LocalReplica replica)
         }
 
         StoreHead reached = await replica.ReachAsync(
-            new StorePosition(0, query.HistoryId, Math.Max(0, query.FromRevision - 1), default),
+            new StorePosition(0, query.HistoryId, Math.Max(0, query.FromRevision - 1), query.AfterTimestamp),
             () => $"revision {query.FromRevision}", cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
         replica.RequireCopied(reached, query.Range);

@@ -14,6 +14,8 @@ namespace Replication.Kv.Shell;
 /// <summary>This node's replica of a store, as the store's readers and writers share it. Thread-safe.</summary>
 internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, NodeId node, StoreDuties? duties)
 {
+    private const int EpochWaits = 100;
+
     public FormatWait Formats { get; } = new(group, duties?.Gate);
 
     public GroupClient Group => group;
@@ -125,9 +127,21 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
             head = Head!;
         }
 
+        // Until a recovered store has begun its epoch, a lost position can look like one of the current history.
+        for (int waits = 0; position.HistoryId != 0 && head.Incarnation < Environment.Incarnation(); head = Head!)
+        {
+            if (++waits > EpochWaits)
+            {
+                throw new QuorumUnavailableException(
+                    $"Store '{Name}' has not begun its epoch after the recovery yet. Retry.", RejectReason.NoQuorum,
+                    group.Status.Raft.Leader);
+            }
+
+            await group.DelayAsync(TimeSpan.FromMilliseconds(50), cancellationToken).ConfigureAwait(false);
+        }
+
         StoreError error = head.Check(position);
-        if (error == StoreError.FutureRevision && position.HistoryId != 0
-            && (position.HistoryId != head.HistoryId || head.Incarnation < Environment.Incarnation()))
+        if (error == StoreError.FutureRevision && position.HistoryId != 0 && position.HistoryId != head.HistoryId)
         {
             error = StoreError.SessionLost;
         }

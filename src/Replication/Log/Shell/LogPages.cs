@@ -1,9 +1,7 @@
 using Replication.Errors;
 using Replication.Kv;
-using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Log.Shell;
 
@@ -26,8 +24,12 @@ internal sealed class LogPages
         _engine = engine;
     }
 
-    /// <summary>Gets whether a cursor may come from a deleted log of the same name.</summary>
-    public bool MayHavePredecessor { get; init; }
+    /// <summary>Tells whether the published state has a cursor's record. It may merely be behind.</summary>
+    public bool Includes(LogCursor cursor)
+    {
+        using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
+        return new CursorCheck(snapshot).Includes(cursor);
+    }
 
     /// <summary>Gets the position after the last record of what is published.</summary>
     public long End()
@@ -48,46 +50,29 @@ internal sealed class LogPages
     {
         page.Clear();
         using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
-        LogBounds bounds = LogKeys.ReadBounds(snapshot);
-        var head = (LogHead?)(snapshot as EngineSnapshot)?.Metadata;
-        if (!cursor.IsIn(head))
+        CursorCheck state = new(snapshot);
+        if (!state.Includes(cursor))
         {
-            throw Replaced(cursor.Position);
+            return state.Awaits(cursor) ? cursor : throw Replaced(cursor.Position);
         }
 
-        if (MayHavePredecessor && IsForeign(snapshot, bounds, cursor))
-        {
-            throw new KeyValueStoreException(
-                StoreError.SessionLost,
-                $"Record {cursor.Position} of log '{_name}' is not the one that was read: the log was deleted and "
-                + "created again, or recovered. Read it again from the start.");
-        }
-
-        Fill(snapshot, bounds, from, end, page);
-        return cursor.MoveTo(Math.Min(from + page.Count, bounds.Next) - 1, page.LastOrDefault().Timestamp, head);
+        // A page stays within one history, so that its cursor gives a remote reader the history of each record.
+        (long history, long historyEnd) = state.HistoryOf(from);
+        Fill(snapshot, state.Bounds, from, Math.Min(end, historyEnd), history, page);
+        long passed = Math.Min(from, state.Bounds.Next) - 1;
+        return page is [.., var last] ? last.Cursor
+            : passed > cursor.Position ? state.CursorAt(passed)
+            : cursor with { HistoryId = state.HistoryOf(cursor.Position).Id };
     }
 
     public KeyValueStoreException Replaced(long position) => new(
         StoreError.SessionLost,
-        $"Record {position} of log '{_name}' was lost in a failover or recovery, and its position is reused. Read "
-        + "again from the first lost position, which a failback's divergence report names.");
+        $"Record {position} of log '{_name}' is not in the log's current history: it was lost in a failover, restore "
+        + "or recovery, or the log was created again. Its position is reused. Read again from an earlier cursor or "
+        + "from the start.");
 
-    // Timestamps rise along a log, so the last record also exposes a cursor that lies beyond the end.
-    private static bool IsForeign(IKeyValueSnapshot snapshot, LogBounds bounds, LogCursor cursor)
-    {
-        long position = Math.Min(cursor.Position, bounds.Next - 1);
-        if (cursor.Timestamp == default || position < bounds.First
-            || !snapshot.TryGet(LogKeys.OfRecord(position), out KeyValueRecord record))
-        {
-            return false;
-        }
-
-        return position == cursor.Position
-            ? LogKeys.TimestampOf(record) != cursor.Timestamp
-            : LogKeys.TimestampOf(record) > cursor.Timestamp;
-    }
-
-    private void Fill(IKeyValueSnapshot snapshot, LogBounds bounds, long from, long end, List<LogRecord> page)
+    private void Fill(
+        IKeyValueSnapshot snapshot, LogBounds bounds, long from, long end, long history, List<LogRecord> page)
     {
         if (from < bounds.First)
         {
@@ -110,7 +95,13 @@ internal sealed class LogPages
                 break;
             }
 
-            page.Add(new() { Position = position, Timestamp = LogKeys.TimestampOf(record), Value = record.Value });
+            page.Add(new()
+            {
+                Position = position,
+                Timestamp = LogKeys.TimestampOf(record),
+                Value = record.Value,
+                HistoryId = history,
+            });
             bytes += record.Value.Length;
             if (bytes >= BytesMax)
             {

@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Groups.Shell;
 using Replication.Kv;
-using Replication.Log.Links;
 using Replication.Log.Machine;
 
 namespace Replication.Log.Shell;
@@ -44,9 +43,6 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
         await group.ReadIndexForManyAsync(mayUseLease, cancellationToken).ConfigureAwait(false);
         await group.LeaveStepAsync();
     }
-
-    /// <summary>Tells whether this node knows a cursor. One from another node may merely be ahead.</summary>
-    public bool Knows(LogCursor cursor) => cursor.IsIn(machine.PublishedHead);
 
     /// <summary>Refuses a standby without its first copy, which would look like an empty log.</summary>
     public void RequireData()
