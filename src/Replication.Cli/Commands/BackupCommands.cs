@@ -38,7 +38,7 @@ internal static class BackupCommands
         "--timestamp", "TIME", "restore to an ISO 8601 time", text => StoreText.Timestamp(text));
 
     private static readonly Option<int?> Epoch =
-        CommandLine.Number("--epoch", "the stores' new epoch (default: the backup's plus one)", int.MaxValue);
+        CommandLine.Number("--epoch", "the stores' lowest new epoch (default: above every backup's)", int.MaxValue);
 
     private static readonly Option<string> S3Endpoint = CommandLine.Option(
         "--s3-endpoint", "URL", "an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)", text => text);
@@ -112,6 +112,7 @@ internal static class BackupCommands
                 storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
         PrintRows(parsed, [.. groups.Select(group => RowOf(group.Name, group.Kind, group.Position))]);
         Warn(groups.SelectMany(group => group.Warnings));
+        EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
             $"Restored backup {groups[0].Backup}. Start the node, then add members: replication run --node-id "
             + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}");

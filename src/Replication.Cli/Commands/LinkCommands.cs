@@ -29,7 +29,10 @@ internal static class LinkCommands
             new("switchover", "Make this standby the primary without losing a write.") { Name },
             (context, links) => PromoteAsync(context, links, () => links.SwitchoverAsync(NameOf(context)))),
         Define(
-            new("failover", "Make this standby the primary now. Can lose writes.") { Name, Confirmation.Yes },
+            new("failover", "Make this standby the primary now. Can lose writes.")
+            {
+                Name, Confirmation.Yes, EpochOption.Option,
+            },
             FailoverAsync),
         Define(
             new("failback", "Make this former primary a standby, and report lost writes.") { Name, Confirmation.Yes },
@@ -125,7 +128,9 @@ internal static class LinkCommands
             : $"A failover makes this cluster the primary. Writes that it has not received from {link.Peer} are lost; "
                 + "a later failback there lists them. "
                 + (link.Arbiter is null ? "That cluster accepts writes until it hears from this one. " : "")
+                + EpochOption.WarningFor(context.Arguments)
                 + "If both clusters are reachable, use 'link switchover', which loses nothing.");
+        await EpochOption.ApplyAsync(context, links);
         await PromoteAsync(context, links, () => links.FailoverAsync(NameOf(context)));
     }
 

@@ -26,8 +26,10 @@ internal static class NodeCommands
             members,
             Define("inspect", "Verify the data directory of a stopped node.", offline, InspectCommand.InspectAsync),
             Define("repair", "Remove incomplete writes left by a crash.", offline, InspectCommand.RepairAsync),
-            Define("recover-quorum", "UNSAFE: let one node continue alone after permanent loss of quorum.",
-                [.. offline, "AcceptDataLoss"], RecoverQuorumCommand.ExecuteAsync),
+            new Command("recover-quorum", "UNSAFE: let one node continue alone after permanent loss of quorum.")
+                .WithSettings([.. offline, "AcceptDataLoss"]).With(EpochOption.Option).WithConfig().WithHiddenSettings()
+                .Runs(parsed => RecoverQuorumCommand.ExecuteAsync(
+                    SettingSources.Read(parsed), parsed.GetValue(EpochOption.Option) ?? 1)),
         ];
     }
 

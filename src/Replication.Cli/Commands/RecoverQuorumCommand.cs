@@ -8,7 +8,7 @@ namespace Replication.Cli.Commands;
 /// <summary>Lets one node go on alone after a majority is lost for good; says first what that may cost.</summary>
 internal static class RecoverQuorumCommand
 {
-    public static async Task<ExitCode> ExecuteAsync(NodeSettings settings)
+    public static async Task<ExitCode> ExecuteAsync(NodeSettings settings, int epoch)
     {
         PhysicalFileSystem files = OfflineDirectory.Open(settings);
         if (settings.AcceptDataLoss == Guid.Empty)
@@ -26,7 +26,7 @@ internal static class RecoverQuorumCommand
 
         string heading = string.Create(CultureInfo.InvariantCulture,
             $"{TimeProvider.System.GetUtcNow():u}, {Environment.UserName} on {Environment.MachineName}");
-        QuorumRecovery done = QuorumRecovery.Execute(files, settings.AcceptDataLoss, heading, settings.Hosted);
+        QuorumRecovery done = QuorumRecovery.Execute(files, settings.AcceptDataLoss, heading, epoch, settings.Hosted);
         await Console.Error.WriteLineAsync(done.Describe());
         DirectoryReport.Recovered(done, Path.Combine(Path.GetFullPath(settings.DataDirectory), done.AuditFile));
         return ExitCode.Stopped;

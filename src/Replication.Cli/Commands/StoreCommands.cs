@@ -30,9 +30,11 @@ internal static class StoreCommands
 
     public static Command Create() => new("store", "Create, list and delete stores and logs on all nodes.")
     {
-        Define(new("create", "Create a store or log, unless it exists.") { Name, Kind }, CreateAsync),
+        Define(
+            new("create", "Create a store or log, unless it exists.") { Name, Kind, EpochOption.Option }, CreateAsync),
         Define(new("list", "List the stores and logs."), ListAsync),
         Define(new("delete", "Delete a store or log with all its data.") { Name, Id, Confirmation.Yes }, DeleteAsync),
+        EpochOption.CreateCommand(Name),
     };
 
     private static Command Define(Command command, Func<ClientContext, Task> action) =>
@@ -43,6 +45,7 @@ internal static class StoreCommands
         string name = context.Arguments.GetRequiredValue(Name);
         GroupKind kind = context.Arguments.GetValue(Kind) ?? GroupKind.KeyValueStore;
         StoreInfo store = await Terminal.WithProgressAsync("Creating", context.Client.CreateStoreAsync(name, kind));
+        await EpochOption.ApplyAsync(context, context.Client.Links(name));
         context.Print($"The {KindOf(store)} '{name}' is ready.", JsonOf(store));
     }
 

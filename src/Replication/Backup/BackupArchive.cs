@@ -64,9 +64,10 @@ public static class BackupArchive
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
         RestoreChoice choice = await RestoreChoice.MakeAsync(location, options).ConfigureAwait(false);
         RestorePlan[] plans = choice.Plans;
+        EpochFloors floors = await RestoreEpochs.FindAsync(location, options).ConfigureAwait(false);
         List<RestoredGroup> restored = await BlockingStream.RunAsync(
             () => new DirectoryRestore(location, directory, options) { TakenAt = choice.Backup.CreatedAt }
-                .Run(clusterId, node, plans)).ConfigureAwait(false);
+                .Run(clusterId, node, plans, floors)).ConfigureAwait(false);
         return restored.ConvertAll(group => group with
         {
             Backup = choice.Backup.Number,

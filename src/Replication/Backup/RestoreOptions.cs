@@ -21,8 +21,8 @@ public sealed class RestoreOptions
     /// revisions get their last copy that has no later change.</summary>
     public HybridTimestamp? Timestamp { get; set; }
 
-    /// <summary>Gets or sets the epoch that stores start in: above the backup's, and at most 60,000. Null means the
-    /// backup's epoch plus one.</summary>
+    /// <summary>Gets or sets the lowest epoch that stores start in: above the backup's, and at most 60,000. They also
+    /// start above every epoch that the location knows. Set it if a later one may have issued fencing tokens.</summary>
     public int? Epoch { get; set; }
 
     /// <summary>Gets or sets the node's custom engine; null for the built-in one.</summary>

@@ -13,6 +13,7 @@ namespace Replication.Catalog;
 internal static class CatalogCodec
 {
     private const byte Version = 1;
+    private const byte EpochVersion = 3;
     private const byte SyncTag = 1;
     private const byte RequestTag = 2;
     private const byte ReplyTag = 3;
@@ -22,7 +23,7 @@ internal static class CatalogCodec
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(Version);
+        writer.Write(VersionOf(changes));
         Write(ref writer, changes);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
@@ -41,7 +42,7 @@ internal static class CatalogCodec
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(Version);
+        writer.Write(VersionOf((packet as CatalogSync)?.Page ?? []));
         switch (packet)
         {
             case CatalogSync sync:
@@ -90,12 +91,16 @@ internal static class CatalogCodec
         return reader.End ? packet : throw Malformed("trailing bytes");
     }
 
+    // Release 0.2 can read everything but epochs.
+    private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
+        changes.Any(change => change.Group.Epoch > 0) ? EpochVersion : Version;
+
     private static StrictReader Open(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = new(bytes);
         byte version = reader.ReadByte();
-        return version == Version ? reader : throw new NewerFormatException(
-            $"Catalog data has format {version}; this release reads format {Version}. Upgrade this node.");
+        return version is Version or EpochVersion ? reader : throw new NewerFormatException(
+            $"Catalog data has format {version}; this release reads {Version} and {EpochVersion}. Upgrade this node.");
     }
 
     private static void Write(ref MessagePackWriter writer, IReadOnlyList<CatalogChange> changes)
@@ -103,13 +108,17 @@ internal static class CatalogCodec
         writer.WriteArrayHeader(changes.Count);
         foreach ((GroupRecord group, int incarnation) in changes)
         {
-            writer.WriteArrayHeader(6);
+            writer.WriteArrayHeader(group.Epoch > 0 ? 7 : 6);
             writer.Write(group.Id.Value);
             writer.WriteText(group.Name);
             writer.Write((byte)(group.Kind ?? 0));
             writer.Write(group.IsFromCatalog);
             WriteFounders(ref writer, group.Founders);
             writer.Write(incarnation);
+            if (group.Epoch > 0)
+            {
+                writer.Write(group.Epoch);
+            }
         }
     }
 
@@ -118,7 +127,8 @@ internal static class CatalogCodec
         var changes = new CatalogChange[reader.ReadArrayHeader()];
         for (int at = 0; at < changes.Length; at++)
         {
-            if (reader.ReadArrayHeader() != 6)
+            int fields = reader.ReadArrayHeader();
+            if (fields is not (6 or 7))
             {
                 throw Malformed("a change with the wrong number of fields");
             }
@@ -131,7 +141,9 @@ internal static class CatalogCodec
                 IsFromCatalog = reader.ReadBoolean(),
                 Founders = ReadFounders(ref reader),
             };
-            changes[at] = new CatalogChange(group, ReadCount(ref reader));
+            int incarnation = ReadCount(ref reader);
+            int epoch = fields == 7 ? (int)reader.ReadInRange(1, ushort.MaxValue) : 0;
+            changes[at] = new CatalogChange(group with { Epoch = epoch }, incarnation);
         }
 
         return changes;

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using Replication.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Catalog;
 
@@ -25,6 +26,13 @@ internal sealed record CatalogState
 
     private ImmutableHashSet<GroupId> Created { get; init; } = [];
 
+    private ImmutableDictionary<string, (int Epoch, bool IsRecorded)> Epochs { get; init; } =
+        ImmutableDictionary.Create<string, (int, bool)>(StringComparer.Ordinal);
+
+    /// <summary>Gets the highest epoch of the stores that had a name, and whether the last removal recorded it.
+    /// Otherwise it is a lower bound.</summary>
+    public (int Epoch, bool IsRecorded) LastEpochOf(string name) => Epochs.GetValueOrDefault(name);
+
     /// <summary>Decides whether a change may follow this state.</summary>
     public CatalogVerdict Judge(CatalogChange change)
     {
@@ -38,6 +46,7 @@ internal sealed record CatalogState
         return present is not null || Created.Contains(change.Group.Id) ? CatalogVerdict.Obsolete
             : Groups.Count >= MaxGroups ? CatalogVerdict.TooManyGroups
             : Created.Count >= MaxCreations ? CatalogVerdict.TooManyCreations
+            : ReusesEpoch(change.Group) ? CatalogVerdict.Obsolete
             : CatalogVerdict.Accepted;
     }
 
@@ -46,7 +55,13 @@ internal sealed record CatalogState
     {
         (string name, GroupId id) = (change.Group.Name, change.Group.Id);
         return change.Group.IsRemoved
-            ? this with { Changes = Changes.Add(change), Groups = Groups.Remove(name), Removed = Removed.Add(id) }
+            ? this with
+            {
+                Changes = Changes.Add(change),
+                Groups = Groups.Remove(name),
+                Removed = Removed.Add(id),
+                Epochs = EpochsAfter(change.Group),
+            }
             : this with
             {
                 Changes = Changes.Add(change),
@@ -61,6 +76,21 @@ internal sealed record CatalogState
     public CatalogState WithPage(int from, IEnumerable<CatalogChange> page) => from > Changes.Count
         ? this
         : page.Skip(Changes.Count - from).Aggregate(this, (state, change) => state.With(change));
+
+    // Another store of the name was created and deleted after the proposer chose the epoch.
+    private bool ReusesEpoch(GroupRecord group) => group is { IsFromCatalog: true, Kind: GroupKind.KeyValueStore }
+        && LastEpochOf(group.Name) is (int last, true) && group.Epoch <= last;
+
+    private ImmutableDictionary<string, (int, bool)> EpochsAfter(GroupRecord removal)
+    {
+        if (Groups.GetValueOrDefault(removal.Name)?.Group is not { Kind: GroupKind.KeyValueStore } store)
+        {
+            return Epochs;
+        }
+
+        int highest = Math.Max(Math.Max(store.Epoch, removal.Epoch), Math.Max(1, LastEpochOf(store.Name).Epoch));
+        return Epochs.SetItem(store.Name, (highest, removal.Epoch > 0));
+    }
 }
 
 /// <summary>The result of a catalog command. The numbers are sent between nodes.</summary>
@@ -68,7 +98,7 @@ internal enum CatalogVerdict : byte
 {
     Accepted = 1,
 
-    /// <summary>The name or id is taken, or the group to remove is gone.</summary>
+    /// <summary>The name, id or epoch is taken, or the group to remove is gone.</summary>
     Obsolete = 2,
 
     TooManyGroups = 3,

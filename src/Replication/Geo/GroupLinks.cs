@@ -88,6 +88,15 @@ public sealed class GroupLinks
     public async Task<Promotion> FailoverAsync(string link, CancellationToken cancellationToken = default) =>
         (await CallAsync(new(LinkCall.Failover, link), cancellationToken).ConfigureAwait(false)).Promotion!;
 
+    /// <summary>Makes later fencing tokens and lease ids of this cluster use at least an epoch: at once on a primary,
+    /// otherwise from the next promotion. Readers, leases and locks continue. The group needs no link.</summary>
+    /// <param name="epoch">From 1 to 60,000. Choose one above that of every token that a lost copy issued.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The lowest epoch of later tokens, which is higher if the cluster knows of a higher one.</returns>
+    public async Task<int> RaiseEpochAsync(int epoch, CancellationToken cancellationToken = default) =>
+        (int)(await CallAsync(new(LinkCall.RaiseEpoch, "") { Number = epoch, NeedsUpgrade = true }, cancellationToken)
+            .ConfigureAwait(false)).Number;
+
     /// <summary>Makes this former primary a standby, and waits until it is one. Its lost writes are saved in a report
     /// and then discarded. The failback continues if the wait is canceled.</summary>
     /// <returns>The report; null if nothing was lost.</returns>

@@ -34,6 +34,7 @@ internal sealed class HostedGroups : IDisposable
     public HostedGroups(ReplicaHostDefinition definition, HostCatalog catalog)
     {
         _definition = definition;
+        Floors = EpochFloors.Read(definition.Directory.Files);
         _engineOptions = new MemoryBudget(definition.Options).CreateEngineOptions();
         GroupRecord[] records = RecordsOf(definition, catalog);
         foreach (GroupRecord record in records.Where(record => definition.StateMachines.ContainsKey(record.Name)))
@@ -66,6 +67,8 @@ internal sealed class HostedGroups : IDisposable
             throw;
         }
     }
+
+    public EpochFloors Floors { get; }
 
     /// <summary>Gets the checked kinds of the defined groups.</summary>
     public GroupKindCheck Kinds { get; }
@@ -138,7 +141,11 @@ internal sealed class HostedGroups : IDisposable
             _definition.Directory.Files, _values, directory, _engineOptions);
         if (record.Kind == GroupKind.KeyValueStore)
         {
-            KvStateMachine store = new(engine, _definition.Directory.Files) { IdBase = record.IdBase };
+            KvStateMachine store = new(engine, _definition.Directory.Files)
+            {
+                IdBase = record.IdBase,
+                FirstEpoch = Math.Max(1, record.Epoch),
+            };
             return new HostedGroup(record, new SessionedStateMachine(store) { IdBase = record.IdBase })
             {
                 Engine = engine,
@@ -245,6 +252,7 @@ internal sealed class HostedGroups : IDisposable
         StoreEnvironment environment = new(options.NodeId, Random.Shared.NextInt64())
         {
             Incarnation = () => _definition.Directory.Incarnation,
+            MinEpoch = Floors.Of(name),
             AllowsRevisions = options.StoreDefaults.EnableRevisions,
             HoldsUpgrade = options.HoldUpgrade,
             ClockDrift = options.ClockDriftMax,

@@ -18,6 +18,9 @@ internal sealed record CopyOrigin(
     /// <summary>Gets whether the source confirmed with its linked clusters that it was current.</summary>
     public bool IsCurrent { get; init; }
 
+    /// <summary>Gets the highest epoch that the source knew any cluster to have used.</summary>
+    public int HighestEpoch { get; init; }
+
     /// <summary>Describes a state without asking other clusters, so only a primary counts as current.</summary>
     public static CopyOrigin Of(GroupHead head)
     {
@@ -30,6 +33,7 @@ internal sealed record CopyOrigin(
             store?.OldestRevision ?? 0, store?.Start.Timestamp.Value ?? 0)
         {
             IsCurrent = head.IsPrimary,
+            HighestEpoch = (int)Math.Clamp(head.Geo.Epoch, head.HighestEpoch, HistoryIds.LastEpoch),
         };
     }
 

@@ -18,7 +18,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
     /// <summary>Gets when the backup was taken. The log time of an idle group may be much older.</summary>
     public required DateTimeOffset TakenAt { get; init; }
 
-    public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans)
+    public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans, EpochFloors floors)
     {
         InMemoryFileSystem draft = new();
         DataDirectory.Initialize(draft, clusterId, node.NodeId, [node], Guid.NewGuid());
@@ -31,6 +31,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         RequireEmpty();
         try
         {
+            floors.Write(files);
             return Write(IdentityFile.Read(draft) with { Incarnation = incarnation }, plans);
         }
         catch
@@ -100,7 +101,8 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
     {
         try
         {
-            foreach (string name in (string[])[IdentityFile.Name, GroupKindsFile.Name, ClockFile.Name])
+            string[] names = [IdentityFile.Name, GroupKindsFile.Name, ClockFile.Name, EpochFloors.FileName];
+            foreach (string name in names)
             {
                 files.Delete(name);
                 files.Delete(name + AtomicFile.TemporaryEnding);

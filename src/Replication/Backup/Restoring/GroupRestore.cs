@@ -28,6 +28,8 @@ internal sealed class GroupRestore(
     // Versions and session ids are log indexes. Those that the old cluster issued after the backup must not come back.
     private const long IndexGap = 1L << 40;
 
+    private readonly EpochFloors _floors = EpochFloors.Read(files);
+
     public StorePosition Run(RestorePlan plan, out LogId last)
     {
         GroupState state = plan.Full.State;
@@ -93,6 +95,15 @@ internal sealed class GroupRestore(
             TentativeFloor = id.Index.Value,
         };
         IKeyValueInstallation installation = engine.CaptureInstall();
+
+        // A fenced store of release 0.2 knows its successor's epoch only from the link.
+        head?.LearnEpoch(StoreHead.Decode(reader.Metadata).Geo.Epoch);
+        RestoreEpochs.Prepare(head, copy.State.Name, _floors);
+        if (!isStore && installation is StateInstallation log)
+        {
+            log.Metadata = RestoreEpochs.BranchLog(reader.Metadata, copy.State.Name, incarnation, _floors);
+        }
+
         if (head is not null)
         {
             (installation as StateInstallation ?? throw new NewerFormatException(

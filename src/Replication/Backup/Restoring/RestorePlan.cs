@@ -1,15 +1,13 @@
 using Replication.Backup.Format;
 using Replication.Kv.Shell;
 using Replication.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;
 
 /// <summary>The copies that one group is restored from: a full one, and the increments after it in order.</summary>
 internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
 {
-    // A history id has 16 bits for the epoch. The rest is left for later failovers.
-    private const int MaxEpoch = 60_000;
-
     public GroupState Last => Increments.LastOrDefault(Full).State;
 
     /// <summary>Checks the options against a chain of backups, before anything is written.</summary>
@@ -90,11 +88,11 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
                 + "that range, or select another backup by its number.");
         }
 
-        if (options.Epoch <= Last.Position.Epoch || options.Epoch > MaxEpoch)
+        if (options.Epoch <= Last.Position.Epoch || options.Epoch > EpochFloors.Max)
         {
             throw Invalid(
                 $"The epoch is {options.Epoch}; for store '{first.Name}' it must be from {Last.Position.Epoch + 1} "
-                + $"to {MaxEpoch}.");
+                + $"to {EpochFloors.Max}.");
         }
     }
 }

@@ -110,13 +110,7 @@ internal sealed class StoreReplay
         BeginEntry(default);
 
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
-        long random = Random.Shared.NextInt64();
-        _head.BeginEpoch(random, new HybridTimestamp(long.MaxValue));
-        while (HistoryIds.EpochOf(_head.HistoryId) < _options.Epoch)
-        {
-            _head.Epochs[^1] = _head.Epochs[^1] with { HistoryId = HistoryIds.Next(_head.HistoryId, random) };
-        }
-
+        _head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
         _leases.BeginEpoch();
         foreach (LeaseRow lease in _leases.ReadAll())
         {

@@ -57,6 +57,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
         {
             _contacts[link.Id] = new Contact(sentAt, peer, peer.Rpo, sentAt);
             _replies[link.Id] = new PeerReply(sentAt, replica.Group.Now, peer);
+            await replica.NoteEpochAsync(link, peer).ConfigureAwait(false);
             await ObserveAsync(link, peer, cancellationToken).ConfigureAwait(false);
 
             // A draining source may not know yet that this cluster has taken over and acknowledges writes.

@@ -129,6 +129,8 @@ internal sealed class LinkServer(
                     : roles.SwitchoverAsync(request.Link, cancellationToken)).ConfigureAwait(false),
             },
             LinkCall.Failback => await roles.FailbackAsync(request.Link, cancellationToken).ConfigureAwait(false),
+            LinkCall.RaiseEpoch =>
+                await replica.RaiseEpochAsync(request.Number, cancellationToken).ConfigureAwait(false),
             LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.Number) : ReadReport(request),
             LinkCall.Delete => LinkMessage.Reply with
             {
@@ -225,6 +227,7 @@ internal sealed class LinkServer(
 
         if (request.Sender is { } peer)
         {
+            await replica.NoteEpochAsync(link, peer).ConfigureAwait(false);
             await contacts.ReceivedAsync(link, peer, cancellationToken).ConfigureAwait(false);
         }
 

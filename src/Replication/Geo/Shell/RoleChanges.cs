@@ -143,6 +143,7 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
 
     private void RequirePromotable(Link link)
     {
+        replica.RequireUnusedEpoch();
         string? problem = !link.IsWhole ? "it holds only a prefix. Promote a standby of the whole store"
             : !replica.Head!.HasData ? "it is still copying its first snapshot. Wait for that"
             : replica.State.SourceName is { } source && source != link.Name ? $"it follows link '{source}'. Name that"

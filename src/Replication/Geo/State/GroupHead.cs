@@ -14,6 +14,8 @@ namespace Replication.Geo.State;
 /// </summary>
 internal abstract record GroupHead : IEngineMetadata
 {
+    private const long KnownEpochTag = 1;
+
     /// <summary>Gets or sets the store's revision, or the log's last position.</summary>
     public long Revision { get; set; }
 
@@ -34,6 +36,20 @@ internal abstract record GroupHead : IEngineMetadata
 
     public long HistoryId => Epochs[^1].HistoryId;
 
+    /// <summary>Gets the epoch of the history, which fencing tokens carry. Links count their own.</summary>
+    public int Epoch => HistoryIds.EpochOf(HistoryId);
+
+    /// <summary>Gets or sets the highest epoch that another history may have used; 0 before format 4.</summary>
+    public int KnownEpoch { get; set; }
+
+    /// <summary>Gets the epoch that the next history must exceed.</summary>
+    public int HighestEpoch => Math.Max(Epoch, KnownEpoch);
+
+    /// <summary>Gets the lowest epoch in which this cluster can accept its next write.</summary>
+    public int WriteEpoch => IsPrimary ? Epoch : NextEpoch;
+
+    private int NextEpoch => IsUpgraded ? Math.Min(HighestEpoch + 1, HistoryIds.LastEpoch) : HighestEpoch + 1;
+
     public bool IsPrimary => Geo.Role == GeoRole.Primary;
 
     /// <summary>Gets whether the group holds a whole state, which a new standby does not.</summary>
@@ -50,12 +66,15 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets the timestamp through which the group has every change of its history.</summary>
     public HybridTimestamp ClockAt(HybridTimestamp logTime) => IsPrimary ? logTime : new(Progress.Closed);
 
+    /// <summary>Makes later histories exceed an epoch.</summary>
+    public void LearnEpoch(long epoch) => KnownEpoch = (int)Math.Clamp(epoch, KnownEpoch, HistoryIds.LastEpoch);
+
     /// <summary>Branches the history at the current revision.</summary>
     public void BeginEpoch(long random, HybridTimestamp after) => Epochs =
     [
         // A standby learns the source's epochs before it has reached them.
         .. Epochs.Select(epoch => epoch with { AfterRevision = Math.Min(epoch.AfterRevision, Revision) }),
-        new(HistoryIds.Next(HistoryId, random), Revision, after),
+        new(HistoryIds.Next(HistoryId, random, NextEpoch), Revision, after),
     ];
 
     /// <summary>Tells whether this state includes a position. A history id of 0 means the current one.</summary>
@@ -97,6 +116,10 @@ internal abstract record GroupHead : IEngineMetadata
         {
             writer.Write(GroupFormat.Upgraded);
             WriteUpgradedFields(ref writer);
+            if (KnownEpoch > 0)
+            {
+                NumberList.Write(ref writer, [KnownEpochTag, KnownEpoch]);
+            }
         }
     }
 
@@ -111,7 +134,15 @@ internal abstract record GroupHead : IEngineMetadata
         IsUpgraded = !reader.End && reader.ReadByte() == GroupFormat.Upgraded;
         while (!reader.End)
         {
-            ReadUpgradedField(NumberList.Read(ref reader));
+            long[] numbers = NumberList.Read(ref reader);
+            if (numbers is [KnownEpochTag, long epoch])
+            {
+                LearnEpoch(epoch);
+            }
+            else
+            {
+                ReadUpgradedField(numbers);
+            }
         }
     }
 

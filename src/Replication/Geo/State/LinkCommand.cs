@@ -77,6 +77,13 @@ internal sealed record LinkCommand(LinkStep Step, long Version)
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool KeepsLeases { get; init; }
 
+    /// <summary>Gets an epoch that later histories must exceed. Needs format 4.</summary>
+    public int? KnownEpoch { get; init; }
+
+    /// <summary>Gets whether a primary exceeds that epoch at once, with the random bits in the number.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool RaisesEpoch { get; init; }
+
     /// <summary>Gets how many stored parts come before the payload.</summary>
     public int Parts { get; init; }
 

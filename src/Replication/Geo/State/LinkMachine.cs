@@ -56,6 +56,10 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     protected abstract void Promoted(in ApplyContext context, bool keepsLeases);
 
+    protected virtual void EpochRaised()
+    {
+    }
+
     /// <summary>Executes a step of an active-active link. Returns false, without effect, if it does not apply.
     /// </summary>
     protected virtual bool Merge(in ApplyContext context, LinkCommand command) => false;
@@ -72,6 +76,12 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     private bool Execute(in ApplyContext context, LinkCommand command)
     {
+        EpochRules.Learn(head, command);
+        if (EpochRules.TryRaise(head, command))
+        {
+            EpochRaised();
+        }
+
         switch (command)
         {
             case { Step: LinkStep.SetState or LinkStep.Attach }:

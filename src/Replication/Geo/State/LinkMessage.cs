@@ -48,6 +48,7 @@ internal enum LinkCall
     CreateMesh = 50,
     RemovePeer = 51,
     ReadConflicts = 52,
+    RaiseEpoch = 60,
 
     // From another cluster, during a switchover.
     ReadLeases = 63,

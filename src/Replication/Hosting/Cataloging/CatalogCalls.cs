@@ -157,7 +157,8 @@ internal sealed class CatalogCalls(
         await follower.FollowAsync(token).ConfigureAwait(false);
         Membership members = new(CatalogContext.MembersOf(catalog).Members);
         await (approve?.Invoke(members) ?? Task.CompletedTask).ConfigureAwait(false);
-        return new GroupRecord(CatalogContext.NewId(), name, kind) { Founders = members, IsFromCatalog = true };
+        return host.WithFirstEpoch(
+            replica.State, new(CatalogContext.NewId(), name, kind) { Founders = members, IsFromCatalog = true });
     }
 
     // Waits until the group serves on this node.
@@ -219,7 +220,8 @@ internal sealed class CatalogCalls(
         }
 
         bool isDeleted = listed is not null && (id == default || id == listed.Id)
-            && await ProposeAsync(catalog!, new GroupRecord(listed.Id, name, Kind: null), token).ConfigureAwait(false);
+            && await host.RemovalOfAsync(state, listed, token).ConfigureAwait(false) is var removal
+            && await ProposeAsync(catalog!, removal, token).ConfigureAwait(false);
         if (listed is not null)
         {
             await ReadAsync(mayFound: false, token).ConfigureAwait(false);

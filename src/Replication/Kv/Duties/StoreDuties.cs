@@ -14,6 +14,7 @@ internal sealed class StoreDuties : IGroupDuties
 {
     private static readonly TimeSpan ArbiterPoll = TimeSpan.FromMilliseconds(250);
 
+    private readonly EpochFloorDuty _floor;
     private readonly HistoryRetention _retention;
     private readonly LeaseExpiry _leases;
     private readonly DeadlineExpiry _deadlines;
@@ -25,6 +26,7 @@ internal sealed class StoreDuties : IGroupDuties
         _retention = new HistoryRetention(options, environment);
         _leases = new LeaseExpiry(machine.Timers);
         _deadlines = new DeadlineExpiry(machine);
+        _floor = new EpochFloorDuty(machine, environment);
         Gate = new RevisionGate(machine, options, environment, _retention);
     }
 
@@ -39,7 +41,7 @@ internal sealed class StoreDuties : IGroupDuties
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
         bool leads = FormatGate.Leads(group, turn);
-        Instant deadline = Gate.Run(group, turn, leads);
+        Instant deadline = Instant.Min(Gate.Run(group, turn, leads), _floor.Run(group, turn, leads));
         if (Machine.PublishedHead is { } head)
         {
             bool isWritable = leads
@@ -58,7 +60,7 @@ internal sealed class StoreDuties : IGroupDuties
     }
 
     public bool HoldsWrites(ReplicaGroup group, TurnContext turn) =>
-        Gate.HoldsWrites(group, turn) || _deadlines.Holds(group, turn);
+        Gate.HoldsWrites(group, turn) || _floor.HoldsWrites() || _deadlines.Holds(group, turn);
 
     public bool HoldsReads(ReplicaGroup group, TurnContext turn) => _deadlines.Holds(group, turn);
 

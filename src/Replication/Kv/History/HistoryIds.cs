@@ -4,6 +4,11 @@ namespace Replication.Kv.History;
 /// and 23 random bits. A replica can thus tell a foreign id from one that it has not applied yet.</summary>
 internal static class HistoryIds
 {
+    public const int LastEpoch = 0xFFFF;
+
+    /// <summary>Operators cannot promote beyond this epoch. The rest is left for recoveries and the arbiter.</summary>
+    public const int LastPromotedEpoch = 65_000;
+
     private const int EpochShift = 23;
     private const int LineageShift = 39;
     private const long EpochMask = 0xFFFFL << EpochShift;
@@ -15,5 +20,9 @@ internal static class HistoryIds
 
     public static long First(long random) => (random & long.MaxValue & ~EpochMask) | (1L << EpochShift);
 
-    public static long Next(long id, long random) => ((id & ~RandomMask) + (1L << EpochShift)) | (random & RandomMask);
+    public static long WithEpoch(long id, int epoch) => (id & ~EpochMask) | ((long)epoch << EpochShift);
+
+    /// <summary>Gets the id of a later epoch. One beyond the last spills into the lineage, as in release 0.2.</summary>
+    public static long Next(long id, long random, int epoch) =>
+        ((id & ~EpochMask & ~RandomMask) + ((long)epoch << EpochShift)) | (random & RandomMask);
 }

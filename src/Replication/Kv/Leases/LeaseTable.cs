@@ -24,7 +24,10 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     public long TermOf(long id) => id == 0 ? 0 : Find(id).GetValueOrDefault().Term;
 
     /// <summary>Skips the ids that an abandoned history may have issued.</summary>
-    public void BeginEpoch() => head.LastLeaseId = (long)(HistoryIds.EpochOf(head.HistoryId) - 1) << IdBits;
+    public void BeginEpoch() =>
+        head.LastLeaseId = Math.Max(IdsBefore(head.Epoch), head.IsUpgraded ? head.LastLeaseId : long.MinValue);
+
+    public static long IdsBefore(int epoch) => (long)(epoch - 1) << IdBits;
 
     public bool HasKeys(long id)
     {

@@ -110,6 +110,8 @@ internal sealed class StoreLinkMachine(
         }
     }
 
+    protected override void EpochRaised() => leases.BeginEpoch();
+
     protected override bool Merge(in ApplyContext context, LinkCommand command) =>
         writer.Merges.Execute(context, command);
 

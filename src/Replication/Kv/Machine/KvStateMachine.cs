@@ -52,6 +52,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <summary>Gets the offset of lease ids. Equal on all replicas.</summary>
     public long IdBase { get; init; }
 
+    /// <summary>Gets the epoch of the first history, which is above those of deleted stores of the same name.</summary>
+    public int FirstEpoch { get; init; } = 1;
+
     /// <summary>Occurs after a store with revisions has published a state. Handlers must not block.</summary>
     public event Action? Published;
 
@@ -134,7 +137,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
         {
             _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers);
-            _revisions?.Head.LastLeaseId = IdBase;
+            _revisions?.StartIn(FirstEpoch, IdBase);
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;
         }

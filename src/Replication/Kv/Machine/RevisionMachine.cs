@@ -80,6 +80,13 @@ internal sealed class RevisionMachine
         return machine;
     }
 
+    /// <summary>Sets the epoch and the lease ids of a store whose revisions were just turned on.</summary>
+    public void StartIn(int epoch, long idBase)
+    {
+        Head.Epochs = [Head.Epochs[0] with { HistoryId = HistoryIds.WithEpoch(Head.HistoryId, epoch) }];
+        Head.LastLeaseId = LeaseTable.IdsBefore(epoch) + idBase;
+    }
+
     public void BeginEntry(in ApplyContext context)
     {
         _previousTimestamp = _engine.AppliedTimestamp;

@@ -10,12 +10,14 @@ namespace Replication.Storage.Identity;
 /// neither an old record of the write-ahead log nor a late message is taken for one of a new group. Little-endian:
 /// identity (8), kind (1; 0 if removed), name and type of state machine (length in 7-bit groups, UTF-8), length of the
 /// founders (4; 0 for those of the cluster), founders. Version 2, for the groups of the replicated catalog, adds
-/// whether it is the catalog's own group (1). Different files may be written at the same time.
+/// whether it is the catalog's own group (1). Version 3 adds the first epoch (4). Different files may be written at the
+/// same time.
 /// </remarks>
 internal static class GroupCatalog
 {
     public const int FormatVersion = 1;
     private const int ReplicatedVersion = 2;
+    private const int EpochVersion = 3;
 
     /// <summary>Notes a group, durably.</summary>
     /// <param name="files">The data directory.</param>
@@ -37,8 +39,14 @@ internal static class GroupCatalog
             writer.Write(group.IsCatalog);
         }
 
+        int version = !isReplicated ? FormatVersion : group.Epoch > 0 ? EpochVersion : ReplicatedVersion;
+        if (version == EpochVersion)
+        {
+            writer.Write(group.Epoch);
+        }
+
         FilePath.CreateDurableDirectory(files, DirectoryLayout.Catalog);
-        AtomicFile.Write(files, PathOf(group.Id), isReplicated ? ReplicatedVersion : FormatVersion, stream.ToArray());
+        AtomicFile.Write(files, PathOf(group.Id), version, stream.ToArray());
     }
 
     /// <summary>Reads everything that is noted.</summary>
@@ -77,7 +85,7 @@ internal static class GroupCatalog
 
     private static GroupRecord Read(IFileSystem files, string path)
     {
-        using var stream = new MemoryStream(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion));
+        using var stream = new MemoryStream(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion));
         using var reader = new BinaryReader(stream);
         GroupId id = new(reader.ReadInt64());
         byte kind = reader.ReadByte();
@@ -92,6 +100,7 @@ internal static class GroupCatalog
             Founders = founders.Length == 0 ? null : MembershipCodec.Read(founders),
             IsFromCatalog = isReplicated && !isCatalog,
             IsCatalog = isCatalog,
+            Epoch = stream.Position < stream.Length ? reader.ReadInt32() : 0,
         };
     }
 }

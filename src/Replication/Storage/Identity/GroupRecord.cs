@@ -21,6 +21,9 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
     /// <summary>Gets whether this is the Raft group of the replicated catalog. Its name is only for display.</summary>
     public bool IsCatalog { get; init; }
 
+    /// <summary>Gets the first epoch of a catalog store, or in its removal the highest; 0 if not recorded.</summary>
+    public int Epoch { get; init; }
+
     public bool IsRemoved => Kind is null;
 
     /// <summary>Gets the offset of the group's session and lease ids. Clients address a group by name, so without it

@@ -118,6 +118,7 @@ public sealed class DataDirectoryInspection
         Dictionary<GroupId, string> names = groupNames.Distinct().ToDictionary(GroupId.FromName);
         Membership founders = new(directory.Founders.Select(founder => founder.InGroup()));
         reader.Collect(() => GroupKindsFile.Read(directory.Files));
+        reader.Collect(() => EpochFloors.Read(directory.Files));
         reader.Collect(() => CatalogVote.Read(directory.Files, directory.Incarnation));
         List<GroupInspection> groups = [];
         foreach (GroupId id in logs.Keys.Union(catalog.Keys).Union(reader.ListStates()).Except(removed).ToArray())

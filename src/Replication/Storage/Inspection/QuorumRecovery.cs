@@ -60,8 +60,17 @@ public sealed class QuorumRecovery
     /// <remarks>It happens as a whole or not at all, whenever the process or the power ends. The audit file is durable
     /// before.</remarks>
     public static QuorumRecovery Execute(
-        IFileSystem files, Guid clusterId, string heading, params IEnumerable<string> groupNames)
+        IFileSystem files, Guid clusterId, string heading, params IEnumerable<string> groupNames) =>
+        Execute(files, clusterId, heading, epoch: 1, groupNames);
+
+    /// <summary>Recovers, and starts every store in at least <paramref name="epoch"/>, from 1 to 60,000. Use it if the
+    /// lost nodes may have issued fencing tokens in an epoch that this node never saw.</summary>
+    /// <inheritdoc cref="Execute(IFileSystem, Guid, string, IEnumerable{string})"/>
+    public static QuorumRecovery Execute(
+        IFileSystem files, Guid clusterId, string heading, int epoch, params IEnumerable<string> groupNames)
     {
+        ArgumentOutOfRangeException.ThrowIfLessThan(epoch, 1);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(epoch, EpochFloors.Max);
         ArgumentNullException.ThrowIfNull(groupNames);
         using DataDirectory directory = DataDirectory.OpenOffline(files);
         if (directory.Identity.ClusterId != clusterId)
@@ -74,6 +83,12 @@ public sealed class QuorumRecovery
         QuorumRecovery recovery = Plan(directory, groupNames);
         AtomicFile.Replace(
             files, recovery.AuditFile, Encoding.UTF8.GetBytes($"{heading}\n\n{recovery.Describe()}"));
+        if (epoch > 1)
+        {
+            EpochFloors floors = EpochFloors.Read(files);
+            (floors with { All = Math.Max(floors.All, epoch) }).Write(files);
+        }
+
         directory.Recover();
         return recovery;
     }
@@ -87,6 +102,8 @@ public sealed class QuorumRecovery
         text.Append(CultureInfo.InvariantCulture, $"""
             Cluster {identity.ClusterId} goes on from node {identity.NodeId} alone, directory {identity.DirectoryId}.
             It enters incarnation {Incarnation}; nodes of incarnation {Found.Incarnation} are refused.
+            Each store starts an epoch above those that this node knows. If it missed a failover, a recovery or the
+            creation of a store, fencing tokens can go back: give a higher epoch (--epoch).
 
             """);
         foreach (GroupInspection group in Found.Groups)

@@ -1,0 +1,74 @@
+using Replication.Backup.Format;
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Kv.History;
+using Replication.Log.Links;
+using Replication.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Backup.Restoring;
+
+/// <summary>Chooses the epochs of restored groups.</summary>
+internal static class RestoreEpochs
+{
+    /// <summary>Finds epochs above those of every backup in a location, whichever of them is restored.</summary>
+    public static async Task<EpochFloors> FindAsync(BackupLocation location, RestoreOptions options)
+    {
+        if (options.Epoch is < 1 or > EpochFloors.Max)
+        {
+            throw new BackupException(
+                BackupError.Invalid, $"The epoch is {options.Epoch}; it must be from 1 to {EpochFloors.Max}.");
+        }
+
+        Dictionary<string, int> floors = new(StringComparer.Ordinal);
+        foreach (int number in location.Complete)
+        {
+            foreach ((GroupState state, _, _) in await ReadGroupsAsync(location, number).ConfigureAwait(false))
+            {
+                int known = Math.Max(state.Position.Epoch, state.Origin?.HighestEpoch ?? 0);
+                floors[state.Name] = Math.Clamp(known + 1, floors.GetValueOrDefault(state.Name), HistoryIds.LastEpoch);
+            }
+        }
+
+        return new(options.Epoch ?? 0, floors);
+    }
+
+    /// <summary>Makes the next epoch of a restored head at least its floor.</summary>
+    public static void Prepare(GroupHead? head, string name, EpochFloors floors)
+    {
+        head?.LearnEpoch(floors.Of(name) - 1);
+        if (head is { IsUpgraded: false, HighestEpoch: HistoryIds.LastEpoch })
+        {
+            // Only format 4 stays in the last epoch instead of overflowing.
+            head.IsUpgraded = true;
+        }
+    }
+
+    /// <summary>Branches the history of a log, so that the cursors of restored records stay valid. Returns null before
+    /// format 4, where only a linked log has a head.</summary>
+    public static LogHead? BranchLog(byte[]? metadata, string name, int incarnation, EpochFloors floors)
+    {
+        if (metadata is null || LogHead.Decode(metadata) is not { IsUpgraded: true } head)
+        {
+            return null;
+        }
+
+        (head.Incarnation, head.Geo, head.Progress) = (incarnation, GeoState.None, CopyProgress.None);
+        Prepare(head, name, floors);
+        head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
+        return head;
+    }
+
+    private static async Task<GroupCopy[]> ReadGroupsAsync(BackupLocation location, int number)
+    {
+        try
+        {
+            return (await location.ReadManifestAsync(number).ConfigureAwait(false)).Groups;
+        }
+        catch (ReplicationException error) when (error is not BackupException { Error: BackupError.Unavailable })
+        {
+            // Restoring another backup is the remedy for an unreadable one.
+            return [];
+        }
+    }
+}

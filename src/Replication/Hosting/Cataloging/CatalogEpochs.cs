@@ -1,0 +1,74 @@
+using Replication.Catalog;
+using Replication.Diagnostics;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Carries the epoch of a deleted store over to the next store of its name.</summary>
+internal static class CatalogEpochs
+{
+    /// <summary>Gives a new store an epoch above those of its predecessors.</summary>
+    public static GroupRecord WithFirstEpoch(this CatalogContext host, CatalogState state, GroupRecord group)
+    {
+        (int last, bool isRecorded) = state.LastEpochOf(group.Name);
+        int first = Math.Max(last + 1, host.Groups.Floors.Of(group.Name));
+        if (group.Kind != GroupKind.KeyValueStore || first == 1)
+        {
+            return group;
+        }
+
+        if (last >= EpochFloors.Max)
+        {
+            throw new CatalogException(
+                CatalogError.LimitReached,
+                $"'{group.Name}' was not created: earlier stores of that name reached epoch {last}, and a new one "
+                + $"must start by {EpochFloors.Max}. Choose another name.");
+        }
+
+        if (last > 0 && !isRecorded)
+        {
+            host.Logger.DeletedEpochUnknown(group.Name);
+        }
+
+        return MayRecord(host, state) ? group with { Epoch = first } : group;
+    }
+
+    /// <summary>Creates the removal of a group, with the highest epoch that it has known.</summary>
+    public static async Task<GroupRecord> RemovalOfAsync(
+        this CatalogContext host, CatalogState state, GroupRecord listed, CancellationToken token)
+    {
+        GroupRecord removal = new(listed.Id, listed.Name, Kind: null);
+        if (host.Groups.Find(listed.Name) is not { Duties.Machine: { } machine } store || store.Id != listed.Id)
+        {
+            return removal;
+        }
+
+        try
+        {
+            await store.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
+        }
+        catch (ReplicationException)
+        {
+            // A store without a quorum must remain deletable.
+            host.Logger.DeletedEpochUnknown(listed.Name);
+        }
+
+        await store.Client.LeaveStepAsync();
+        return MayRecord(host, state) ? removal with { Epoch = machine.PublishedHead?.HighestEpoch ?? 1 } : removal;
+    }
+
+    // Release 0.2 cannot read epochs. The members of an upgraded group can no longer run it.
+    private static bool MayRecord(CatalogContext host, CatalogState state) =>
+        state.Changes.Exists(change => change.Group.Epoch > 0)
+        || !CatalogContext.MembersOf(host.Groups.Catalog!).Members
+            .ExceptBy(
+                host.Groups.All.Where(IsUpgraded).SelectMany(group => CatalogContext.MembersOf(group).Members)
+                    .Select(member => member.Id),
+                member => member.Id)
+            .Any();
+
+    private static bool IsUpgraded(HostedGroup group) =>
+        group is { Duties.Machine.PublishedHead.IsUpgraded: true } or { LogMachine.PublishedHead.IsUpgraded: true };
+}
