@@ -204,8 +204,9 @@ internal sealed partial class BackupLocation(
         return new(BackupError.Damaged, message) { File = name };
     }
 
-    private void NoteUnreadable(BackupException error) =>
-        ReadWarning ??= $"The backup could not be compared with all others in its location. {error.Message}";
+    public void NoteUnreadable(BackupException error) =>
+        ReadWarning ??= "The backup could not be compared with all others in its location, which may have later data "
+            + $"or epochs. {error.Message}";
 
     private static string ManifestName(int number) => $"backup-{number:D6}.manifest.json";
 

@@ -65,7 +65,12 @@ internal static class RestoreEpochs
         {
             return (await location.ReadManifestAsync(number).ConfigureAwait(false)).Groups;
         }
-        catch (ReplicationException error) when (error is not BackupException { Error: BackupError.Unavailable })
+        catch (BackupException error) when (error.Error == BackupError.Unavailable)
+        {
+            location.NoteUnreadable(error);
+            return [];
+        }
+        catch (ReplicationException)
         {
             // Restoring another backup is the remedy for an unreadable one.
             return [];
