@@ -71,7 +71,8 @@ public static class BackupArchive
         return restored.ConvertAll(group => group with
         {
             Backup = choice.Backup.Number,
-            Warnings = [.. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []), .. group.Warnings],
+            Warnings =
+                [.. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []), .. group.Warnings],
         });
     }
 }
