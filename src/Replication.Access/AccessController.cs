@@ -162,6 +162,12 @@ public sealed class AccessController : IAsyncDisposable
         };
     }
 
-    private void RecordLoaded(AccessPolicy policy) =>
+    private void RecordLoaded(AccessPolicy policy)
+    {
         Audit.Record(new(AuditKind.PolicyLoaded) { Detail = $"{policy.Source} (sha256 {policy.Fingerprint})" });
+        foreach (string warning in policy.Warnings)
+        {
+            Audit.LogPolicyWarning(warning);
+        }
+    }
 }

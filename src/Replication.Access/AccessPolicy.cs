@@ -21,7 +21,8 @@ public sealed class AccessPolicy
 
     private AccessPolicy(string text, string source)
     {
-        Document = PolicyParser.Parse(YamlValue.Parse(text, source));
+        YamlValue root = YamlValue.Parse(text, source);
+        Document = PolicyParser.Parse(root);
         Source = source;
         Fingerprint = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)), 0, 8);
         _stores =
@@ -29,10 +30,15 @@ public sealed class AccessPolicy
             AllStores, "", .. Document.Rules.SelectMany(rule => rule.Scope.Stores),
             .. Document.Residency.SelectMany(rule => rule.Scope.Stores),
         ];
+        PolicyWarnings.Add(this, root);
+        Warnings = root.Warnings;
     }
 
     /// <summary>Gets the first 16 hexadecimal digits of the text's SHA-256 hash.</summary>
     public string Fingerprint { get; }
+
+    /// <summary>Gets up to 100 probable mistakes in the text, each as <c>FILE:LINE: problem</c>.</summary>
+    public IReadOnlyList<string> Warnings { get; }
 
     internal string Source { get; }
 
@@ -73,11 +79,14 @@ public sealed class AccessPolicy
     public IReadOnlyList<string> Explain(Principal principal, string store, KeyRange range)
     {
         AccessRule[] rules = ProfileOf(principal).Rules;
+        ILookup<IdentityMatch, string> names = NamesOf(principal);
         return
         [
             !principal.IsAuthenticated ? "The caller has no credentials, so no rule applies."
             : !IsTrusted(principal) ? "The gateway is not listed, so no rule applies."
-            : $"{principal} matches the principals: {string.Join(", ", NamesOf(principal))}",
+            : $"{principal} matches the principals: {string.Join(", ", names[IdentityMatch.Certain])}",
+            .. names[IdentityMatch.Possible].Select(name =>
+                $"The caller may match '{name}', so it gets that principal's restrictions but not its grants."),
             .. rules.Where(rule => rule.Scope.Restricts(store) && rule.Scope.Overlaps(range)).Select(rule => Line(
                 rule.Scope,
                 rule.Allow == 0 ? null : $"allow {DisplayText.Of(rule.Allow)}",
@@ -103,9 +112,11 @@ public sealed class AccessPolicy
     private IEnumerable<ResidencyRule> ResidencyOf(string store, KeyRange range) =>
         Document.Residency.Where(rule => rule.Scope.Restricts(store) && rule.Scope.Overlaps(range));
 
-    private IEnumerable<string> NamesOf(Principal principal) => Document.Principals
-        .Where(named => named.Value.Any(pattern => pattern.Matches(principal))).Select(named => named.Key)
-        .Append(PolicyParser.Everyone);
+    private ILookup<IdentityMatch, string> NamesOf(Principal principal) =>
+        (IsTrusted(principal) ? Document.Principals.Keys.Append(PolicyParser.Everyone) : []).ToLookup(name =>
+            name == PolicyParser.Everyone
+                ? IdentityMatch.Certain
+                : Document.Principals[name].Max(pattern => pattern.Match(principal)));
 
     private RightsProfile ProfileOf(Principal principal)
     {
@@ -115,8 +126,15 @@ public sealed class AccessPolicy
 
     private RightsProfile Match(Principal principal)
     {
-        HashSet<string> names = IsTrusted(principal) ? [.. NamesOf(principal)] : [];
-        var rules = Document.Rules.Index().Where(rule => names.Overlaps(rule.Item.Principals)).ToList();
+        ILookup<IdentityMatch, string> names = NamesOf(principal);
+        HashSet<string> certain = [.. names[IdentityMatch.Certain]], possible = [.. names[IdentityMatch.Possible]];
+        var rules = Document.Rules.Index().Where(rule => certain.Overlaps(rule.Item.Principals)).ToList();
+
+        // A rule without its grant counts as another rule in the cache key.
+        rules.AddRange(Document.Rules.Index()
+            .Where(rule => possible.Overlaps(rule.Item.Principals) && !certain.Overlaps(rule.Item.Principals)
+                && (rule.Item.Restricted != 0 || rule.Item.Audit))
+            .Select(rule => (Document.Rules.Length + rule.Index, rule.Item with { Allow = 0 })));
         var unmet = Document.Residency.Index().Where(rule => !rule.Item.MaySendTo(principal)).ToList();
         string key = string.Join(',', rules.Select(rule => rule.Index).Concat(unmet.Select(rule => ~rule.Index)));
         if (!_profiles.ContainsKey(key) && _profiles.Count >= MaxProfiles)

@@ -69,6 +69,8 @@ public sealed class AuditTrail : IAsyncDisposable
         }
     }
 
+    internal void LogPolicyWarning(string warning) => AuditMessages.PolicyDoubtful(_logger, warning);
+
     private static string? Clean(string? text, int maxLength = 200) =>
         string.IsNullOrEmpty(text) ? null : DisplayText.Of(text, maxLength);
 

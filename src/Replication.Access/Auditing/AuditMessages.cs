@@ -31,6 +31,9 @@ internal static partial class AuditMessages
     [LoggerMessage(6105, LogLevel.Warning, "Cannot write the audit log '{Log}'; events are queued. {Reason}")]
     public static partial void Unavailable(ILogger logger, string log, string reason);
 
+    [LoggerMessage(8700, LogLevel.Warning, "Check the access policy: {Warning}")]
+    public static partial void PolicyDoubtful(ILogger logger, string warning);
+
     [LoggerMessage(EventId = 6101, Message = "Audit {Kind}: principal={Principal} region={Region} "
         + "operation={Operation} store={Store} target={Target} count={Count} detail={Detail}")]
     private static partial void Decision(

@@ -72,7 +72,10 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
 
     public AccessDeniedException Deny(string target, string reason) => access.Refuse(
         principal, store, operation, target,
-        principal.IsAuthenticated ? reason : "a client certificate or a bearer token is required");
+        !principal.IsAuthenticated ? "a client certificate or a bearer token is required"
+        : ClaimPattern.IsIncomplete(principal)
+            ? $"{reason}. The token omits claims, such as too many groups; rules for those restrict but do not grant"
+        : reason);
 
     private string? Problem(Segment segment, AccessRights rights, bool unmasked, bool deletes) =>
         !segment.Allows(rights) ? segment.WhyNot(rights)

@@ -8,13 +8,17 @@ internal sealed record PolicyDocument(
     ResidencyRule[] Residency, PolicyTest[] Tests, bool BindsToPrincipal);
 
 /// <summary>Credentials that identify a named principal. Every part that is given must match.</summary>
-internal sealed record IdentityPattern(
-    string? Certificate, string? Subject, string? Issuer, KeyValuePair<string, string>[] Claims)
+internal sealed record IdentityPattern(string? Certificate, string? Subject, string? Issuer, ClaimPattern[] Claims)
 {
-    public bool Matches(Principal principal) => (Certificate is null || principal.HasName(Certificate))
-        && (Subject is null || Subject == principal.Subject)
-        && (Issuer is null || Issuer == principal.Issuer)
-        && Claims.All(claim => principal.Claims.Any(held => held.Key == claim.Key && held.Value == claim.Value));
+    public IdentityMatch Match(Principal principal) =>
+        (Certificate is null || principal.HasName(Certificate)) && (Subject is null || Subject == principal.Subject)
+            ? Claims.Select(claim => claim.Match(principal)).Append(MatchIssuer(principal.Issuer)).Min()
+            : IdentityMatch.None;
+
+    private IdentityMatch MatchIssuer(string? actual) =>
+        Issuer is null || Issuer == actual ? IdentityMatch.Certain
+        : Issuer.TrimEnd('/').Equals(actual?.TrimEnd('/'), StringComparison.OrdinalIgnoreCase) ? IdentityMatch.Possible
+        : IdentityMatch.None;
 }
 
 /// <summary>The data to which a rule applies.</summary>
@@ -31,7 +35,11 @@ internal sealed record RuleScope(int Line, string[] Stores, KeyRange[] Prefixes)
 
 /// <summary>An entry of <c>rules</c>.</summary>
 internal sealed record AccessRule(
-    RuleScope Scope, string[] Principals, AccessRights Allow, AccessRights Deny, string[] Mask, bool Audit);
+    RuleScope Scope, string[] Principals, AccessRights Allow, AccessRights Deny, string[] Mask, bool Audit)
+{
+    /// <summary>Gets the rights that the rule denies or masks.</summary>
+    public AccessRights Restricted => Deny | (Mask is [] ? 0 : AccessRights.Read);
+}
 
 /// <summary>An entry of <c>residency</c>. A null list does not restrict.</summary>
 internal sealed record ResidencyRule(RuleScope Scope, string[]? Placement, string[]? Egress, bool Audit)

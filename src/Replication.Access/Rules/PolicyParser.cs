@@ -40,25 +40,31 @@ internal static class PolicyParser
     private static T[] NonEmpty<T>(YamlValue list, Func<YamlValue, T> read) =>
         Each(list, read) is [_, ..] items ? items : throw list.Error("The list is empty. Give at least one item.");
 
-    private static string Name(YamlValue value) => value.Text switch
+    private static string Name(YamlValue value) => Name(value, YamlText.Identity(value));
+
+    private static string Name(YamlValue value, string text) =>
+        text.Length > 0 ? text : throw value.Error("The value is empty. Give a name.");
+
+    private static string? Optional(YamlValue? value) => value is null ? null : WithoutWildcard(value, Name(value));
+
+    private static string Exact(YamlValue value) => WithoutWildcard(value, Name(value, YamlText.Word(value)));
+
+    private static string WithoutWildcard(YamlValue value, string text) => text.Contains('*', StringComparison.Ordinal)
+        ? throw value.Error($"'{text}' has a wildcard, which is not supported here. Give the whole name.")
+        : text;
+
+    private static string CertificateName(YamlValue value)
     {
-        "" => throw value.Error("The value is empty. Give a name."),
-        _ => Literal(value),
-    };
+        string name = Name(value);
+        if (name.ToUpperInvariant().Split('=', ':') is ["CN" or "CN " or "/CN" or "DNS" or "URI" or "EMAIL", _, ..])
+        {
+            value.Warn($"'{name}' starts with a label. Give only the name, as in orders.example.com.");
+        }
 
-    private static string Literal(YamlValue value) => value.Text is ['\u201C' or '\u2018' or '\u201E', ..]
-        ? throw value.Error($"{value.Text} has typographic quotes. Use \" instead.")
-        : value.Text;
-
-    private static string? Optional(YamlValue? value) => value is null ? null : Exact(value);
-
-    private static string Exact(YamlValue value) => Name(value).Contains('*', StringComparison.Ordinal)
-        ? throw value.Error($"'{value.Text}' has a wildcard, which is not supported here. Give the whole name.")
-        : value.Text;
-
-    private static string CertificateName(YamlValue value) => Name(value).AsSpan(..^1).Contains('*')
-        ? throw value.Error($"'{value.Text}' is not supported. A certificate name may have '*' only at its end.")
-        : value.Text;
+        return name.AsSpan(..^1).Contains('*')
+            ? throw value.Error($"'{name}' is not supported. A certificate name may have '*' only at its end.")
+            : name;
+    }
 
     private static IdentityPattern Pattern(YamlValue value)
     {
@@ -66,7 +72,7 @@ internal static class PolicyParser
         IdentityPattern pattern = new(
             value["certificate"] is { } name ? CertificateName(name) : null,
             Optional(value["subject"]), Optional(value["issuer"]),
-            [.. (value["claims"]?.Entries ?? []).Select(claim => KeyValuePair.Create(claim.Key, Name(claim.Value)))]);
+            [.. (value["claims"]?.Pairs ?? []).Select(claim => ClaimParser.Parse(claim.Key, claim.Value))]);
         return pattern is (null, null, null, [])
             ? throw value.Error("The principal has no credentials. Give certificate, subject, issuer or claims.")
             : pattern;
@@ -103,12 +109,10 @@ internal static class PolicyParser
         NonEmpty(rule.Required("stores"), store => store.Text == AccessPolicy.AllStores ? store.Text : Exact(store)),
         rule["prefixes"] is { } prefixes ? NonEmpty(prefixes, Prefix) : [KeyRange.All]);
 
-    private static KeyRange Prefix(YamlValue value) => value.Text.EndsWith('*')
-        ? throw value.Error($"The prefix '{value.Text}' ends with '*'. Prefixes are literal: remove the '*'.")
-        : KeyRange.Prefix(Encoding.UTF8.GetBytes(Literal(value)));
+    private static KeyRange Prefix(YamlValue value) => KeyRange.Prefix(Encoding.UTF8.GetBytes(YamlText.Prefix(value)));
 
     private static string Field(YamlValue value) =>
-        Name(value).Split('.').Any(part => part is "" or "$" or ['/', ..] || part.AsSpan().ContainsAny("*[]"))
+        YamlText.Field(value).Split('.').Any(part => part is "" or "$" or ['/', ..] || part.AsSpan().ContainsAny("*[]"))
             ? throw value.Error($"'{value.Text}' is not a field path. Write names joined by dots, such as "
                 + "card.number. A path applies to every element of an array.")
             : value.Text;

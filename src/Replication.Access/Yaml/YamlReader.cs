@@ -13,6 +13,7 @@ internal sealed class YamlReader(string text, string source)
 
     private readonly Parser _parser = new(new StringReader(text.TrimStart('\uFEFF')));
     private readonly Dictionary<AnchorName, (YamlValue Value, int Nodes)> _anchors = [];
+    private readonly List<(int, string)> _warnings = [];
     private int _nodes;
     private int _line = 1;
 
@@ -61,9 +62,13 @@ internal sealed class YamlReader(string text, string source)
             // The parser does not report every syntax error as a YamlException.
             _line = Math.Max(_line, (int)((e as YamlException)?.Start.Line ?? 0));
             throw Error($"Invalid YAML. {(e as YamlException)?.Message ?? "The structure is incomplete."} "
-                + "Check brackets and indentation (no tabs), and put \"*\" in quotes.");
+                + "Check brackets and indentation (no tabs), and put \"*\" in quotes." + DescribeNoBreakSpace());
         }
     }
+
+    private string DescribeNoBreakSpace() => text.AsSpan().IndexOf('\u00A0') is >= 0 and int at
+        ? $" Line {text.AsSpan(0, at).Count('\n') + 1} has a no-break space (U+00A0). Replace it with a space."
+        : "";
 
     private ParsingEvent Next()
     {
@@ -86,10 +91,14 @@ internal sealed class YamlReader(string text, string source)
             AnchorAlias alias => Resolve(alias.Value),
             NodeEvent { Tag.IsEmpty: false } => throw Error("Tags are not supported. Quote text that starts with '!'."),
             Scalar { Style: ScalarStyle.Plain, Value: "" or "~" or "null" or "Null" or "NULL" } =>
-                new(source, line, null),
-            Scalar scalar => new(source, line, scalar.Value, scalar.Style == ScalarStyle.Plain),
-            SequenceStart => new(source, line, ReadItems(depth + 1)),
-            MappingStart => new(source, line, ReadPairs(depth + 1)),
+                new(source, _warnings, line, null),
+            Scalar scalar => new(source, _warnings, line, scalar.Value)
+            {
+                IsPlain = scalar.Style == ScalarStyle.Plain,
+                SpansLines = scalar.End.Line > line,
+            },
+            SequenceStart => new(source, _warnings, line, ReadItems(depth + 1)),
+            MappingStart => new(source, _warnings, line, ReadPairs(depth + 1)),
             _ => throw Error("Invalid YAML. A value is missing."),
         };
         if (next is NodeEvent { Anchor.IsEmpty: false } anchored)

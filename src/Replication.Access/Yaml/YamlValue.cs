@@ -4,12 +4,24 @@ namespace Replication.Access.Yaml;
 
 /// <summary>A node of a YAML file. Each accessor throws <see cref="YamlFileException"/> for another shape.</summary>
 /// <param name="source">The file's name.</param>
+/// <param name="warnings">The warnings of the whole file.</param>
 /// <param name="line">The node's first line.</param>
 /// <param name="content">A string, a list of nodes, a list of pairs, or null.</param>
-/// <param name="isPlain">Whether it is a scalar without quotes.</param>
-internal sealed class YamlValue(string source, int line, object? content, bool isPlain = false)
+internal sealed class YamlValue(string source, List<(int Line, string Text)> warnings, int line, object? content)
 {
+    private const int MaxWarnings = 100;
+
     public int Line => line;
+
+    /// <summary>Gets whether this is a scalar without quotes.</summary>
+    public bool IsPlain { get; init; }
+
+    /// <summary>Gets whether this is a scalar that is written on several lines.</summary>
+    public bool SpansLines { get; init; }
+
+    /// <summary>Gets the warnings of the whole file so far, as <c>FILE:LINE: problem</c>.</summary>
+    public IReadOnlyList<string> Warnings =>
+        [.. warnings.OrderBy(warning => warning.Line).Select(warning => $"{source}:{warning.Line}: {warning.Text}")];
 
     public bool IsMap => content is List<(YamlValue, YamlValue)>;
 
@@ -24,7 +36,7 @@ internal sealed class YamlValue(string source, int line, object? content, bool i
     {
         List<YamlValue> items => items,
         null => throw Expected("a list"),
-        string text when isPlain && text.Contains(',', StringComparison.Ordinal) =>
+        string text when IsPlain && text.Contains(',', StringComparison.Ordinal) =>
             throw Error($"'{text}' is ambiguous. Write [{text}] for a list, or quote a single value."),
         _ => [this],
     };
@@ -32,7 +44,7 @@ internal sealed class YamlValue(string source, int line, object? content, bool i
     public IReadOnlyList<KeyValuePair<string, YamlValue>> Entries =>
         [.. Pairs.Select(pair => KeyValuePair.Create(pair.Key.Text, pair.Value))];
 
-    private List<(YamlValue Key, YamlValue Value)> Pairs =>
+    public List<(YamlValue Key, YamlValue Value)> Pairs =>
         content as List<(YamlValue, YamlValue)> ?? throw Expected("'key: value' pairs");
 
     public YamlValue? this[string key] => Pairs.Find(pair => pair.Key.Text == key).Value;
@@ -54,6 +66,15 @@ internal sealed class YamlValue(string source, int line, object? content, bool i
             : throw Expected($"a whole number from {min} to {max}");
 
     public YamlFileException Error(string message) => new(source, line, message);
+
+    public void Warn(string message)
+    {
+        (int, string) warning = (line, DisplayText.Of(message, 600));
+        if (warnings.Count < MaxWarnings && !warnings.Contains(warning))
+        {
+            warnings.Add(warning);
+        }
+    }
 
     private YamlFileException Expected(string shape) => Error($"Expected {shape}, but found " + content switch
     {

@@ -26,9 +26,11 @@ internal static class PolicyCommands
     private static readonly Option<string[]> Claims =
         new("--claim") { HelpName = "NAME=VALUE", Description = "a claim of the caller's token; repeatable" };
 
+    private static readonly Option<bool> Strict = CommandLine.Flag("--strict", "treat warnings as errors");
+
     public static Command Create() => new("policy", "Check, test or explain an access policy file.")
     {
-        Define(new("check", "Validate a policy.") { PolicyFile }, Check),
+        Define(new("check", "Validate a policy.") { PolicyFile, Strict }, Check),
         Define(new("test", "Run the 'tests' section of a policy.") { PolicyFile }, Test),
         Define(
             new("explain", "Show a caller's rights and the rules behind them.")
@@ -42,14 +44,31 @@ internal static class PolicyCommands
         CommandLine.Option(name, "TEXT", description, text => text);
 
     private static Command Define(Command command, Func<ParseResult, AccessPolicy, ExitCode> action) => command.Runs(
-        parsed => Task.FromResult(action(parsed, AccessPolicy.Load(parsed.GetRequiredValue(PolicyFile)))));
+        parsed => Task.FromResult(action(parsed, Load(parsed.GetRequiredValue(PolicyFile)))));
+
+    private static AccessPolicy Load(string path)
+    {
+        AccessPolicy policy = AccessPolicy.Load(path);
+        foreach (string warning in policy.Warnings)
+        {
+            Console.Error.WriteLine($"Warning: {warning}");
+        }
+
+        return policy;
+    }
 
     private static ExitCode Check(ParseResult parsed, AccessPolicy policy)
     {
+        if (policy.Warnings.Count > 0 && parsed.GetValue(Strict))
+        {
+            throw new ArgumentException($"{policy.Source} has warnings. Correct them, or leave out --strict.");
+        }
+
         int rules = policy.Document.Rules.Length + policy.Document.Residency.Length;
+        string warnings = policy.Warnings.Count > 0 ? $", warnings: {policy.Warnings.Count}" : "";
         Print(
-            parsed, new { valid = true, rules, fingerprint = policy.Fingerprint },
-            $"{policy.Source} is valid (rules: {rules}, sha256 {policy.Fingerprint}).");
+            parsed, new { valid = true, rules, fingerprint = policy.Fingerprint, warnings = policy.Warnings },
+            $"{policy.Source} is valid (rules: {rules}{warnings}, sha256 {policy.Fingerprint}).");
         return ExitCode.Stopped;
     }
 

@@ -32,6 +32,24 @@ public sealed class GatewayTests : GuardedNodeTest
         await DeniedAsync(() => support.GetStringAsync("app/1"));
     }
 
+    [Theory]
+    [InlineData("realm", "roles", "temp")]
+    [InlineData("_claim_names", "groups", "src1")]
+    public async Task A_nested_or_omitted_claim_is_denied_through_a_gateway(string claim, string member, string value)
+    {
+        Assert.True(await ReloadAsync(
+            Policy.Replace("{subject: support}", "{claims: {realm.roles: temp}}", StringComparison.Ordinal)
+            + "  - {principals: [support], stores: [kv], prefixes: [secret], deny: [read]}"));
+        RemoteKeyValueStore owner = Holding("urn:gateway").KeyValueStore("kv");
+        await using GatewayServer gateway = new(Secure(new()), "kv");
+        await gateway.StartAsync(new Reader(read => owner.OnBehalfOf(read.Principal!)));
+        string token = Issuer.Issue("root", t => t.Claims[claim] = new Dictionary<string, object> { [member] = value });
+        RemoteKeyValueStore store = Connect(options => options.Token = token, gateway.Address).KeyValueStore("kv");
+
+        Assert.Null(await store.GetStringAsync("other"));
+        await DeniedAsync(() => store.GetStringAsync("secret"), "a rule denies read");
+    }
+
     [Fact]
     public async Task A_store_that_only_the_policy_knows_is_reported()
     {

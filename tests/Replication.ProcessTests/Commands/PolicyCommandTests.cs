@@ -24,8 +24,10 @@ public sealed class PolicyCommandTests : ToolTestBase
         Assert.Equal(13, tested.ExitCode);
         Assert.Equal(
             [$"{file}:5: subject:ana is allowed read on all keys of 'kv'", "1 passed, 1 failed"], Lines(tested.Output));
+        await File.AppendAllTextAsync(file, "\nprincipals: {unused: {subject: bob}}");
+        await FailAsync(2, $"Warning: {file}:6: No rule names", "policy", "check", file, "--strict");
         await File.AppendAllTextAsync(file, "\nrule: []");
-        await FailAsync(2, $"{file}:6: Unknown key 'rule'", "policy", "check", file);
+        await FailAsync(2, $"{file}:7: Unknown key 'rule'", "policy", "check", file);
     }
 
     [Fact]
