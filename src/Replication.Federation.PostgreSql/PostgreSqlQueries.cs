@@ -18,6 +18,10 @@ internal sealed class PostgreSqlQueries(SqlTable table)
             + $"THEN concat({value})::bytea ELSE {Utf8(value)} END"
         : Utf8("row_to_json(t.*)"));
 
+    // A user may have the right to select only the mapped columns.
+    private readonly string _inputs =
+        table.Value is null ? "t.*" : table.Value == table.Key ? table.Key : $"{table.Key}, {table.Value}";
+
     public NpgsqlBatchCommand Get(PageBuilder page) => table.KeyType switch
     {
         SqlKeyType.Integer => Select(page, $"{table.Key} = $1", SqlKeys.ParseInteger(page.From)),
@@ -31,7 +35,7 @@ internal sealed class PostgreSqlQueries(SqlTable table)
     {
         if (table.KeyType == SqlKeyType.Integer)
         {
-            return new(table.SelectIntegers(_columns, page.From, page.To, ByteOrder, page.Rows));
+            return Encode(page, table.SelectIntegers(InputsOf(page), page.From, page.To, ByteOrder, page.Rows));
         }
 
         return page.To.Length > 0 && Ceiling(page.To) is { } to
@@ -44,10 +48,17 @@ internal sealed class PostgreSqlQueries(SqlTable table)
     private object? Ceiling(byte[] bound) =>
         table.KeyType == SqlKeyType.Uuid ? SqlKeys.UuidCeiling(bound) : SqlKeys.TextCeiling(bound);
 
+    private string InputsOf(PageBuilder page) => page.KeysOnly ? table.Key : _inputs;
+
+    // In a single query, PostgreSQL would encode every row that it sorts. The outer query keeps the order, which
+    // PageBuilder verifies. A second ORDER BY would hold back all rows until the last is encoded.
+    private NpgsqlBatchCommand Encode(PageBuilder page, string limited) =>
+        new($"SELECT {(page.KeysOnly ? $"{Utf8(table.Key)}, ''::bytea" : _columns)} FROM ({limited}) AS t");
+
     // A null key matches no row.
     private NpgsqlBatchCommand Select(PageBuilder page, string condition, params ReadOnlySpan<object?> keys)
     {
-        NpgsqlBatchCommand command = new(table.Select(_columns, condition, _ordered, page.Rows));
+        NpgsqlBatchCommand command = Encode(page, table.Select(InputsOf(page), condition, _ordered, page.Rows));
         NpgsqlDbType type = table.KeyType switch
         {
             SqlKeyType.Integer => NpgsqlDbType.Bigint,

@@ -13,7 +13,12 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
     private readonly SqlTable _table;
     private readonly PostgreSqlQueries _queries;
     private readonly ServerRole _role;
-    private readonly NpgsqlDataSource _pool;
+    private readonly SharedPool _pool;
+    private readonly Lazy<(NpgsqlDataSource Connections, ReadSlots Slots)> _share;
+
+    // SQL cannot limit bytes, so the number of rows follows the size of recent values.
+    private volatile int _maxRows = PageBuilder.MaxItems;
+    private bool _isDisposed;
 
     /// <summary>Creates the source. It connects on the first read.</summary>
     /// <exception cref="ArgumentException">An option is missing or invalid.</exception>
@@ -25,7 +30,8 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
         _role = new(ScanSupport.Forward, options.Standby);
         try
         {
-            _pool = NpgsqlDataSource.Create(options.ConnectionString);
+            _pool = SharedPool.Join(options.ConnectionString);
+            _share = new(_pool.TakeShare);
         }
         catch (Exception e) when (e is ArgumentException or NotSupportedException)
         {
@@ -48,33 +54,89 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    public async ValueTask<KeyValuePage> ScanPageAsync(
+    public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
+        CancellationToken cancellationToken = default) =>
+        ScanAsync(new(from, to, Math.Min(limit, _maxRows)), consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        ScanAsync(
+            PageBuilder.ForRange(query, query is { KeysOnly: true } ? int.MaxValue : _maxRows), consistency,
+            cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default)
     {
-        PageBuilder page = new(from, to, limit);
+        string? problem = await RunAsync(isScan: true, FindProblemAsync, cancellationToken).ConfigureAwait(false);
+        return problem is null ? [] : [problem];
+
+        async Task<string?> FindProblemAsync(NpgsqlConnection connection, CancellationTokenSource abort) =>
+            await new MappingCheck(connection, _table, _queries).FindProblemAsync(abort.Token).ConfigureAwait(false)
+                ?? EncodingProblem(connection);
+    }
+
+    /// <summary>Closes the connections, unless another source shares them.</summary>
+    public ValueTask DisposeAsync() => Interlocked.Exchange(ref _isDisposed, true) ? default : _pool.LeaveAsync();
+
+    // Npgsql blocks the cancelling thread until the server responds. A hung server must hold up neither the caller
+    // nor the thread pool. Only a query that has a slot starts such a thread.
+    private static void CancelInBackground(CancellationTokenSource abort) => _ = Task.Factory.StartNew(
+        abort.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
+    /// <summary>Skips the rows that did not fit, and cancels the query once they exceed two pages.</summary>
+    private static async Task DiscardAsync(NpgsqlDataReader rows, CancellationTokenSource abort)
+    {
+        try
+        {
+            long bytes = 0;
+            while (bytes <= 2 * PageBuilder.MaxBytes)
+            {
+                if (!await rows.ReadAsync(abort.Token).ConfigureAwait(false))
+                {
+                    return;
+                }
+
+                bytes += rows.GetBytes(1, 0, null, 0, 0);
+            }
+
+            // The call starts first, so that the cancellation blocks the background thread and not this one.
+            Task rest = rows.NextResultAsync(abort.Token);
+            CancelInBackground(abort);
+            await rest.ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The page is complete.
+        }
+    }
+
+    private async ValueTask<KeyValuePage> ScanAsync(
+        PageBuilder page, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
         bool isPrimary = await ReadAsync(page, isScan: true, cancellationToken).ConfigureAwait(false);
         return page.ToPage(_role.Served(consistency, isPrimary));
     }
 
-    /// <summary>Closes the connections.</summary>
-    public ValueTask DisposeAsync() => _pool.DisposeAsync();
+    private Task<bool> ReadAsync(PageBuilder page, bool isScan, CancellationToken token) =>
+        RunAsync(isScan, (connection, abort) => QueryAsync(connection, page, isScan, abort), token);
 
-    private async Task<bool> ReadAsync(PageBuilder page, bool isScan, CancellationToken token)
+    private async Task<T> RunAsync<T>(
+        bool isScan, Func<NpgsqlConnection, CancellationTokenSource, Task<T>> work, CancellationToken token)
     {
-        token.ThrowIfCancellationRequested();
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        (NpgsqlDataSource connections, ReadSlots slots) = _share.Value;
+        await slots.EnterAsync(isScan, token).ConfigureAwait(false);
         CancellationTokenSource abort = new();
-        Task<bool> query = QueryAsync(page, isScan, abort.Token);
+        Task<T> query = UseSlotAsync();
         try
         {
             return await query.WaitAsync(token).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (token.IsCancellationRequested)
         {
-            // Npgsql blocks the cancelling thread until the server responds. A hung server must hold up neither the
-            // caller nor the thread pool. At most one thread per connection waits.
-            _ = Task.Factory.StartNew(
-                abort.Cancel, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            CancelInBackground(abort);
             _ = query.ContinueWith(static abandoned => abandoned.Exception, TaskScheduler.Default);
             throw;
         }
@@ -87,22 +149,41 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
             {
                 ['4', '2', ..] => new ReplicationException($"{failed}: {e.Message}", e),
                 ['2', '2', ..] or ['P', '0', ..] => new($"{failed} with SQLSTATE {e.SqlState}. See the server's log."),
+                PostgresErrorCodes.TooManyConnections => new(
+                    $"{failed}: the server has no free connection. Lower 'Maximum Pool Size', or raise its limit.", e),
                 null => new($"{failed}: the server is unreachable or did not respond.", e),
                 _ => new($"{failed} with SQLSTATE {e.SqlState}. The reader's log has the details.", e),
             };
         }
+
+        async Task<T> UseSlotAsync()
+        {
+            try
+            {
+                NpgsqlConnection connection = await connections.OpenConnectionAsync(abort.Token).ConfigureAwait(false);
+                await using var closeConnection = connection.ConfigureAwait(false);
+                return await work(connection, abort).ConfigureAwait(false);
+            }
+            finally
+            {
+                slots.Exit(isScan);
+            }
+        }
     }
 
+    private string? EncodingProblem(NpgsqlConnection connection) => _table.KeyType == SqlKeyType.Text
+        && connection.PostgresParameters["server_encoding"] is not ("UTF8" or "SQL_ASCII") and var encoding
+            ? $"{_table.Name} is in a database with the encoding {encoding}. Scans of text keys need UTF8."
+            : null;
+
     /// <summary>Fills the page, and returns whether the server is a primary.</summary>
-    private async Task<bool> QueryAsync(PageBuilder page, bool isScan, CancellationToken token)
+    private async Task<bool> QueryAsync(
+        NpgsqlConnection connection, PageBuilder page, bool isScan, CancellationTokenSource abort)
     {
-        NpgsqlConnection connection = await _pool.OpenConnectionAsync(token).ConfigureAwait(false);
-        await using var closeConnection = connection.ConfigureAwait(false);
-        if (isScan && _table.KeyType == SqlKeyType.Text
-            && connection.PostgresParameters["server_encoding"] is not ("UTF8" or "SQL_ASCII") and var encoding)
+        CancellationToken token = abort.Token;
+        if (isScan && EncodingProblem(connection) is { } problem)
         {
-            throw new NotSupportedException(
-                $"{_table.Name} is in a database with the encoding {encoding}. Scans of text keys need UTF8.");
+            throw new NotSupportedException(problem);
         }
 
         // The role comes first: a server that is promoted between the two statements still counts as a standby.
@@ -115,11 +196,17 @@ public sealed class PostgreSqlSource : IFederatedSource, IAsyncDisposable
         bool isPrimary = await rows.ReadAsync(token).ConfigureAwait(false) && !rows.GetBoolean(0);
         await rows.NextResultAsync(token).ConfigureAwait(false);
         bool hasRoom = true;
-        while (await rows.ReadAsync(token).ConfigureAwait(false))
+        while (hasRoom && await rows.ReadAsync(token).ConfigureAwait(false))
         {
-            hasRoom = hasRoom && page.TryAdd(rows.GetFieldValue<byte[]>(0), rows.GetFieldValue<byte[]>(1));
+            hasRoom = page.TryAdd(rows.GetFieldValue<byte[]>(0), rows.GetFieldValue<byte[]>(1));
         }
 
+        if (isScan && !page.KeysOnly && page.Count > 0)
+        {
+            _maxRows = page.EstimateCapacity();
+        }
+
+        await DiscardAsync(rows, abort).ConfigureAwait(false);
         return isPrimary;
     }
 }

@@ -4,6 +4,8 @@ namespace Replication.Federation.PostgreSql;
 public sealed class PostgreSqlSourceOptions : SqlSourceOptions
 {
     /// <summary>Gets or sets the Npgsql connection string. Required.</summary>
+    /// <remarks>Sources with the same settings share a pool of up to 20 connections, or <c>Maximum Pool Size</c>.
+    /// </remarks>
     public string ConnectionString { get; set; } = "";
 
     /// <summary>Gets or sets the table's schema; null to use the search path.</summary>

@@ -2,8 +2,8 @@ namespace Replication.Federation.Redis;
 
 /// <summary>The Lua scripts of reads. A script is atomic, so the server's role and all rows come from one state.
 /// </summary>
-/// <remarks>Each takes the prefix, from, to, the row limit, the byte limit and the key limit. It returns 1 on a primary
-/// or 0 on a replica, followed by keys and values in turn.</remarks>
+/// <remarks>Each takes the prefix, from, to, the row limit, the byte limit, the key limit, and 1 for keys only.
+/// It returns 1 on a primary or 0 on a replica, followed by keys and values in turn.</remarks>
 internal static class ReadScripts
 {
     public const string Get = Common + """
@@ -67,8 +67,12 @@ internal static class ReadScripts
           return redis.error_reply('ERR The replica has not synchronized yet. Check its link to the primary.')
         end
         local reply, rows, bytes = { has('role:master') and 1 or 0 }, 0, 0
+        local function read(name)
+          if ARGV[7] ~= '1' then return redis.call('GET', name) end
+          return (redis.call('STRLEN', name) > 0 or redis.call('EXISTS', name) == 1) and ''
+        end
         local function add(key)
-          local value = prefix .. key ~= KEYS[1] and redis.call('GET', prefix .. key)
+          local value = prefix .. key ~= KEYS[1] and read(prefix .. key)
           if value then
             rows, bytes = rows + 1, bytes + #key + #value
             reply[2 * rows], reply[2 * rows + 1] = key, value

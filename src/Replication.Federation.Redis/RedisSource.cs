@@ -10,7 +10,7 @@ namespace Replication.Federation.Redis;
 /// <see cref="ReplicationException"/>.</remarks>
 public sealed class RedisSource : IFederatedSource, IAsyncDisposable
 {
-    private const int ScanKeysLimit = 100_000;
+    private const int ScanKeysLimit = 100_000, MaxIndexScans = 4;
 
     private readonly Lock _lock = new();
     private readonly ConfigurationOptions _configuration;
@@ -19,6 +19,7 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
     private readonly RedisKey[] _index;
     private readonly string _prefix;
     private readonly string? _scanScript;
+    private readonly SemaphoreSlim _scans;
     private readonly int _maxScanKeys;
     private Task<ConnectionMultiplexer>? _connection;
     private bool _isDisposed;
@@ -46,6 +47,7 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
         _configuration.IncludeDetailInExceptions = false;
         _role = new(_scanScript is null ? ScanSupport.None : ScanSupport.Forward, options.Replica);
         _routing = options.Replica ? CommandFlags.PreferReplica : CommandFlags.PreferMaster;
+        _scans = new(options.Index is null ? 1 : MaxIndexScans);
         _index = options.Index is null ? [] : [options.Index];
         (_prefix, _maxScanKeys) = (options.KeyPrefix ?? "", options.MaxScanKeys);
     }
@@ -65,15 +67,29 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
     /// <inheritdoc/>
     /// <exception cref="NotSupportedException">The options allow no scans, the index is unusable, or the database
     /// has too many keys.</exception>
-    public async ValueTask<KeyValuePage> ScanPageAsync(
+    public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
+        CancellationToken cancellationToken = default) =>
+        ScanAsync(new(from, to, limit), consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        ScanAsync(PageBuilder.ForRange(query), consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default)
     {
-        string script = _scanScript
-            ?? throw new NotSupportedException("Redis does not order its keys. To scan, set Index or MaxScanKeys.");
-        PageBuilder page = new(from, to, limit);
-        bool isPrimary = await ReadAsync(script, page, cancellationToken).ConfigureAwait(false);
-        return page.ToPage(_role.Served(consistency, isPrimary));
+        try
+        {
+            PageBuilder empty = new(new byte[1], new byte[1], 1) { KeysOnly = true };
+            await ReadAsync(_scanScript ?? ReadScripts.Get, empty, cancellationToken).ConfigureAwait(false);
+            return [];
+        }
+        catch (NotSupportedException e)
+        {
+            return [e.Message];
+        }
     }
 
     /// <summary>Closes the connection.</summary>
@@ -107,6 +123,15 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
         }
     }
 
+    private async ValueTask<KeyValuePage> ScanAsync(
+        PageBuilder page, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        string script = _scanScript
+            ?? throw new NotSupportedException("Redis does not order its keys. To scan, set Index or MaxScanKeys.");
+        bool isPrimary = await ReadAsync(script, page, cancellationToken).ConfigureAwait(false);
+        return page.ToPage(_role.Served(consistency, isPrimary));
+    }
+
     // Once created, the multiplexer reconnects by itself.
     private Task<ConnectionMultiplexer> ConnectAsync()
     {
@@ -119,6 +144,26 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
         }
     }
 
+    // Redis runs one script at a time and cannot withdraw one. Scans wait here, where gets can overtake them and a
+    // caller can still give up.
+    private async Task<RedisResult> EvaluateAsync(
+        IDatabase database, string script, PageBuilder page, CancellationToken token)
+    {
+        SemaphoreSlim? limit = script == ReadScripts.Get ? null : _scans;
+        await (limit?.WaitAsync(token) ?? Task.CompletedTask).ConfigureAwait(false);
+        try
+        {
+            token.ThrowIfCancellationRequested();
+            RedisValue[] arguments =
+                [_prefix, page.From, page.To, page.Rows, PageBuilder.MaxBytes, _maxScanKeys, page.KeysOnly ? 1 : 0];
+            return await database.ScriptEvaluateAsync(script, _index, arguments, _routing).ConfigureAwait(false);
+        }
+        finally
+        {
+            limit?.Release();
+        }
+    }
+
     /// <summary>Fills the page, and returns whether the server is a primary.</summary>
     private async Task<bool> ReadAsync(string script, PageBuilder page, CancellationToken token)
     {
@@ -126,8 +171,7 @@ public sealed class RedisSource : IFederatedSource, IAsyncDisposable
         try
         {
             ConnectionMultiplexer connection = await ConnectAsync().WaitAsync(token).ConfigureAwait(false);
-            RedisValue[] arguments = [_prefix, page.From, page.To, page.Rows, PageBuilder.MaxBytes, _maxScanKeys];
-            RedisResult reply = await connection.GetDatabase().ScriptEvaluateAsync(script, _index, arguments, _routing)
+            RedisResult reply = await EvaluateAsync(connection.GetDatabase(), script, page, token)
                 .WaitAsync(token).ConfigureAwait(false);
             bool hasRoom = true;
             for (int i = 1; hasRoom && i < reply.Length; i += 2)

@@ -23,31 +23,55 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
 
     public void Get(PageBuilder page)
     {
-        (string Condition, object? Key) lookup = table.KeyType switch
+        object? key = table.KeyType switch
         {
-            SqlKeyType.Integer => ($"{table.Key} = $key", SqlKeys.ParseInteger(page.From)),
-            SqlKeyType.Uuid => ($"{table.Key} IN ($key, upper($key))", SqlKeys.ParseUuid(page.From)?.ToString()),
-            _ => ($"{table.Key} = {Bound} AND {Exact} = {Bound}", page.From),
+            SqlKeyType.Integer => SqlKeys.ParseInteger(page.From),
+            SqlKeyType.Uuid => SqlKeys.ParseUuid(page.From)?.ToString(),
+            _ => page.From,
         };
-        Fill(page, table.Select(Columns, lookup.Condition, "1", page.Rows), lookup.Key);
-        if (page.IsEmpty)
+        Fill(page, GetSql(page), key);
+        if (page.Count == 0)
         {
             CheckKeyType();
         }
     }
 
-    // Rows are produced on demand, so it is enough that the page applies the upper bound.
     public void Scan(PageBuilder page)
     {
-        string binary = $"{table.Key} COLLATE BINARY", lower = $"lower({table.Key})";
-        string sql = table.KeyType switch
-        {
-            SqlKeyType.Integer => table.SelectIntegers(Columns, page.From, page.To, "BINARY", page.Rows),
-            SqlKeyType.Uuid => table.Select(Columns, $"{lower} >= +{Bound}", lower, page.Rows),
-            _ => table.Select(Columns, $"{binary} >= {Bound} AND {Exact} >= {Bound}", binary, page.Rows),
-        };
         CheckKeyType();
-        Fill(page, sql, page.From);
+        Fill(page, ScanSql(page), page.From);
+    }
+
+    /// <summary>Finds a wrong encoding or key type, or missing indexes.</summary>
+    public List<string> FindProblems()
+    {
+        try
+        {
+            CheckEncoding();
+            CheckKeyType();
+        }
+        catch (ReplicationException e)
+        {
+            return [e.Message];
+        }
+
+        List<string> problems = [];
+        PageBuilder page = new(default, default, 1);
+        if (ReadsAllRows(GetSql(page)))
+        {
+            problems.Add(table.MissingIndex(forGets: true, Index("key", table.KeyName)));
+        }
+
+        // Scans of integers use the same index as gets.
+        if (table.KeyType != SqlKeyType.Integer && ReadsAllRows(ScanSql(page)))
+        {
+            string key = table.KeyType == SqlKeyType.Uuid ? $"lower({table.KeyName})" : table.KeyName;
+            problems.Add(table.MissingIndex(forGets: false, Index("scan", $"{key} COLLATE BINARY")));
+        }
+
+        return problems;
+
+        string Index(string suffix, string of) => $"CREATE INDEX {table.Name[..^1]}_{suffix}\" ON {table.Name} ({of})";
     }
 
     private static byte[] Bytes(SqliteDataReader row, int column) =>
@@ -86,21 +110,66 @@ internal sealed class SqliteQuery(SqliteConnection connection, SqlTable table)
         return buffer.WrittenSpan.ToArray();
     }
 
-    private void Fill(PageBuilder page, string sql, object? key)
+    private string GetSql(PageBuilder page)
+    {
+        string condition = table.KeyType switch
+        {
+            SqlKeyType.Integer => $"{table.Key} = $key",
+            SqlKeyType.Uuid => $"{table.Key} IN ($key, upper($key))",
+            _ => $"{table.Key} = {Bound} AND {Exact} = {Bound}",
+        };
+        return table.Select(Columns, condition, "1", page.Rows);
+    }
+
+    // Rows are produced on demand, so it is enough that the page applies the upper bound.
+    private string ScanSql(PageBuilder page)
+    {
+        string binary = $"{table.Key} COLLATE BINARY", lower = $"lower({table.Key})";
+        string columns = page.KeysOnly ? table.Key : Columns;
+        return table.KeyType switch
+        {
+            SqlKeyType.Integer => table.SelectIntegers(columns, page.From, page.To, "BINARY", page.Rows),
+            SqlKeyType.Uuid => table.Select(columns, $"{lower} >= +{Bound}", lower, page.Rows),
+            _ => table.Select(columns, $"{binary} >= {Bound} AND {Exact} >= {Bound}", binary, page.Rows),
+        };
+    }
+
+    // A plan says SEARCH where an index narrows the rows, and SCAN otherwise.
+    private bool ReadsAllRows(string sql)
+    {
+        using SqliteCommand command = new($"EXPLAIN QUERY PLAN {sql}", connection);
+        command.Parameters.AddWithValue("$key", "1");
+        using SqliteDataReader steps = command.ExecuteReader();
+        while (steps.Read())
+        {
+            if (steps["detail"] is string step && step.StartsWith("SCAN ", StringComparison.Ordinal))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private void CheckEncoding()
     {
         using SqliteCommand pragma = new("PRAGMA encoding", connection);
         if (pragma.ExecuteScalar() is not "UTF-8" and var encoding)
         {
             throw new ReplicationException($"The SQLite file has the encoding {encoding}; it must be UTF-8.");
         }
+    }
 
+    private void Fill(PageBuilder page, string sql, object? key)
+    {
+        CheckEncoding();
         using SqliteCommand command = new(sql, connection);
         command.Parameters.AddWithValue("$key", key ?? DBNull.Value);
         using SqliteDataReader rows = command.ExecuteReader();
         bool hasRoom = true;
         while (hasRoom && rows.Read())
         {
-            hasRoom = page.TryAdd(Key(rows, 0), table.Value is null ? Json(rows) : Bytes(rows, 1));
+            hasRoom = page.TryAdd(Key(rows, 0), page.KeysOnly ? [] : table.Value is null ? Json(rows) : Bytes(rows, 1));
         }
     }
 

@@ -11,7 +11,7 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
 {
     private const int MaxThreads = 8, LockTimeoutSeconds = 5, InstructionsPerCheck = 10_000;
 
-    private readonly SemaphoreSlim _threads = new(MaxThreads);
+    private readonly ReadSlots _threads = new(MaxThreads);
     private readonly ServerRole _role = new(ScanSupport.Forward, configuredAsCopy: false);
     private readonly SqlTable _table;
     private readonly string _path, _connectionString;
@@ -44,18 +44,28 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         ReadOnlyMemory<byte> key, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         PageBuilder page = PageBuilder.ForKey(key);
-        await ReadAsync(query => query.Get(page), cancellationToken).ConfigureAwait(false);
+        await ReadAsync(query => query.Get(page), isScan: false, cancellationToken).ConfigureAwait(false);
         return page.ToResult(_role.Served(consistency, isPrimary: true));
     }
 
     /// <inheritdoc/>
-    public async ValueTask<KeyValuePage> ScanPageAsync(
+    public ValueTask<KeyValuePage> ScanPageAsync(
         ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> to, int limit, ReadConsistency consistency = default,
-        CancellationToken cancellationToken = default)
+        CancellationToken cancellationToken = default) =>
+        ScanAsync(new(from, to, limit), consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<KeyValuePage> ReadRangeAsync(
+        RangeQuery query, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        ScanAsync(PageBuilder.ForRange(query), consistency, cancellationToken);
+
+    /// <inheritdoc/>
+    public async ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default)
     {
-        PageBuilder page = new(from, to, limit);
-        await ReadAsync(query => query.Scan(page), cancellationToken).ConfigureAwait(false);
-        return page.ToPage(_role.Served(consistency, isPrimary: true));
+        List<string> problems = [];
+        await ReadAsync(query => problems.AddRange(query.FindProblems()), isScan: true, cancellationToken)
+            .ConfigureAwait(false);
+        return problems;
     }
 
     /// <summary>Interrupts running reads, and waits until they have closed the file.</summary>
@@ -68,24 +78,34 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
 
         for (int i = 0; i < MaxThreads; i++)
         {
-            await _threads.WaitAsync().ConfigureAwait(false);
+            await _threads.EnterAsync(isScan: false, CancellationToken.None).ConfigureAwait(false);
         }
 
-        _threads.Release(MaxThreads);
+        for (int i = 0; i < MaxThreads; i++)
+        {
+            _threads.Exit(isScan: false);
+        }
+    }
+
+    private async ValueTask<KeyValuePage> ScanAsync(
+        PageBuilder page, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        await ReadAsync(query => query.Scan(page), isScan: true, cancellationToken).ConfigureAwait(false);
+        return page.ToPage(_role.Served(consistency, isPrimary: true));
     }
 
     // SQLite only has blocking calls. On the thread pool, a locked file would starve the other sources.
-    private async Task ReadAsync(Action<SqliteQuery> read, CancellationToken token)
+    private async Task ReadAsync(Action<SqliteQuery> read, bool isScan, CancellationToken token)
     {
-        await _threads.WaitAsync(token).ConfigureAwait(false);
-        await Task.Factory.StartNew(() => Read(read, token), CancellationToken.None,
+        await _threads.EnterAsync(isScan, token).ConfigureAwait(false);
+        await Task.Factory.StartNew(() => Read(read, isScan, token), CancellationToken.None,
                 TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
                 TaskScheduler.Default)
             .WaitAsync(token).ConfigureAwait(false);
         token.ThrowIfCancellationRequested();
     }
 
-    private void Read(Action<SqliteQuery> read, CancellationToken token)
+    private void Read(Action<SqliteQuery> read, bool isScan, CancellationToken token)
     {
         try
         {
@@ -108,7 +128,7 @@ public sealed class SqliteSource : IFederatedSource, IAsyncDisposable
         }
         finally
         {
-            _threads.Release();
+            _threads.Exit(isScan);
         }
     }
 }

@@ -21,6 +21,12 @@ public interface IFederatedSource : IKeyValueReader
             ? ScanPageAsync(query.Range.From, query.Range.To, query.Limit, consistency, cancellationToken)
             : throw new NotSupportedException($"{GetType().Name} does not support reverse scans.");
 
+    /// <summary>Looks for what would make reads fail or slow, such as a wrong key type or a missing index.</summary>
+    /// <returns>Each problem with its remedy, for operators. By default, none.</returns>
+    /// <exception cref="Errors.ReplicationException">The database or the table cannot be read.</exception>
+    ValueTask<IReadOnlyList<string>> CheckAsync(CancellationToken cancellationToken = default) =>
+        ValueTask.FromResult<IReadOnlyList<string>>([]);
+
     /// <summary>Gets a view that passes a caller's identity on to the database. By default, the source itself.
     /// </summary>
     IFederatedSource OnBehalfOf(Principal principal) => this;

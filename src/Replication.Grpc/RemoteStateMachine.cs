@@ -33,7 +33,7 @@ public sealed class RemoteStateMachine
     /// <param name="request">Makes retries exactly-once; see <see cref="OpenSessionAsync"/>.</param>
     /// <param name="cancellationToken">Ends the wait; the outcome is then Indeterminate.</param>
     /// <returns>The outcome and the machine's result. The outcome is Indeterminate if the result does not fit into a
-    /// message of 4 MiB.</returns>
+    /// message of 33 MiB.</returns>
     /// <exception cref="ArgumentException">The command was refused, or no such machine is accessible.</exception>
     public async ValueTask<StateMachineResult> ProposeAsync(
         ReadOnlyMemory<byte> command, RequestId request = default, CancellationToken cancellationToken = default)

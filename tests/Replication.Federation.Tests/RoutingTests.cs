@@ -110,6 +110,26 @@ public sealed class RoutingTests
     }
 
     [Fact]
+    public async Task Scans_that_hang_or_open_their_circuit_do_not_stop_gets()
+    {
+        await using FederatedReader reader = Open();
+        for (int round = 0; round < 2; round++)
+        {
+            _near.Before = Hang;
+            Task scans = Task.WhenAll(Enumerable.Range(0, 5).Select(_ => ScanAsync()));
+            _near.Before = _ => Task.CompletedTask;
+            Assert.True((await reader.GetAsync("near/k")).Found);
+            _time.Advance(TimeSpan.FromSeconds(3));
+            await scans;
+        }
+
+        Assert.Contains("circuit is open", (await ScanAsync()).Reason);
+        Assert.True((await reader.GetAsync("near/k")).Found);
+
+        Task<CoverageEntry> ScanAsync() => FailureAsync(reader.ScanPageAsync(new(KeyRange.Prefix("near/"))));
+    }
+
+    [Fact]
     public async Task Cancellations_and_denials_neither_open_the_circuit_nor_reach_a_copy()
     {
         await using FederatedReader reader = Open();

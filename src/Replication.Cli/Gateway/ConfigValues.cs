@@ -56,6 +56,14 @@ internal sealed partial class ConfigValues(string directory, Func<string, string
         ? [.. value.Items.Select(Text)]
         : throw value.Error("The list is empty. Add an item, or remove the key.");
 
+    /// <summary>Reads a key prefix, which is empty if the value is absent.</summary>
+    public string Prefix(YamlValue? value) => value is null ? "" : YamlText.Prefix(value, Text(value));
+
+    /// <summary>Reads the name of a store or region.</summary>
+    public string? Name(YamlValue? value) => value is null ? null : YamlText.Word(value, Text(value));
+
+    public string[] Names(YamlValue list) => [.. list.Items.Zip(List(list), YamlText.Word)];
+
     public string FullPath(string path) => Path.GetFullPath(SettingText.Path(path), directory);
 
     /// <summary>Applies the keys that name settings of the tool, in the given order.</summary>

@@ -50,6 +50,11 @@ internal static class ExplainCommand
         await using AccessController? access =
             file.Settings.Network.Access.PolicyFile is { } policy ? new(AccessPolicy.Load(policy)) : null;
         file.Federation.Access = access;
+        foreach (string warning in StartupChecks.WarningsOf(file).Concat(access?.Policy.Warnings ?? []))
+        {
+            await Console.Error.WriteLineAsync($"Warning: {warning}");
+        }
+
         await using FederatedReader reader = new(file.Federation);
         Print(parsed, await new GatewayReader(reader).ExplainAsync(
             parsed.GetValue(Key), new(null, StoreOptions.ConsistencyOf(parsed), default), CancellationToken.None));

@@ -57,6 +57,8 @@ internal static class GatewayCommand
             }
 
             using ReloadSignal reload = new() { Reload = server.ReloadAsync };
+            await using StartupChecks checks = new(file, loggers.CreateLogger("Replication.Federation"));
+            await checks.WaitAsync();
             try
             {
                 await server.StartAsync(new GatewayReader(reader), CancellationToken.None);

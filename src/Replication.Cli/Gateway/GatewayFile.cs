@@ -44,8 +44,8 @@ internal sealed class GatewayFile : IDisposable
         }
 
         values.Apply(root, known.Where(setting => !isSet(setting)), settings);
-        values.Set(root, "store", text => Federation.Store = text);
-        values.Set(root, "region", text => Federation.Region = text);
+        Federation.Store = values.Name(root["store"]) ?? Federation.Store;
+        Federation.Region = values.Name(root["region"]);
         values.Set(root, "hedgeBudget", text => Federation.HedgeBudget = Quantities.Ratio(text));
         try
         {
@@ -63,11 +63,15 @@ internal sealed class GatewayFile : IDisposable
             Dispose();
             throw;
         }
+
+        Warnings = root.Warnings;
     }
 
     public NodeSettings Settings { get; }
 
     public FederationOptions Federation { get; } = new();
+
+    public IReadOnlyList<string> Warnings { get; }
 
     public IReplicatedLog? AuditLog { get; }
 
@@ -83,9 +87,10 @@ internal sealed class GatewayFile : IDisposable
         {
             map.Only("prefix", "sources", "sourcePrefix", "consistency", "required", "union", "placement", "egress");
             YamlValue sources = map.Required("sources");
-            MountOptions mount = ConfigValues.At(
-                sources, "sources", () => Federation.Mount(_values.Required(map, "prefix"), _values.List(sources)));
-            _values.Set(map, "sourcePrefix", text => mount.SourcePrefix = text);
+            string prefix = _values.Prefix(map.Required("prefix"));
+            MountOptions mount =
+                ConfigValues.At(sources, "sources", () => Federation.Mount(prefix, _values.List(sources)));
+            mount.SourcePrefix = _values.Prefix(map["sourcePrefix"]);
             _values.Set(map, "required", text => mount.Required = SettingText.Flag(text));
             _values.Set(map, "union", text => mount.Union = SettingText.Flag(text));
             if (map["consistency"] is { } levels)
@@ -94,11 +99,11 @@ internal sealed class GatewayFile : IDisposable
                 mount.Consistency = ConfigValues.At(levels, "consistency", () => ReadConsistency.Parse(text));
             }
 
-            mount.Placement.UnionWith(map["placement"] is { } placement ? _values.List(placement) : []);
+            mount.Placement.UnionWith(map["placement"] is { } placement ? _values.Names(placement) : []);
             if (map["egress"] is { } egress)
             {
                 RequirePolicy(egress, "An egress rule");
-                mount.Egress.UnionWith(_values.List(egress));
+                mount.Egress.UnionWith(_values.Names(egress));
             }
 
             if (mount.FindConflict(Federation.Mounts) is { } conflict)

@@ -45,7 +45,7 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         foreach ((string name, YamlValue map) in sources.Entries.OrderBy(entry => TypeOf(entry.Value)))
         {
             SourceOptions options = ConfigValues.At(map, $"Source '{name}'", () =>
-                federation.AddSource(name, region: values.Optional(map, "region"), source: Create(name, map)));
+                federation.AddSource(name, region: values.Name(map["region"]), source: Create(name, map)));
             bool isAllowed = !hasPolicy || TypeOf(map) != SourceType.Cache;
             values.Set(map, "bypassOwnerPolicy", text => isAllowed |= SettingText.Flag(text));
             if (!isAllowed)
@@ -124,7 +124,7 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         (ReplicationClient client, string store) = ClusterOf(map.Required("of"));
         long maxBytes = WatchCache.DefaultMaxBytes;
         values.Set(map, "maxBytes", text => maxBytes = Quantities.Size(text));
-        return new(client.KeyValueStore(store), values.Optional(map, "prefix") ?? "", maxBytes);
+        return new(client.KeyValueStore(store), values.Prefix(map["prefix"]), maxBytes);
     }
 
     private PostgreSqlSource PostgreSql(YamlValue map)
@@ -143,7 +143,7 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
         RedisSourceOptions options = new()
         {
             ConnectionString = values.Required(map, "connectionString"),
-            KeyPrefix = values.Optional(map, "keyPrefix") ?? "",
+            KeyPrefix = values.Prefix(map["keyPrefix"]),
             Index = values.Optional(map, "index"),
         };
         values.Set(map, "maxScanKeys", text => options.MaxScanKeys = Quantities.Count(text));

@@ -9,7 +9,8 @@ internal sealed class PageBuilder
     /// <summary>Leaves room for the framing of all items within the 3 MiB of a store's page.</summary>
     public const int MaxBytes = 2 << 20;
 
-    private const int MaxItems = 1000;
+    public const int MaxItems = 1000;
+
     private static readonly byte[] FirstKey = [0];
 
     private readonly List<KeyValueItem> _items = [];
@@ -34,7 +35,18 @@ internal sealed class PageBuilder
     /// </summary>
     public int Rows => _limit + 1;
 
-    public bool IsEmpty => _items.Count == 0;
+    public int Count => _items.Count;
+
+    /// <summary>Gets whether the query should return empty values.</summary>
+    public bool KeysOnly { get; init; }
+
+    public static PageBuilder ForRange(RangeQuery query, int maxItems = MaxItems)
+    {
+        ArgumentNullException.ThrowIfNull(query);
+        return query.Reverse
+            ? throw new NotSupportedException("A database source does not support reverse scans.")
+            : new(query.Range.From, query.Range.To, Math.Min(query.Limit, maxItems)) { KeysOnly = query.KeysOnly };
+    }
 
     public static PageBuilder ForKey(ReadOnlyMemory<byte> key) => key.IsEmpty
         ? throw new ArgumentException("The key is empty; it needs at least one byte.", nameof(key))
@@ -64,6 +76,10 @@ internal sealed class PageBuilder
 
         return !_hasMore;
     }
+
+    /// <summary>Estimates how many rows like those seen so far fill a page. The page must not be empty.</summary>
+    public int EstimateCapacity() =>
+        (int)Math.Clamp((long)MaxBytes * (_items.Count + (_hasMore ? 1 : 0)) / _bytes, 1, MaxItems);
 
     public KeyValuePage ToPage(ReadLevel level) =>
         new() { Items = _items, HasMore = _hasMore, Level = level, Staleness = Staleness(level) };

@@ -10,20 +10,27 @@ internal sealed class SqlTable
         KeyType = Enum.IsDefined(options.KeyType) ? options.KeyType : throw new ArgumentException(
             $"KeyType is {options.KeyType}; it must be Text, Integer or Uuid.");
         Name = (schema is null ? "" : Quote(schema, "Schema") + ".") + Quote(options.Table, nameof(options.Table));
+        KeyName = Quote(options.KeyColumn, nameof(options.KeyColumn));
 
         // Without the alias, SQLite may take a misspelled column for a string literal.
-        Key = "t." + Quote(options.KeyColumn, nameof(options.KeyColumn));
+        Key = "t." + KeyName;
         Value = options.ValueColumn is null ? null : "t." + Quote(options.ValueColumn, nameof(options.ValueColumn));
         _rows = $"{Name} AS t WHERE " + (Value is null ? "" : $"{Value} IS DISTINCT FROM NULL AND ");
     }
 
     public string Name { get; }
 
+    public string KeyName { get; }
+
     public string Key { get; }
 
     public SqlKeyType KeyType { get; }
 
     public string? Value { get; }
+
+    public string MissingIndex(bool forGets, string statement) =>
+        $"Every {(forGets ? "get" : "page of a scan")} reads all of {Name}, because no index suits it. "
+        + $"Add one (for a view, to its table): {statement}";
 
     public string Select(string columns, string condition, string order, int rows) =>
         $"SELECT {columns} FROM {_rows}{condition} ORDER BY {order} LIMIT {rows}";

@@ -6,8 +6,9 @@ using Replication.Kv;
 
 namespace Replication.Federation.Routing;
 
-/// <summary>The resilience pipeline and health of one source at one level. Thread-safe.</summary>
-/// <remarks>Levels fail separately: a node without a quorum still serves a consistent prefix.</remarks>
+/// <summary>The resilience pipeline and health of a source's gets or scans at one level. Thread-safe.</summary>
+/// <remarks>Levels fail separately: a node without a quorum still serves a consistent prefix. So do scans:
+/// a table without an index for them still serves gets.</remarks>
 internal sealed partial class Circuit
 {
     private const long Never = long.MinValue;
@@ -16,20 +17,19 @@ internal sealed partial class Circuit
     private readonly TimeSpan _breakDuration;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly LatencyWindow _gets;
-    private readonly LatencyWindow _scans;
     private long _openedAt = Never;
     private long _failedAt = Never;
 
-    public Circuit(string name, SourceOptions options, RateLimiter limiter, TimeProvider time, ILogger logger)
+    public Circuit(string name, SourceOptions options, RateLimiter[] limiters, TimeProvider time, ILogger logger)
     {
         (_name, _breakDuration, _time, _logger) = (name, options.BreakDuration, time, logger);
-        (_gets, _scans) = (new(time), new(time));
+        Latency = new(time);
 
         // The timeout includes the queue. The breaker is innermost, so that rejections do not count as successes.
-        Pipeline = new ResiliencePipelineBuilder { TimeProvider = time }
-            .AddTimeout(options.Timeout)
-            .AddRateLimiter(limiter)
+        ResiliencePipelineBuilder builder = new() { TimeProvider = time };
+        builder.AddTimeout(options.Timeout);
+        Array.ForEach(limiters, limiter => builder.AddRateLimiter(limiter));
+        Pipeline = builder
             .AddCircuitBreaker(new CircuitBreakerStrategyOptions
             {
                 FailureRatio = 0.5,
@@ -53,7 +53,7 @@ internal sealed partial class Circuit
 
     public bool HasFailed => IsRecent(Volatile.Read(ref _failedAt));
 
-    public LatencyWindow LatencyOf(SourceRequest request) => request.Query is null ? _gets : _scans;
+    public LatencyWindow Latency { get; }
 
     /// <summary>Keeps other reads away from a failed source while one request probes it.</summary>
     public void Begin(long timestamp)

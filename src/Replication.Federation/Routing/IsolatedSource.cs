@@ -11,7 +11,9 @@ namespace Replication.Federation.Routing;
 internal sealed class IsolatedSource : IAsyncDisposable
 {
     private readonly ConcurrencyLimiter _limiter;
-    private readonly Circuit[] _circuits;
+    private readonly ConcurrencyLimiter _scanLimiter;
+    private readonly Circuit[] _gets;
+    private readonly Circuit[] _scans;
     private readonly TimeProvider _time;
     private readonly FederationTelemetry _telemetry;
     private volatile bool _hasFailed;
@@ -23,9 +25,16 @@ internal sealed class IsolatedSource : IAsyncDisposable
         Region = Source is WatchCache ? federation.Region : options.Region;
         IsLocal = Region is not null && Region.Equals(federation.Region, StringComparison.OrdinalIgnoreCase);
         _limiter = new(new() { PermitLimit = options.MaxConcurrency, QueueLimit = options.MaxQueue });
+
+        // Slow scans must leave room for gets.
+        int maxScans = Math.Max((int)(options.MaxConcurrency * 0.75), 1);
+        _scanLimiter = new(new() { PermitLimit = maxScans, QueueLimit = options.MaxQueue });
         ILogger logger = federation.LoggerFactory?.CreateLogger("Replication.Federation") ?? NullLogger.Instance;
-        _circuits = Array.ConvertAll(
-            Enum.GetValues<ReadLevel>(), level => new Circuit($"{Name} ({level})", options, _limiter, _time, logger));
+        (_gets, _scans) = (Circuits("", [_limiter]), Circuits(" scans", [_scanLimiter, _limiter]));
+
+        Circuit[] Circuits(string kind, RateLimiter[] limiters) => Array.ConvertAll(
+            Enum.GetValues<ReadLevel>(),
+            level => new Circuit($"{Name} ({level}{kind})", options, limiters, _time, logger));
     }
 
     public string Name { get; }
@@ -37,19 +46,23 @@ internal sealed class IsolatedSource : IAsyncDisposable
     public bool IsLocal { get; }
 
     /// <summary>Gets whether the last request that reached the source succeeded, and no circuit is open.</summary>
-    public bool IsUp => !_hasFailed && !Array.Exists(_circuits, circuit => circuit.IsOpen);
+    public bool IsUp => !_hasFailed && !_gets.Concat(_scans).Any(circuit => circuit.IsOpen);
 
-    public Circuit CircuitAt(ReadLevel level) => _circuits[(int)level];
+    public Circuit CircuitOf(SourceRequest request, ReadLevel level) =>
+        (request.Query is null ? _gets : _scans)[(int)level];
+
+    /// <summary>Tells whether any read has just failed, which lowers the source's rank but excludes nothing.</summary>
+    public bool HasFailedAt(ReadLevel level) => _gets[(int)level].HasFailed || _scans[(int)level].HasFailed;
 
     /// <summary>Sends a request. Failure and cancellation are results, not exceptions.</summary>
     public async Task<Attempt> ReadAsync(
         SourceRequest request, ReadConsistency level, CancellationToken cancellationToken)
     {
         using Activity? span = FederationTelemetry.StartSpan(Name, level.Level);
-        Circuit circuit = CircuitAt(level.Level);
+        Circuit circuit = CircuitOf(request, level.Level);
         long start = _time.GetTimestamp();
         circuit.Begin(start);
-        circuit.LatencyOf(request).Begin(start);
+        circuit.Latency.Begin(start);
         ResilienceContext context = ResilienceContextPool.Shared.Get(cancellationToken);
         Outcome<SourceResponse> outcome = await circuit.Pipeline.ExecuteOutcomeAsync(
             static (inner, call) => WaitAsync(
@@ -61,7 +74,7 @@ internal sealed class IsolatedSource : IAsyncDisposable
         TimeSpan duration = _time.GetElapsedTime(start);
         if (outcome.Exception is null)
         {
-            circuit.LatencyOf(request).Add(duration);
+            circuit.Latency.Add(duration);
             _hasFailed = false;
         }
         else if (Attempt.IsFault(outcome.Exception))
@@ -76,6 +89,7 @@ internal sealed class IsolatedSource : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
+        await _scanLimiter.DisposeAsync().ConfigureAwait(false);
         await _limiter.DisposeAsync().ConfigureAwait(false);
         if (Source is IAsyncDisposable disposable)
         {

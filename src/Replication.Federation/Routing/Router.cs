@@ -127,14 +127,14 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         {
             IsolatedSource source = read.Mount.Sources[i];
             SourceCapabilities capabilities = source.Source.Capabilities;
-            Circuit circuit = source.CircuitAt(LevelOf(capabilities, level));
+            Circuit circuit = source.CircuitOf(read.Request, LevelOf(capabilities, level));
             candidates[i] = new(i, capabilities)
             {
                 Residency = ResidencyOf(read, source),
                 IsLocal = source.IsLocal,
                 IsCircuitOpen = circuit.IsOpen,
-                HasFailed = circuit.HasFailed,
-                Latency = circuit.LatencyOf(read.Request).Best,
+                HasFailed = source.HasFailedAt(LevelOf(capabilities, level)),
+                Latency = circuit.Latency.Best,
             };
         }
 
@@ -167,7 +167,7 @@ internal sealed class Router(MountTable mounts, FederationOptions options)
         MountRead read, Candidate first, Candidate second, ReadConsistency level, CancellationToken cancellationToken)
     {
         LatencyWindow latency = read.Mount.Sources[first.Index]
-            .CircuitAt(LevelOf(first.Capabilities, level.Level)).LatencyOf(read.Request);
+            .CircuitOf(read.Request, LevelOf(first.Capabilities, level.Level)).Latency;
         using var race = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         long start = _time.GetTimestamp();
         Task<Attempt> original = SendAsync(read, first, level, race.Token);

@@ -5,6 +5,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
+using Replication.Grpc.Wire;
 using Replication.Kv;
 using ReadLevel = Replication.Grpc.Api.V1.ReadLevel;
 
@@ -50,6 +51,7 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
     {
         (KeyValueReadResult result, var coverage) = await reader
             .GetAsync(request.Key.Memory, ReadOf(request, limits), limits.CancellationToken).ConfigureAwait(false);
+        CheckSize(request.Key.Memory, result.Value);
         GetResponse response =
             KeyValueReads.ResponseOf(result, HeaderOf(result.Level).At(result.Position, result.Staleness));
         response.Coverage.Add(Checked(coverage, request.PartialResults));
@@ -64,6 +66,11 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
         query.Validate();
         (KeyValuePage page, var coverage) =
             await reader.ReadRangeAsync(query, read, limits.CancellationToken).ConfigureAwait(false);
+        foreach (KeyValueItem item in page.Items)
+        {
+            CheckSize(item.Key, item.Value);
+        }
+
         return new ScanResponse
         {
             Header = HeaderOf(page.Level).At(page.Position, page.Staleness),
@@ -87,6 +94,17 @@ internal sealed class GatewayApi(string store, IGatewayReader reader, Caller? ca
         if (group != store)
         {
             throw Denials.ToStatus(RejectReason.UnknownGroup, $"This gateway serves only the store '{store}'.");
+        }
+    }
+
+    // An oversized message would end the client's shared stream, with all other calls on it.
+    private static void CheckSize(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)
+    {
+        if (value.Length > ResponseLimits.MaxValueBytes)
+        {
+            throw new NotSupportedException(
+                $"The value of key '{DisplayText.OfKey(key.Span)}' has {value.Length} bytes, but a gateway sends at "
+                + $"most {ResponseLimits.MaxValueBytes >> 20} MiB. Read keys only, or mount a view without the value.");
         }
     }
 

@@ -39,6 +39,7 @@ internal sealed class Endpoint : IDisposable
                     Tokens = tokens,
                     ConnectTimeout = options.ConnectTimeout,
                     AllowsManyConnections = true,
+                    MaxMessageBytes = ResponseLimits.MaxMessageBytes,
                     Time = time,
                     Resolver = resolver,
                 });

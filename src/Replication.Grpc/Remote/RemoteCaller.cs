@@ -26,6 +26,9 @@ internal sealed class RemoteCaller(
 
     public TimeProvider Time => time;
 
+    /// <summary>Gets a caller whose attempts may take all the time that is left.</summary>
+    public RemoteCaller WithoutAttemptTimeout() => new(endpoints, selector, callTimeout, callTimeout, time);
+
     /// <summary>Sends later calls to a leader, if it is ready.</summary>
     public void MoveTo(string leader) => selector.LeaderIs(leader);
 

@@ -42,7 +42,10 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
     {
         RangeRequest request = ReadRequests.Range(name, query, level);
         request.OnBehalfOf = onBehalfOf;
-        return ReadAsync(
+
+        // A count takes time in proportion to its range, and another attempt would start from the first key.
+        StoreCalls calls = query.CountOnly ? new(name, caller.WithoutAttemptTimeout()) : this;
+        return calls.ReadAsync(
             IsLarge(request.Query) ? StoreMethods.LargeRange : StoreMethods.Range, request, CallKinds.Of(level),
             ReadConversions.ToStore, token);
     }

@@ -95,6 +95,7 @@ public sealed class SqliteSourceTests : IDisposable
     {
         await ExecuteAsync("CREATE VIEW items AS SELECT 'a' AS k, zeroblob(2500000) AS v UNION ALL SELECT 'b', 1");
         Assert.True(await Source().ScanPageAsync(default, default, 10) is { Items.Count: 1, HasMore: true });
+        Assert.Equal(2, (await Source().ReadRangeAsync(new(default) { KeysOnly = true })).Count);
     }
 
     [Fact]
@@ -112,6 +113,43 @@ public sealed class SqliteSourceTests : IDisposable
 
         await ExecuteAsync("DROP VIEW items; CREATE TABLE items AS SELECT 'a' AS k, 1 AS v");
         Assert.Equal("1", await source.GetStringAsync("a"));
+    }
+
+    [Fact]
+    public async Task Endless_scans_leave_threads_for_gets()
+    {
+        await ExecuteAsync("""
+            CREATE TABLE sizes (k TEXT PRIMARY KEY, n); INSERT INTO sizes VALUES ('a', 1), ('b', 100000000000);
+            CREATE VIEW items AS SELECT k, (WITH RECURSIVE c(i) AS
+            (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < n) SELECT max(i) FROM c) AS v FROM sizes
+            """);
+        await using SqliteSource source = Source();
+        using CancellationTokenSource cancel = new(TimeSpan.FromSeconds(30));
+        Task scans = Task.WhenAll(Enumerable.Range(0, 10)
+            .Select(_ => source.ScanPageAsync(default, default, 9, default, cancel.Token).AsTask()));
+
+        Assert.True((await source.GetAsync("a", default, cancel.Token)).Found);
+
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => scans);
+    }
+
+    [Theory]
+    [InlineData("TEXT COLLATE NOCASE PRIMARY KEY", SqlKeyType.Text, "Every page")]
+    [InlineData("TEXT PRIMARY KEY", SqlKeyType.Uuid, "Every page")]
+    [InlineData("TEXT", SqlKeyType.Text, "Every get")]
+    [InlineData("INT", SqlKeyType.Integer, "Every get")]
+    public async Task A_check_names_an_index_that_helps_or_the_key_type(string column, SqlKeyType type, string message)
+    {
+        await ExecuteAsync($"CREATE TABLE items (k {column}, v)");
+        string problem = (await Source(type).CheckAsync())[0];
+        Assert.StartsWith(message, problem);
+
+        await ExecuteAsync(problem.Split(": ")[1]);
+        Assert.Empty(await Source(type).CheckAsync());
+
+        await ExecuteAsync("INSERT INTO items VALUES (x'00', 1)");
+        Assert.Contains("KeyType", Assert.Single(await Source(type).CheckAsync()));
     }
 
     public void Dispose()

@@ -19,7 +19,7 @@ public sealed class GatewayCommandTests : ToolTestBase
         {
             database.Open();
             using SqliteCommand create =
-                new("CREATE TABLE t (k TEXT PRIMARY KEY, v TEXT); INSERT INTO t VALUES ('x', 'archived')", database);
+                new("CREATE TABLE t (k TEXT, v TEXT); INSERT INTO t VALUES ('x', 'archived')", database);
             create.ExecuteNonQuery();
         }
 
@@ -56,5 +56,6 @@ public sealed class GatewayCommandTests : ToolTestBase
         Assert.Equal(3, await client.KeyValueStore("kv").EnumerateAsync(small).CountAsync());
         PosixSignals.Send(gateway.Id, PosixSignals.Terminate);
         Assert.Equal(0, await ExitCodeAsync(gateway));
+        Assert.Contains("Source old: Every get reads all", await gateway.StandardError.ReadToEndAsync());
     });
 }

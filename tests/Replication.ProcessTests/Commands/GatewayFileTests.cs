@@ -53,6 +53,11 @@ public sealed class GatewayFileTests : ToolTestBase
     [InlineData("[hot, eu]", "[hot, us]", 15, "unknown source 'us'")]
     [InlineData("bounded:2s", "strong", 16, "not a consistency level")]
     [InlineData("b/", "a/", 17, "mounted twice")]
+    [InlineData("prefix: a/", "prefix: a/*", 14, "remove the '*'")]
+    [InlineData("prefix: a/", "prefix: a/, c/", 14, "several items")]
+    [InlineData("required: false", "sourcePrefix: b/*", 17, "remove the '*'")]
+    [InlineData("maxScanKeys: 100", "keyPrefix: 'cart:*'", 12, "remove the '*'")]
+    [InlineData("[eu]", "[eu us]", 17, "several items")]
     [InlineData("[eu]", "[]", 17, "list is empty")]
     [InlineData("placement", "egress", 17, "policy: FILE")]
     public void An_error_names_its_line(string right, string wrong, int line, string message)
@@ -60,6 +65,20 @@ public sealed class GatewayFileTests : ToolTestBase
         YamlFileException error = Assert.Throws<YamlFileException>(() => Parse(Valid.Replace(right, wrong)));
         Assert.Contains($"g.yaml:{line}: ", error.Message);
         Assert.Contains(message, error.Message);
+    }
+
+    [Fact]
+    public async Task A_doubtful_prefix_and_a_denial_outside_every_mount_get_warnings()
+    {
+        using GatewayFile file = Parse(Valid.Replace("b/", "b c/"));
+        await using AccessController access = new(AccessPolicy.Parse(
+            "version: 1\nrules: {principals: '*', stores: kv, prefixes: [a/pay/, pay/], deny: read}"));
+        file.Federation.Access = access;
+
+        Assert.Collection(
+            StartupChecks.WarningsOf(file),
+            warning => Assert.Contains("g.yaml:17: 'b c/'", warning),
+            warning => Assert.StartsWith("policy:2: The rule restricts prefix 'pay/'", warning));
     }
 
     [Fact]

@@ -43,7 +43,9 @@ public sealed class RedisSourceTests
         await using RedisServer server = await StartAsync();
         await using RedisSource indexed = Source(server, "index"), small = Source(server, null, 2);
         Assert.Contains("does not exist", await indexed.ScanErrorAsync<NotSupportedException>());
+        Assert.Contains("does not exist", Assert.Single(await indexed.CheckAsync()));
         await server.ExecuteAsync("ZADD", "index", "0", "");
+        Assert.Empty(await indexed.CheckAsync());
         Assert.Empty(await indexed.ValuesAsync());
         await server.ExecuteAsync("ZADD", "index", "1", "a");
         Assert.Contains("different scores", await indexed.ScanErrorAsync<NotSupportedException>());
@@ -76,10 +78,30 @@ public sealed class RedisSourceTests
         await server.ExecuteAsync("ACL", "SETUSER", "reader", "on", ">test", "~*", "&*", "+@read", "+@connection",
             "+info", "+subscribe", "+eval", "+evalsha", "+script|load");
         await server.ExecuteAsync("SETRANGE", "a", "2500000", "x");
-        await server.ExecuteAsync("SET", "b", "1");
+        await server.ExecuteAsync("SET", "b", "");
         await using RedisSource source =
             new(new() { ConnectionString = $"{server.ConnectionString},user=reader,password=test", MaxScanKeys = 2 });
         Assert.True(await source.ScanPageAsync(default, default, 9) is { Items.Count: 1, HasMore: true });
+        Assert.Equal(2, (await source.ReadRangeAsync(new(KeyRange.All) { KeysOnly = true })).Count);
+    }
+
+    [Fact]
+    public async Task Abandoned_scans_do_not_queue_up_in_the_server()
+    {
+        await using RedisServer server = await StartAsync();
+        await using RedisSource source = Source(server, null, 9);
+        await source.GetAsync("a");
+        using CancellationTokenSource cancel = new();
+        server.Signal(PosixSignals.Stop);
+        Task scans = Task.WhenAll(Enumerable.Range(0, 20)
+            .Select(_ => source.ScanPageAsync(default, default, 1, default, cancel.Token).AsTask()));
+        await cancel.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => scans);
+        server.Signal(PosixSignals.Continue);
+
+        await source.GetAsync("a");
+
+        Assert.Matches(@"cmdstat_keys:calls=\d,", await server.ExecuteAsync("INFO", "commandstats"));
     }
 
     [Fact]
