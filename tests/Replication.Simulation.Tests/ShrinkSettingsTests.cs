@@ -2,6 +2,7 @@ using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Shrinking;
+using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation.Tests;
 
@@ -22,8 +23,8 @@ public sealed class ShrinkSettingsTests
             new SimulationConfig { Seed = 1, Nodes = 3, Clients = 1, SafetyMilliseconds = 100, PaddingBytes = 7 },
             (before, setting) => SimulationSettings.With(before, setting[0], setting[1]));
 
-        // With revisions, the oracle opens a store of its own, which throws if the sizes are invalid.
-        config = config with { Revisions = RevisionMode.On };
+        // The oracle of this subject opens a store of its own, which throws if the sizes are invalid.
+        config = config with { Subject = SubjectKind.History, Revisions = RevisionMode.On };
         ShrinkSearch search = new(Run, new(), Run(new(config, FaultPlan.None, [])));
 
         SettingReduction.Run(search);
