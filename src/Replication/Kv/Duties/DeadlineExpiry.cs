@@ -14,7 +14,8 @@ internal sealed class DeadlineExpiry(KvStateMachine machine)
     private const int MaxSleepMilliseconds = 1000;
 
     // A follower's clock may be ahead of the leader's, and a full disk may reject the deletes.
-    private static readonly TimeSpan MaxStall = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxFollowerWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxStall = TimeSpan.FromSeconds(5);
 
     private readonly LeaderProposer _proposer = new() { GoesFirst = true };
     private Term _clearedTerm;
@@ -67,8 +68,10 @@ internal sealed class DeadlineExpiry(KvStateMachine machine)
 
     private bool HasBacklog(ReplicaGroup group, TurnContext turn)
     {
+        // A primary that lacks its arbiter's lease cannot delete, and must not delay the reads that regain it.
         Term term = group.Raft.CurrentTerm;
-        if (term == _clearedTerm || machine.PublishedHead is not { IsUpgraded: true, IsPrimary: true })
+        if (term == _clearedTerm || machine.PublishedHead is not { IsUpgraded: true } head
+            || !machine.Guard!.IsActive(head.Geo, turn.Now))
         {
             return false;
         }
@@ -83,7 +86,7 @@ internal sealed class DeadlineExpiry(KvStateMachine machine)
 
         if (_cutoff.Term != term)
         {
-            (_cutoff, _progress) = ((term, turn.UtcUnixMilliseconds), (count, turn.Now + MaxStall));
+            (_cutoff, _progress) = ((term, turn.UtcUnixMilliseconds), (int.MaxValue, turn.Now + MaxFollowerWait));
             _clearedBy = LogIndex.Zero;
         }
 
