@@ -38,6 +38,13 @@ public sealed class SteppedCodeTests
         "System.Environment.get_TickCount", "System.Environment.get_TickCount64", "System.Guid.NewGuid",
     ];
 
+    // A key's deadline is a DateTimeOffset. These members only hold or convert the value, and read no clock.
+    private static readonly string[] DeadlineMembers =
+    [
+        "", ".ctor", "Equals", "GetHashCode", "get_Default", "get_HasValue", "GetValueOrDefault", "get_Ticks",
+        "FromUnixTimeMilliseconds", "ToUnixTimeMilliseconds",
+    ];
+
     [Fact]
     public void Stepped_code_uses_nothing_that_a_simulator_can_not_own()
     {
@@ -70,6 +77,7 @@ public sealed class SteppedCodeTests
     [InlineData("Replication.Groups", "Replication.Groups.Executor", "System.Threading.Monitor", "Enter", true)]
     [InlineData("Replication.Groups", "Replication.Groups.Executor", "System.Threading.Timer", ".ctor", true)]
     [InlineData("Replication.Kv", "Replication.Kv.Machine", "System.DateTime", "get_UtcNow", true)]
+    [InlineData("Replication.Kv", "Replication.Kv.Machine", "System.DateTimeOffset", "get_UtcNow", true)]
     [InlineData("Replication.Kv", "Replication.Kv.Machine", "System.Random", ".ctor", true)]
     [InlineData("Replication.Kv", "Replication.Kv.Machine", "System.Guid", "NewGuid", true)]
     [InlineData("Replication.Kv", "Replication.Kv.Machine", "System.Guid", "ToByteArray", false)]
@@ -101,7 +109,9 @@ public sealed class SteppedCodeTests
         bool isFileSystem = use.UserNamespace == "Replication.Storage.Files"
             && (use.TargetNamespace == "System.IO"
                 || use.Target.StartsWith("System.Threading.Lock", StringComparison.Ordinal));
-        if (isFileSystem)
+        bool isDeadline = use.UserNamespace.StartsWith("Replication.Kv", StringComparison.Ordinal)
+            && use.Target == "System.DateTimeOffset" && DeadlineMembers.Contains(use.TargetMember);
+        if (isFileSystem || isDeadline)
         {
             return false;
         }
