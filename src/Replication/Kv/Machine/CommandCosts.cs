@@ -56,7 +56,12 @@ internal static class CommandCosts
         LinkCommand.IsOne(command.Span) ? LinkCommand.AddsData(command.Span) :
         StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
             || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction
-                && transaction.Operations.Any(operation => operation.HasExpiry || operation.NeedsUpgrade)));
+                && transaction.Operations.Any(operation => operation.HasExpiry || operation.NeedsUpgrade
+                    || IsStamped(operation))));
+
+    // The stamp makes a new key, even if the given one exists.
+    private static bool IsStamped(TxnOperation operation) =>
+        operation.Kind == TxnOperationKind.Put && KeyStamp.OffsetOf(operation) > 0;
 
     // A key that already has a lease can be given another without a new attachment row.
     private static bool AddsRowsTo(IKeyValueEngine engine, ReadOnlyMemory<byte> command)
@@ -76,7 +81,7 @@ internal static class CommandCosts
         return !StoreCommand.TryRead(command, out StoreCommand header) || header.Kind != StoreCommandKind.Transaction
             || TransactionCodec.TryRead(header.Body)!.Operations.Any(operation => operation.Kind switch
             {
-                TxnOperationKind.Put => Grows(operation.Key, operation.HasExpiry),
+                TxnOperationKind.Put => IsStamped(operation) || Grows(operation.Key, operation.HasExpiry),
                 TxnOperationKind.Increment => Grows(operation.Key, isLeased: false),
                 TxnOperationKind.SetExpiry => operation.HasExpiry && LeaseOf(operation.Key) == 0,
                 _ => false,

@@ -44,6 +44,9 @@ public sealed class LeaseCommandTests : IDisposable
         Assert.All(growing, write => Assert.True(_replica.Machine.AddsKeys(PayloadOf(free[0], write))));
         Assert.True(_replica.Machine.AddsKeys(StoreCommand.Of(Grant, 5000).ToPayload()));
         Assert.Equal((false, true, true), (Ships("own"), Ships("plain"), Ships("new")));
+        TxnOperation template = Put(new string('k', 20), "", leaseId: 1);
+        Apply(template);
+        Assert.True(_replica.Machine.AddsKeys(PayloadOf(template.StampedAt(1))));
 
         bool Ships(string key) => _replica.Machine.AddsKeys(new LinkCommand(LinkStep.Apply, 0)
         {
