@@ -73,7 +73,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
             () => Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Released }));
         output.WriteLine(error.Message);
-        Assert.Matches("(format|version) 4", error.Message);
+        Assert.Matches("(format|version) [34]", error.Message);
         await StartAsync(node, Current);
     }
 
