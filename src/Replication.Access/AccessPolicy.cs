@@ -121,7 +121,9 @@ public sealed class AccessPolicy
     private RightsProfile ProfileOf(Principal principal)
     {
         ArgumentNullException.ThrowIfNull(principal);
-        return principal.Profile is { } known && known.Policy == this ? known : principal.Profile = Match(principal);
+        return principal.Profile is RightsProfile known && known.Policy == this
+            ? known
+            : (RightsProfile)(principal.Profile = Match(principal));
     }
 
     private RightsProfile Match(Principal principal)

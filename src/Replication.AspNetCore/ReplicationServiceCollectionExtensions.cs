@@ -8,10 +8,10 @@ using Microsoft.Extensions.Options;
 using Replication.Configuration;
 using Replication.Faster;
 using Replication.Grpc;
-using Replication.Grpc.Remote;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Storage.Files;
+using Replication.Stores;
 
 namespace Replication;
 
@@ -32,10 +32,10 @@ public static class ReplicationServiceCollectionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentNullException.ThrowIfNull(configuration);
-        RequireFirst<ReplicationNode>(services, nameof(AddReplicationNode));
-        RequireFirst<ReplicaHostAccess>(services, nameof(ReplicationServices.AddReplication));
+        NamedServices.RequireFirst<ReplicationNode>(services, nameof(AddReplicationNode));
+        NamedServices.RequireFirst<ReplicaHostAccess>(services, nameof(ReplicationServices.AddReplication));
         services.AddOptions<ReplicationNodeOptions>()
-            .Configure(options => ConfigurationReader.Read(configuration, options))
+            .Configure(options => NodeConfigurationReader.Read(configuration, options))
             .Configure(options => configure?.Invoke(options))
             .PostConfigure<IHostEnvironment>((options, environment) =>
                 NodeDefaults.Apply(options, environment, (configuration as IConfigurationSection)?.Path));
@@ -56,45 +56,11 @@ public static class ReplicationServiceCollectionExtensions
                 provider.GetService<TimeProvider>())));
     }
 
-    /// <summary>Adds a <see cref="ReplicationClient"/>. It connects at its first call.</summary>
-    /// <remarks>If the section has a <c>LinkedCluster</c> with <c>Endpoints</c>, this also adds a
-    /// <see cref="GeoReplicationClient"/>, and the stores and logs follow the primary.</remarks>
-    /// <param name="services">The services.</param>
-    /// <param name="configuration">The section with the <see cref="ReplicationClientOptions"/>, validated when the
-    /// application starts.</param>
-    /// <param name="configure">Changes the options after they are read.</param>
-    /// <returns>A builder that adds stores and logs.</returns>
-    /// <exception cref="InvalidOperationException">A client is already registered.</exception>
+    /// <inheritdoc cref="ReplicationClientServiceCollectionExtensions.AddReplicationClient"/>
+    /// <remarks>Kept for programs that name this class. The extension method is in Replication.Client.</remarks>
     public static ReplicationClientBuilder AddReplicationClient(
-        this IServiceCollection services, IConfiguration configuration,
-        Action<ReplicationClientOptions>? configure = null)
-    {
-        ArgumentNullException.ThrowIfNull(services);
-        ArgumentNullException.ThrowIfNull(configuration);
-        RequireFirst<ReplicationClient>(services, nameof(AddReplicationClient));
-        services.AddOptions<ReplicationClientOptions>()
-            .Configure(options => ConfigurationReader.Read(configuration, options))
-            .Configure(options => configure?.Invoke(options))
-            .PostConfigure(ReplicationClientOptionsValidation.Validate)
-            .ValidateOnStart();
-        services.AddSingleton(provider => new ReplicationClient(
-            provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value,
-            provider.GetService<ILoggerFactory>(), provider.GetService<TimeProvider>()));
-        if (configuration.GetSection(ConfigurationReader.LinkedCluster) is var linked && linked.Exists())
-        {
-            services.PostConfigure<ReplicationClientOptions>(
-                first => ReplicationClientOptionsValidation.Validate(ConfigurationReader.ReadLinked(linked, first)));
-            services.AddSingleton(provider =>
-            {
-                var first = provider.GetRequiredService<IOptions<ReplicationClientOptions>>().Value;
-                return new GeoReplicationClient(
-                    first, ConfigurationReader.ReadLinked(linked, first), provider.GetService<ILoggerFactory>(),
-                    provider.GetService<TimeProvider>());
-            });
-        }
-
-        return new ReplicationClientBuilder(services);
-    }
+        IServiceCollection services, IConfiguration configuration,
+        Action<ReplicationClientOptions>? configure = null) => services.AddReplicationClient(configuration, configure);
 
     /// <summary>Adds a <see cref="KeyValueCache"/> as the application's <see cref="IDistributedCache"/>.</summary>
     /// <param name="services">The services.</param>
@@ -107,13 +73,4 @@ public static class ReplicationServiceCollectionExtensions
 
     private static ReplicationNodeOptions OptionsOf(IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;
-
-    private static void RequireFirst<T>(IServiceCollection services, string method)
-    {
-        if (services.Any(service => service.ServiceType == typeof(T) && !service.IsKeyedService))
-        {
-            throw new InvalidOperationException(
-                $"{method} was already called. Add all stores and logs to the builder that it returned.");
-        }
-    }
 }

@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Replication.Configuration;
 using Replication.Middleware;
+using Replication.Stores;
 
 namespace Replication;
 
@@ -22,6 +23,7 @@ public static class ReplicationSessionExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         services.TryAddSingleton<AmbientSession>();
+        services.TryAddSingleton<StoreDecorator>(provider => provider.GetRequiredService<AmbientSession>().Attach);
         return services.Configure<ReplicationSessionOptions>(options =>
         {
             if (configuration is not null)

@@ -9,6 +9,7 @@ using Replication.Grpc.Gateways;
 using Replication.Grpc.Health;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
+using Replication.Grpc.Surveys;
 
 namespace Replication.Grpc;
 

@@ -206,8 +206,12 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
     /// <summary>Starts recording events, if it has not. Returns null while the node starts or stops.</summary>
     internal DashboardFeed? OpenDashboard(IEnumerable<GrpcTransport> neighbors)
     {
-        DashboardFeed? feed = _dashboard.Open(() => new(new NodeDashboard(this, neighbors, AdmitAsync), _time, _logger));
+        DashboardFeed? feed = _dashboard.Open(() => new(CreateSource(), _time, _logger));
         return _reporter.Host is null ? null : feed;
+
+        NodeDashboard CreateSource() => new(
+            _reporter, id => IsConnectedTo(new(id)), (limit, token) => SurveyAsync(limit, includeActivity: true, token),
+            neighbors.Select(neighbor => neighbor.Reporter), AdmitAsync);
 
         ValueTask<Viewer> AdmitAsync(Microsoft.AspNetCore.Http.HttpContext http) =>
             Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time);
@@ -477,7 +481,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
         }
 
         bool isLocal = IPAddress.IsLoopback(_options.Listen.Address)
-            && _links.Addresses.All(GrpcTransportOptionsValidation.IsLoopback);
+            && _links.Addresses.All(Loopback.Contains);
         if (!_options.UsesTls && !isLocal)
         {
             _logger.PlaintextBeyondLoopback(self);

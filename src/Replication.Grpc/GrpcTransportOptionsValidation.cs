@@ -65,7 +65,7 @@ internal static class GrpcTransportOptionsValidation
                 + $"because {nameof(options.Certificate)} is {(options.UsesTls ? "set" : "not set")}.";
         }
 
-        return options.UsesTls || options.AllowPlaintextBeyondLoopback || IsLoopback(address)
+        return options.UsesTls || options.AllowPlaintextBeyondLoopback || Loopback.Contains(address)
             ? null
             : $"The address {address} of node {member.NodeId} isn't a loopback address: set "
                 + $"{nameof(options.Certificate)}, or {nameof(options.AllowPlaintextBeyondLoopback)} to allow "
@@ -75,11 +75,6 @@ internal static class GrpcTransportOptionsValidation
     /// <summary>Gets where a peer is dialled.</summary>
     public static Uri AddressOf(GrpcTransportOptions options, ClusterMember member) =>
         options.PeerAddresses.TryGetValue(member.NodeId, out Uri? other) ? other : member.Address;
-
-    /// <summary>Whether an address surely stays on this machine.</summary>
-    public static bool IsLoopback(Uri address) =>
-        address.Host.Equals("localhost", StringComparison.OrdinalIgnoreCase)
-        || (IPAddress.TryParse(address.Host.Trim('[', ']'), out IPAddress? ip) && IPAddress.IsLoopback(ip));
 
     private static void ValidatePlaintext(GrpcTransportOptions options)
     {

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using Replication.Grpc.Peers;
 
 namespace Replication.Grpc;
 
@@ -29,21 +28,6 @@ internal static partial class TransportEvents
     [LoggerMessage(2014, LogLevel.Warning,
         "Open files could not be counted, so the connection limit stays at {Limit}: {Reason}")]
     public static partial void ConnectionBudgetUnknown(this ILogger logger, int limit, string reason);
-
-    [LoggerMessage(2020, LogLevel.Warning, "The certificate of server {Host} is refused: {Reason}.")]
-    public static partial void ServerCertificateRefused(this ILogger logger, string host, string reason);
-
-    [LoggerMessage(2021, LogLevel.Warning, "The caller at {Address} with {Certificate} is refused: {Reason}.")]
-    public static partial void CallerCertificateRefused(this ILogger logger, string address, string certificate,
-        string reason);
-
-    [LoggerMessage(2022, LogLevel.Information,
-        "Reloaded the certificate files: serial number {Serial}, {Authorities} authorities.")]
-    public static partial void CertificatesReloaded(this ILogger logger, string serial, int authorities);
-
-    [LoggerMessage(2023, LogLevel.Error,
-        "The certificate files were not reloaded; the previous certificates stay in use. {Reason}")]
-    public static partial void CertificateReloadFailed(this ILogger logger, string reason);
 
     [LoggerMessage(2024, LogLevel.Warning, "Certificate '{Subject}' expires at {Expiry:u}. Renew it.")]
     public static partial void CertificateExpiresSoon(this ILogger logger, string subject, DateTimeOffset expiry);

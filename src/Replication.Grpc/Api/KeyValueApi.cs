@@ -40,7 +40,9 @@ internal sealed class KeyValueApi(NodeId self, NodeAddresses addresses, ApiError
     public KeyValueApi For(ServerCallContext context) => HasPolicy ? For(Caller.Of(context)) : this;
 
     /// <summary>Gets the view in which every store applies the policy to a caller.</summary>
-    public KeyValueApi For(Caller? caller) => caller is null ? this : caller.View ??= new(self, addresses, errors, time)
+    public KeyValueApi For(Caller? caller) => caller is null ? this : (KeyValueApi)(caller.View ??= ViewOf(caller));
+
+    private KeyValueApi ViewOf(Caller caller) => new(self, addresses, errors, time)
     {
         Calls = new(self, addresses, errors, () => Host) { HasPolicy = true, Caller = caller },
     };

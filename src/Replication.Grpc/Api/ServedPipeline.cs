@@ -7,7 +7,6 @@ using Replication.Access;
 using Replication.Diagnostics;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
@@ -186,13 +185,13 @@ internal sealed class ServedPipeline
     private static bool AreAlikeGets(PipelinedCall one, PipelinedCall other) =>
         one.Get is { } first && other.Get is { } second
         && KeyValueReads.CanShare(first, second) && one.TimeoutMs == other.TimeoutMs
-        && !CallTracing.IsSampled(one) && !CallTracing.IsSampled(other);
+        && !ServerTracing.IsSampled(one) && !ServerTracing.IsSampled(other);
 
     private async Task AnswerAsync(PipelinedCall call, CancellationToken cancellationToken)
     {
         PipelinedAnswer answer;
         bool hasTurn = false;
-        Activity? span = CallTracing.StartServer(call);
+        Activity? span = ServerTracing.StartServer(call);
         try
         {
             if (call.Range is not null)

@@ -52,7 +52,8 @@ internal sealed class AccessGate : IAsyncDisposable
     /// <returns>What checks the call again while it runs; null if it needs no such check.</returns>
     /// <exception cref="AccessDeniedException">The policy does not allow the call.</exception>
     /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
-    public async ValueTask<CallGuard?> AdmitAsync(ServerCallContext context, object? request, bool isStream)
+    public async ValueTask<CallGuard?> AdmitAsync(
+        ServerCallContext context, object? request, bool isStream, Func<ServerCallContext, CancellationToken> tokenOf)
     {
         string route = context.Method;
         if (RouteRules.IsPublic(route))
@@ -60,7 +61,7 @@ internal sealed class AccessGate : IAsyncDisposable
             return null;
         }
 
-        Caller caller = await _authenticator.AuthenticateAsync(context).ConfigureAwait(false);
+        Caller caller = await _authenticator.AuthenticateAsync(context, tokenOf).ConfigureAwait(false);
         caller = caller.OnBehalfOf(request switch
         {
             GetRequest get => get.OnBehalfOf,

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
 using Replication.Access;
-using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Kv;
 
@@ -23,7 +22,7 @@ internal sealed class Caller(AccessController access, Principal principal, Func<
     public bool IsCurrent => isCurrent();
 
     /// <summary>Gets or sets the cached view of the node's stores for this caller.</summary>
-    public KeyValueApi? View { get; set; }
+    public object? View { get; set; }
 
     /// <summary>Gets the caller of a call; null if the server has no policy.</summary>
     public static Caller? Of(ServerCallContext context) => context.GetHttpContext().Features.Get<Caller>();

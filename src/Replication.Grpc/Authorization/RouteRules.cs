@@ -1,6 +1,7 @@
 using System.Security.Cryptography.X509Certificates;
 using Replication.Access;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
 using static Replication.Access.AccessRights;
 
 namespace Replication.Grpc.Authorization;
@@ -52,7 +53,7 @@ internal sealed class RouteRules
     /// <summary>Gets what tells whether a certificate is that of a current member of the server's cluster.</summary>
     public Func<X509Certificate2?, bool> IsMember { get; init; } = _ => false;
 
-    public static bool IsPublic(string route) => route.StartsWith("/grpc.health.v1.Health/", StringComparison.Ordinal);
+    public static bool IsPublic(string route) => HealthMethods.HasRoute(route);
 
     /// <summary>Tells whether a stream checks each of its calls. Ending it would lose the results of writes.</summary>
     public static bool IsPipeline(string route) =>

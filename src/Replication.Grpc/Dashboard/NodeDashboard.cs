@@ -6,12 +6,15 @@ using Replication.Grpc.Surveys;
 namespace Replication.Grpc.Dashboard;
 
 /// <summary>Describes a cluster as one of its nodes sees it.</summary>
-/// <param name="node">The node, which serves its host.</param>
+/// <param name="reporter">Reports on the node, which serves its host.</param>
+/// <param name="isConnected">Tells whether the node is connected to a peer.</param>
+/// <param name="runSurvey">Surveys the cluster, including its activity, within a timeout.</param>
 /// <param name="neighbors">The nodes of the cluster in this process. Without TLS a node has no identity, so a policy
 /// refuses it their reports; they are read directly instead.</param>
 /// <param name="admit">Authenticates viewers.</param>
 internal sealed class NodeDashboard(
-    GrpcTransport node, IEnumerable<GrpcTransport> neighbors, Func<HttpContext, ValueTask<Viewer>> admit)
+    NodeReporter reporter, Func<int, bool> isConnected, Func<TimeSpan, CancellationToken, Task<Survey>> runSurvey,
+    IEnumerable<NodeReporter> neighbors, Func<HttpContext, ValueTask<Viewer>> admit)
     : IDashboardSource
 {
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
@@ -21,26 +24,25 @@ internal sealed class NodeDashboard(
     public ValueTask<Viewer> AdmitAsync(HttpContext http) => admit(http);
 
     public IEnumerable<Fact> Observe() =>
-        node.Reporter.Create(_ => true) is { } report ? NodeFacts.Of(report, id => node.IsConnectedTo(new(id))) : [];
+        reporter.Create(_ => true) is { } report ? NodeFacts.Of(report, isConnected) : [];
 
     public async Task<(DashboardState State, Dictionary<int, Activity> Requests)> SurveyAsync(
         CancellationToken cancellationToken)
     {
-        Survey survey =
-            await node.SurveyAsync(SurveyTimeout, includeActivity: true, cancellationToken).ConfigureAwait(false);
+        Survey survey = await runSurvey(SurveyTimeout, cancellationToken).ConfigureAwait(false);
         if (survey.Nodes.Any(member => member.State == NodeState.Denied))
         {
             survey = new([.. survey.Nodes.Select(ReadDirectly)]);
         }
 
         return (
-            SurveyView.Of(survey, node.Reporter.Host!.NodeId.Value),
+            SurveyView.Of(survey, reporter.Host!.NodeId.Value),
             survey.Nodes.Where(member => member.Report?.Activity is not null)
                 .ToDictionary(member => member.Id, member => member.Report!.Activity));
     }
 
     private SurveyedNode ReadDirectly(SurveyedNode member) => member.State == NodeState.Denied
-        && neighbors.FirstOrDefault(other => other.Reporter.Host?.NodeId.Value == member.Id) is { } neighbor
-        ? member with { State = NodeState.Reported, Report = neighbor.Reporter.Create(_ => true, true), Error = null }
+        && neighbors.FirstOrDefault(other => other.Host?.NodeId.Value == member.Id) is { } neighbor
+        ? member with { State = NodeState.Reported, Report = neighbor.Create(_ => true, true), Error = null }
         : member;
 }

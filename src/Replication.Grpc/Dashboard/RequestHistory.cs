@@ -1,6 +1,6 @@
 using Google.Protobuf.Collections;
 using Replication.Grpc.Api.V1;
-using static Replication.Grpc.Dashboard.RequestCounter;
+using static Replication.Grpc.Surveys.RequestCounter;
 
 namespace Replication.Grpc.Dashboard;
 

@@ -1,5 +1,6 @@
 using System.Diagnostics.Metrics;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Surveys;
 
 namespace Replication.Grpc.Dashboard;
 

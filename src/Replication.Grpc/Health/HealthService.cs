@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Grpc.Health.V1;
+using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
 using static Grpc.Health.V1.Health;
 using static Grpc.Health.V1.HealthCheckResponse.Types;
@@ -12,7 +13,7 @@ namespace Replication.Grpc.Health;
 /// </summary>
 internal sealed class HealthService(HealthState state, Func<Task<bool>> isReady, TimeProvider time) : HealthBase
 {
-    public const string Readiness = "readiness";
+    public const string Readiness = HealthMethods.Readiness;
 
     private const string KeyValueService = "replication.v1.KeyValue";
 

@@ -77,7 +77,7 @@ internal sealed class LinkRoutes(GrpcTransportOptions options, TlsSettings tls, 
         }
 
         return options.UsesTls || options.AllowPlaintextBeyondLoopback
-            || GrpcTransportOptionsValidation.IsLoopback(address)
+            || Loopback.Contains(address)
                 ? null
                 : $"The link address {address} is not a loopback address. Give the nodes certificates, or set "
                     + $"{nameof(options.AllowPlaintextBeyondLoopback)} to allow unencrypted, unauthenticated links.";

@@ -1,7 +1,6 @@
 using System.Net;
 using Grpc.Core;
 using Replication.Grpc.Calls;
-using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Linking;
 

@@ -30,18 +30,10 @@ internal sealed class HandshakeInput(IDuplexPipe transport) : PipeReader, IDuple
         return next(connection);
     };
 
-    /// <summary>Completes on the thread pool, whichever thread completes the read.</summary>
-    public static async ValueTask<T> ResumeOnPoolAsync<T>(ValueTask<T> read)
-    {
-        T result = await read.ConfigureAwait(false);
-        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        return result;
-    }
-
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         ValueTask<ReadResult> read = _inner.ReadAsync(cancellationToken);
-        return _isEstablished ? read : ResumeOnPoolAsync(read);
+        return _isEstablished ? read : HandshakeStream.ResumeOnPoolAsync(read);
     }
 
     public override bool TryRead(out ReadResult result) => _inner.TryRead(out result);

@@ -6,7 +6,6 @@ using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Grpc.Calls;
 using Replication.Grpc.Wire;
 using Activity = System.Diagnostics.Activity;
 
@@ -24,10 +23,12 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
     {
         CallGuard? guard = null;
-        using Activity? span = CallTracing.StartServer(context);
+        using Activity? span = ServerTracing.StartServer(context);
         try
         {
-            guard = gate is null ? null : await gate.AdmitAsync(context, request, false).ConfigureAwait(false);
+            guard = gate is null
+                ? null
+                : await gate.AdmitAsync(context, request, false, CallTokens.WorkToken).ConfigureAwait(false);
             Admit(context);
             TResponse response = await continuation(request, context).ConfigureAwait(false);
             guard?.BeforeResponse();
@@ -96,7 +97,9 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
         CallGuard? guard = null;
         try
         {
-            guard = gate is null ? null : await gate.AdmitAsync(context, request, true).ConfigureAwait(false);
+            guard = gate is null
+                ? null
+                : await gate.AdmitAsync(context, request, true, CallTokens.WorkToken).ConfigureAwait(false);
             Admit(context);
 
             // Clients send no call until the headers show that the stream was accepted.

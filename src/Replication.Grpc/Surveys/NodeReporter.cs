@@ -1,16 +1,15 @@
 using System.Reflection;
-using GroupStatus = Replication.Groups.GroupStatus;
 using Replication.Geo;
 using Replication.Groups.Formats;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Grpc.Dashboard;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Raft;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 using Replication.Transport;
+using GroupStatus = Replication.Groups.GroupStatus;
 
 namespace Replication.Grpc.Surveys;
 

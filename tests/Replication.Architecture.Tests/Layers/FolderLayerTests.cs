@@ -14,6 +14,10 @@ public sealed partial class FolderLayerTests
 
     private static readonly string[] Groups = [.. Seams, "Replication.Groups"];
 
+    // The folder below Kv, Log and Geo. Its types are in the namespaces of Kv.
+    private static readonly string[] Revisions =
+        [.. SourceFolders.Of("Replication").Where(type => type.Value == "Revisions").Select(type => type.Key)];
+
     /// <summary>For each folder the namespaces or types it may use besides itself and Replication.Raft.</summary>
     private static readonly Dictionary<string, string[]> Allowed = new(StringComparer.Ordinal)
     {
@@ -38,9 +42,8 @@ public sealed partial class FolderLayerTests
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",
             "Replication.WriteFailedException", "Replication.Geo",
         ],
-
-        // Links use the positions and system rows of stores. Stores and logs plug their data into links.
-        ["Replication.Geo"] = [.. Groups, "Replication.Kv"],
+        ["Replication.Geo"] = [.. Groups, .. Revisions],
+        ["Replication.Access"] = Leaves,
         ["Replication.Coordination"] = ["Replication"],
         ["Replication.Log"] =
         [
@@ -77,6 +80,8 @@ public sealed partial class FolderLayerTests
     [Theory]
     [InlineData("Replication.Storage.Wal", "Replication.Groups.GroupStatus", false)]
     [InlineData("Replication.Groups", "Replication.Kv.KeyValueStore", false)]
+    [InlineData("Replication.Geo", "Replication.Kv.KeyValueStore", false)]
+    [InlineData("Replication.Geo", "Replication.Kv.StorePosition", true)]
     [InlineData("Replication.Log", "Replication.Kv.KeyValueStore", false)]
     [InlineData("Replication.Log", "Replication.Kv.ReadConsistency", true)]
     [InlineData("Replication.Transport", "Replication.Storage.Wal.WalBatch", false)]
@@ -130,6 +135,8 @@ public sealed partial class FolderLayerTests
             where match.Success
             let expected = Path.GetDirectoryName(file)!.Replace('\\', '/')["src/".Length..].Replace('/', '.')
                 .Replace("Replication.AspNetCore", "Replication", StringComparison.Ordinal) // Its RootNamespace.
+                .Replace("Replication.Client", "Replication.Grpc", StringComparison.Ordinal)
+            where expected is not ("Replication.Revisions" or "Replication.Grpc.Registration") // Moved types.
             where match.Groups[1].Value != expected
             select $"{file} is in namespace {match.Groups[1].Value}, its folder says {expected}.";
 

@@ -11,6 +11,7 @@ public sealed class PublicSurfaceTests
     [Theory]
     [InlineData("Replication.Raft")]
     [InlineData("Replication")]
+    [InlineData("Replication.Client")]
     public void No_vendors_type_stands_in_a_public_signature(string package)
     {
         (string Where, Type Type)[] all = [.. PublicSignatures.TypesInSignatures(Assembly.Load(package))];

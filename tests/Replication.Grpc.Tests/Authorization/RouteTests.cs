@@ -20,7 +20,7 @@ public sealed class RouteTests : GuardedNodeTest
     private static readonly Marshaller<byte[]> Bytes = new(bytes => bytes, bytes => bytes);
     private static readonly ByteString Secret = ByteString.CopyFromUtf8("secret");
 
-    private static readonly Dictionary<string, MethodDescriptor> Declared = typeof(GrpcTransport).Assembly.GetTypes()
+    private static readonly Dictionary<string, MethodDescriptor> Declared = typeof(GetRequest).Assembly.GetTypes()
         .Select(type => type.GetProperty("Descriptor")?.GetValue(null)).OfType<ServiceDescriptor>()
         .SelectMany(service => service.Methods).ToDictionary(method => $"/{method.Service.FullName}/{method.Name}");
 

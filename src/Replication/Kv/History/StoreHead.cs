@@ -140,9 +140,6 @@ internal sealed record StoreHead : GroupHead
     }
 }
 
-/// <summary>A revision, its log time, and the offset in the history stream at which its record ends.</summary>
-internal readonly record struct HistoryMark(long Revision, HybridTimestamp Timestamp, long Offset);
-
 /// <summary>Keeps the changes after a revision until a log time, in Unix milliseconds.</summary>
 internal readonly record struct HistoryHold(long Id, long Revision, long Until);
 

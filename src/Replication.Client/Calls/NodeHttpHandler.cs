@@ -1,0 +1,104 @@
+using System.Net;
+using System.Net.Sockets;
+using Replication.Grpc.Wire;
+
+namespace Replication.Grpc.Calls;
+
+/// <summary>The HTTP/2 connections of a channel, which can be replaced while calls run. Thread-safe.</summary>
+internal sealed class NodeHttpHandler : HttpMessageHandler
+{
+    private readonly NodeChannelOptions _options;
+    private volatile HttpMessageInvoker _invoker;
+    private volatile uint _reconnects;
+
+    public NodeHttpHandler(NodeChannelOptions options)
+    {
+        _options = options;
+        _reconnects = options.FirstAddress;
+        _invoker = CreateInvoker(options);
+    }
+
+    /// <summary>Gets or sets whether an HTTP proxy was detected between this client and the node.</summary>
+    public bool IsProxied { get; set; }
+
+    /// <summary>Makes later calls resolve the host again and connect to its next address. Calls under way finish on
+    /// their connection. Must not run concurrently with itself, or during or after disposal.</summary>
+    public void Reconnect()
+    {
+        _reconnects++;
+        Interlocked.Exchange(ref _invoker, CreateInvoker(_options)).Dispose();
+    }
+
+    protected override async Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        CallAttempt? attempt = CallAttempt.Current;
+        request.Content = attempt?.Track(request.Content!) ?? request.Content;
+        if (_options.Tokens is { } tokens && !HealthMethods.HasRoute(request.RequestUri!.AbsolutePath)
+            && await tokens.GetHeaderAsync(cancellationToken).ConfigureAwait(false) is { } header)
+        {
+            request.Headers.TryAddWithoutValidation("authorization", header);
+        }
+
+        HttpResponseMessage response = await _invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
+        attempt?.Response = response;
+
+        // Nodes do not send this header.
+        if (response.Headers.NonValidated.Contains("server"))
+        {
+            IsProxied = true;
+        }
+
+        return response;
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        _invoker.Dispose();
+        base.Dispose(disposing);
+    }
+
+    private HttpMessageInvoker CreateInvoker(NodeChannelOptions options)
+    {
+        SocketsHttpHandler handler = new()
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            AutomaticDecompression = DecompressionMethods.None,
+            ActivityHeadersPropagator = null,
+            EnableMultipleHttp2Connections = options.AllowsManyConnections,
+            PooledConnectionIdleTimeout = options.IdleTimeout,
+            ConnectTimeout = options.ConnectTimeout,
+            KeepAlivePingDelay = options.KeepAliveInterval,
+            KeepAlivePingTimeout = options.KeepAliveTimeout,
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            InitialHttp2StreamWindowSize = options.StreamWindowBytes,
+            ConnectCallback = ConnectAsync,
+            PlaintextStreamFilter = static (context, _) => new(new GreetingStream(context.PlaintextStream)),
+        };
+        return new HttpMessageInvoker(handler, disposeHandler: true);
+    }
+
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context,
+        CancellationToken cancellationToken)
+    {
+        DnsEndPoint target = context.DnsEndPoint;
+        Socket socket = await SocketConnector
+            .ConnectAsync(target.Host, target.Port, _options.Resolver, _reconnects, cancellationToken)
+            .ConfigureAwait(false);
+        try
+        {
+            Stream stream = new NetworkStream(socket, ownsSocket: true);
+            stream = _options.Received is { } received ? new ObservedStream(stream, received) : stream;
+
+            // The handler skips its own handshake when it is given an SslStream.
+            return _options.Tls is null ? stream : await _options.Tls(stream, cancellationToken).ConfigureAwait(false);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+}

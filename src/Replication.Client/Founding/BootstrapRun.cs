@@ -1,0 +1,136 @@
+using Grpc.Core;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Calls;
+using Replication.Grpc.Remote;
+
+namespace Replication.Grpc.Founding;
+
+/// <summary>One bootstrap call: observes all members and applies <see cref="BootstrapRules"/> until all run.</summary>
+internal sealed class BootstrapRun(
+    EndpointSet endpoints, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+    private readonly long _began = time.GetTimestamp();
+    private Uri? _lastCalled;
+    private bool _hasSeenElection;
+
+    private TimeSpan Remaining => timeout - time.GetElapsedTime(_began);
+
+    public async Task<bool> RunAsync()
+    {
+        bool hasActed = false;
+        string problem = "";
+        List<ObservedNode> previous = [];
+        while (Remaining > TimeSpan.Zero)
+        {
+            try
+            {
+                // States only advance, so two equal observations show that they all held at one moment.
+                List<ObservedNode> nodes = await ObserveAsync().ConfigureAwait(false);
+                if (nodes.SequenceEqual(previous))
+                {
+                    ObservedNode[] next = BootstrapRules.Next(nodes);
+                    if (next.Length == 0 && (hasActed || _hasSeenElection))
+                    {
+                        return hasActed;
+                    }
+
+                    hasActed |= next.Length > 0;
+                    await AdvanceAsync(next).ConfigureAwait(false);
+                }
+
+                previous = nodes;
+                problem = hasActed || nodes.Exists(node => node.Waiting is not null)
+                    ? ""
+                    : " The nodes run but have never elected a leader. Founding members must not have Join set.";
+            }
+            catch (CallException e) when (Denials.Find(e) is { } denial)
+            {
+                throw denial;
+            }
+            catch (CallException e) when (e.StatusCode is StatusCode.PermissionDenied or StatusCode.FailedPrecondition)
+            {
+                throw new ReplicationException($"{_lastCalled} refused the bootstrap: {e.Status.Detail}", e);
+            }
+            catch (CallException e)
+            {
+                // A call that the timeout cut short says less than the failure before it.
+                if (problem.Length == 0 || e.StatusCode != StatusCode.DeadlineExceeded)
+                {
+                    problem = $" The call to {_lastCalled} failed: {e.Status.Detail}";
+                }
+            }
+
+            await Task.Delay(Pause, time, cancellationToken).ConfigureAwait(false);
+        }
+
+        throw new ReplicationException(
+            $"The bootstrap did not finish within {timeout.TotalSeconds} s. Start all members and repeat it.{problem}");
+    }
+
+    private async Task AdvanceAsync(ObservedNode[] nodes)
+    {
+        foreach ((Uri address, _, BootstrapState? state) in nodes)
+        {
+            await CallAsync(
+                address,
+                new BootstrapRequest { DirectoryId = state!.DirectoryId },
+                (channel, request, options) => state.Prepared
+                    ? channel.Bootstrap.StartAsync(request, options)
+                    : channel.Bootstrap.PrepareAsync(request, options)).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<List<ObservedNode>> ObserveAsync()
+    {
+        List<ObservedNode> nodes = [];
+        List<(int Id, string Address)> members = [];
+        foreach (Endpoint endpoint in endpoints.All.Where(endpoint => endpoint.IsConfigured))
+        {
+            nodes.Add(await ObserveAsync(endpoint.Address, members).ConfigureAwait(false));
+        }
+
+        foreach ((int id, string address) in members)
+        {
+            if (nodes.All(node => node.Id != id) && endpoints.Learn(address) is { } endpoint)
+            {
+                nodes.Add(await ObserveAsync(endpoint.Address, []).ConfigureAwait(false));
+            }
+        }
+
+        return nodes;
+    }
+
+    private async Task<ObservedNode> ObserveAsync(Uri address, List<(int Id, string Address)> members)
+    {
+        try
+        {
+            BootstrapState state = await CallAsync(
+                address,
+                new GetBootstrapStateRequest(),
+                (channel, request, options) => channel.Bootstrap.GetStateAsync(request, options)).ConfigureAwait(false);
+            members.AddRange(state.Members.Select(member => (member.NodeId, member.Address)));
+            return new ObservedNode(address, state.NodeId, state);
+        }
+        catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
+        {
+            StatusResponse status =
+                await CallAsync(address, new StatusRequest(), KeyValueMethods.Status).ConfigureAwait(false);
+            members.AddRange(status.Members.Select(member => (member.NodeId, member.Address)));
+            _hasSeenElection |= status.Groups.Count == 0 || status.Groups.Any(group => group.Term > 0);
+            return new ObservedNode(address, status.NodeId, null);
+        }
+    }
+
+    private Task<TResponse> CallAsync<TRequest, TResponse>(
+        Uri address, TRequest request, UnaryMethod<TRequest, TResponse> method)
+    {
+        _lastCalled = address;
+        Endpoint endpoint = endpoints.Learn(address.AbsoluteUri)
+            ?? throw new ObjectDisposedException(nameof(ReplicationClient));
+        CallLimits limits = new(TimeSpan.FromTicks(Math.Max(Remaining.Ticks, Pause.Ticks)), cancellationToken);
+        return endpoint.NextConnection(isPipelined: false).Channel.UnaryAsync(method, request, limits);
+    }
+}

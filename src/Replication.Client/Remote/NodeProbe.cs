@@ -1,0 +1,51 @@
+using Grpc.Core;
+using Grpc.Health.V1;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>The two calls of a health check.</summary>
+internal sealed class NodeProbe(NodeChannel channel, TimeSpan timeout)
+{
+    private static readonly HealthCheckRequest Readiness = new() { Service = HealthMethods.Readiness };
+
+    // Naming one group keeps the status of a node with many groups small.
+    private volatile string _group = "";
+
+    /// <summary>Asks whether the node can serve current data.</summary>
+    /// <exception cref="CallException">The node did not respond.</exception>
+    public async Task<bool> IsReadyAsync()
+    {
+        try
+        {
+            HealthCheckResponse response =
+                await channel.UnaryAsync(HealthMethods.Check, Readiness, new(timeout)).ConfigureAwait(false);
+            return response.Status == HealthCheckResponse.Types.ServingStatus.Serving;
+        }
+        catch (CallException e) when (e.IsFromServer)
+        {
+            // Older nodes do not know the name, and a proxy may not route the health service. Both count as ready.
+            return e.StatusCode is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded);
+        }
+    }
+
+    /// <summary>Asks for the advertised addresses of all members.</summary>
+    /// <returns>Null if the call failed.</returns>
+    public async Task<IEnumerable<NodeHint>?> TryListMembersAsync()
+    {
+        try
+        {
+            StatusResponse status = await channel
+                .UnaryAsync(KeyValueMethods.Status, new StatusRequest { Group = _group }, new(timeout))
+                .ConfigureAwait(false);
+            _group = status.Groups.FirstOrDefault()?.Group ?? "";
+            return status.Members;
+        }
+        catch (CallException)
+        {
+            _group = "";
+            return null;
+        }
+    }
+}

@@ -1,0 +1,85 @@
+using System.Text.Json;
+using Grpc.Core;
+using Replication.Backup;
+using Replication.Backup.Creating;
+using Replication.Backup.Format;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Remote;
+
+namespace Replication.Grpc;
+
+/// <summary>Exports each group from the first node that can. Keep-alive pings detect a node that goes silent.</summary>
+internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet endpoints) : IBackupSource
+{
+    public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
+        client.GetGroupsAsync(cancellationToken);
+
+    public async Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken) =>
+    [
+        .. (await client.ListStoresAsync(cancellationToken).ConfigureAwait(false))
+            .Where(store => store.IsInCatalog).Select(store => store.Name),
+    ];
+
+    public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
+        client.KeyValueStore(store).HoldHistoryAsync(holdId, 0, TimeSpan.Zero, cancellationToken);
+
+    public async Task<GroupState> ExportAsync(
+        ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken cancellationToken)
+    {
+        ExportGroupRequest message = new()
+        {
+            Group = request.Group,
+            HoldId = request.HoldId,
+            HoldMs = (uint)request.Hold.TotalMilliseconds,
+            HistoryId = request.HistoryId,
+            AfterRevision = request.AfterRevision,
+        };
+        List<(Uri Node, Status Status)> failures = [];
+        bool hasData = false;
+
+        // Another node would export another state, so it cannot continue a stream.
+        foreach (Endpoint node in endpoints.All.OrderBy(node => !node.IsEligible).TakeWhile(_ => !hasData))
+        {
+            try
+            {
+                using AsyncServerStreamingCall<ExportGroupResponse> call = node.NextConnection(isPipelined: false)
+                    .Channel.Backups.Export(message, cancellationToken: cancellationToken);
+                await foreach (var part in call.ResponseStream.ReadAllAsync(cancellationToken).ConfigureAwait(false))
+                {
+                    if (part.State.Length > 0)
+                    {
+                        return JsonSerializer.Deserialize(part.State, ManifestJson.Default.GroupState)!;
+                    }
+
+                    hasData = true;
+                    node.Used.Record();
+                    await write(part.Data.Memory).ConfigureAwait(false);
+                }
+
+                failures.Add((node.Address, new Status(StatusCode.DataLoss, "The stream ended early.")));
+            }
+            catch (RpcException error) when (Denials.Find(error) is { } denial)
+            {
+                throw denial;
+            }
+            catch (RpcException error)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                failures.Add(error.StatusCode != StatusCode.OutOfRange ? (node.Address, error.Status)
+                    : throw new BackupException(BackupError.FullBackupRequired, error.Status.Detail));
+            }
+        }
+
+        IEnumerable<string> reasons = failures.GroupBy(each => Describe(each.Status), each => each.Node.Authority)
+            .Select(nodes => $"{string.Join(", ", nodes)}: {nodes.Key}");
+        bool isUnknown = failures.TrueForAll(each => each.Status.StatusCode == StatusCode.NotFound);
+        throw new BackupException(
+            isUnknown ? BackupError.Invalid : BackupError.Unavailable,
+            $"Cannot back up '{request.Group}'. {string.Join(" ", reasons)}");
+    }
+
+    private static string Describe(Status status) => status.StatusCode == StatusCode.Unimplemented
+        ? "This release has no backups. Upgrade the node."
+        : status.DebugException?.GetBaseException().Message ?? status.Detail;
+}

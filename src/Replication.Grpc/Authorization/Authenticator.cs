@@ -1,0 +1,106 @@
+using System.Collections.Concurrent;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Http;
+using Microsoft.IdentityModel.JsonWebTokens;
+using Replication.Access;
+using Replication.Grpc.Authentication;
+
+namespace Replication.Grpc.Authorization;
+
+/// <summary>Finds the caller from the connection's certificate and the call's token. Thread-safe.</summary>
+internal sealed class Authenticator(AccessController access, SigningKeys? keys, string? audience, TimeProvider time)
+{
+    private const int MaxCachedCallers = 4096;
+
+    private readonly TokenValidator? _tokens = keys is null ? null : new(keys, audience!, time);
+
+    // Only verified credentials are cached, so an unauthenticated client cannot evict them.
+    private readonly ConcurrentDictionary<(string Connection, string Header), Caller> _callers = new();
+
+    /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
+    public ValueTask<Caller> AuthenticateAsync(
+        ServerCallContext context, Func<ServerCallContext, CancellationToken> tokenOf)
+    {
+        HttpContext http = context.GetHttpContext();
+        (string, string) key = (http.Connection.Id, http.Request.Headers.Authorization.ToString());
+        return _callers.TryGetValue(key, out Caller? known) && known.IsCurrent
+            ? new(known)
+            : VerifyAsync(context, key, tokenOf(context));
+    }
+
+    /// <summary>Verifies the token of a request, without the cache. The caller has verified the certificate.</summary>
+    /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
+    public async ValueTask<Caller> VerifyAsync(
+        HttpContext http, X509Certificate2? certificate, string operation, CancellationToken cancellationToken)
+    {
+        // Signature checks must not occupy a socket thread, which also receives heartbeats.
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        string header = http.Request.Headers.Authorization.ToString();
+        Principal holder = certificate is null ? Principal.Anonymous : Principal.FromCertificate(certificate);
+        DateTime expiry = certificate?.NotAfter.ToUniversalTime() ?? DateTime.MaxValue;
+        Caller caller = new(access, holder, () => time.GetUtcNow().UtcDateTime <= expiry);
+        if (!caller.IsCurrent)
+        {
+            // Only a new connection can present the renewed certificate.
+            http.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            caller.RequireCurrent(operation);
+        }
+
+        try
+        {
+            if (header.Length > 0)
+            {
+                TokenValidator tokens = _tokens
+                    ?? throw new AuthenticationException("This server accepts no tokens. Send only a certificate.");
+                JsonWebToken token = await tokens.ValidateAsync(header, cancellationToken).ConfigureAwait(false);
+                caller = CallerOf(holder, token, token.ValidTo < expiry ? token.ValidTo : expiry);
+            }
+            else if (!holder.IsAuthenticated)
+            {
+                throw new AuthenticationException("Credentials are required. Send a client certificate or a token.");
+            }
+        }
+        catch (AuthenticationException e)
+        {
+            _ = access.Deny(holder, AccessPolicy.AllStores, operation, e.Message);
+            throw Denials.ToStatus(new AccessDeniedException(e.Message) { IsUnauthenticated = true });
+        }
+
+        return caller;
+    }
+
+    private async ValueTask<Caller> VerifyAsync(
+        ServerCallContext context, (string Connection, string Header) key, CancellationToken cancellationToken)
+    {
+        HttpContext http = context.GetHttpContext();
+        Caller caller = await VerifyAsync(http, http.Connection.ClientCertificate, context.Method, cancellationToken)
+            .ConfigureAwait(false);
+        if (_callers.Count >= MaxCachedCallers)
+        {
+            _callers.Clear();
+        }
+
+        return _callers[key] = caller;
+    }
+
+    private Caller CallerOf(Principal holder, JsonWebToken token, DateTime expiry)
+    {
+        Principal principal = new()
+        {
+            CertificateNames = holder.CertificateNames,
+            Region = holder.Region,
+            Subject = token.Subject,
+            Issuer = token.Issuer,
+            Claims = [.. token.Claims.SelectMany(claim => ValuesOf(claim.Type, claim.Value))],
+        };
+        var signer = token.SigningKey;
+        return new(access, principal, () => time.GetUtcNow().UtcDateTime < expiry && keys!.Current.Contains(signer));
+    }
+
+    // OAuth lists scopes in one string.
+    private static IEnumerable<KeyValuePair<string, string>> ValuesOf(string name, string value) =>
+        (name is "scope" or "scp" ? value.Split(' ') : [value]).Select(part => KeyValuePair.Create(name, part));
+}

@@ -1,0 +1,6 @@
+using Replication.Primitives;
+
+namespace Replication.Kv.History;
+
+/// <summary>A revision, its log time, and the offset in the history stream at which its record ends.</summary>
+internal readonly record struct HistoryMark(long Revision, HybridTimestamp Timestamp, long Offset);
