@@ -7,7 +7,6 @@ using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
-using Replication.Grpc.Remote;
 using Replication.Grpc.Security;
 using Replication.Grpc.Wire;
 

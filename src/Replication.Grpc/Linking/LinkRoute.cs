@@ -2,7 +2,6 @@ using System.Runtime.CompilerServices;
 using Replication.Geo;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
-using Replication.Grpc.Remote;
 
 namespace Replication.Grpc.Linking;
 
