@@ -43,6 +43,19 @@ public sealed class LinkWireTests : SingleNodeTest
             .WaitAsync(LoopbackCluster.Patience));
     }
 
+    // Otherwise the server pings, and closes the connection when the ping is stuck behind its own data.
+    [Fact]
+    public async Task A_connection_that_only_waits_for_a_stream_still_sends()
+    {
+        await using TcpRelay relay = new(Channel.Address.Port);
+        using StreamConnection connection = new(new(relay.Address.Host, relay.Address.Port), new());
+        Task traffic = LoopbackCluster.UntilAsync(() => Task.FromResult(relay.ForwardedBytes > 0));
+
+        await connection.WaitAsync(traffic, "kv", LoopbackCluster.Patience);
+
+        Assert.True(traffic.IsCompletedSuccessfully);
+    }
+
     [Fact]
     public void Plaintext_beyond_loopback_needs_the_option()
     {

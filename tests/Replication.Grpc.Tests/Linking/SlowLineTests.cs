@@ -4,13 +4,12 @@ namespace Replication.Grpc.Tests.Linking;
 
 public sealed class SlowLineTests : TwoSiteTest
 {
-    // One fragment takes longer than the silence limit, and the value longer than the server's keep-alive timeout.
+    // One fragment takes longer than the silence limit.
     [Fact]
-    public async Task A_value_that_takes_twenty_seconds_arrives()
+    public async Task A_value_arrives_over_a_line_of_112_kilobits()
     {
-        byte[] value = new byte[280_000];
+        byte[] value = new byte[80_000];
         new Random(1).NextBytes(value);
-        East.Relays[0].ReceiveBufferBytes = 32 << 10;
         await West.FollowAsync(East);
         East.Relays[0].BytesPerSecond = 14_000;
         await West.ReachAsync((await East.Store.PutAsync(Key, new byte[1])).Revision);

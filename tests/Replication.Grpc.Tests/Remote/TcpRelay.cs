@@ -29,9 +29,6 @@ internal sealed class TcpRelay : IAsyncDisposable
     /// <summary>Gets or sets the rate of each connection and direction; 0 for no limit.</summary>
     public int BytesPerSecond { get; set; }
 
-    /// <summary>Gets or sets how much a new connection buffers from the server; null for the default.</summary>
-    public int? ReceiveBufferBytes { get; set; }
-
     public bool IsFrozen { get; set; }
 
     public long ForwardedBytes => Interlocked.Read(ref _bytes);
@@ -64,11 +61,6 @@ internal sealed class TcpRelay : IAsyncDisposable
         using Socket client = accepted;
         client.NoDelay = true;
         using Socket server = await SocketConnector.ConnectAsync("127.0.0.1", _targetPort, _stop.Token);
-        if (ReceiveBufferBytes is { } size)
-        {
-            server.ReceiveBufferSize = size;
-        }
-
         (Task requests, Task responses) = (CopyAsync(client, server), CopyAsync(server, client));
         if (await Task.WhenAny(requests, responses) == requests && requests.IsCompletedSuccessfully && !IsFrozen)
         {

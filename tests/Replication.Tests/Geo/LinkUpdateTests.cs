@@ -65,8 +65,8 @@ public sealed class LinkUpdateTests
         await AssertRefusedAsync("Fenced");
         await AssertCopiesAsync(south, west, Second);
 
-        async Task AssertRefusedAsync(string reason) => Assert.Matches(
-            reason, (await Assert.ThrowsAsync<LinkException>(() => south.Links.UpdateAsync(To(east, true)))).Message);
+        async Task AssertRefusedAsync(string reason) => Assert.Matches(reason, (await Assert.ThrowsAsync<LinkException>(
+            () => south.Links.UpdateAsync(To(east, discards: true)).WaitAsync(HostCluster.Patience))).Message);
     }
 
     [Theory]

@@ -116,7 +116,10 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
                 // A paused standby has not noticed yet that its source lost writes.
                 { Role: GeoRole.Standby } when !peer.Ships || peer.Epoch < state.Epoch || !replica.Head!.HasData
                     || !LinkRules.HasDiverged(replica.Position, peer) => null,
-                { IsFailingBack: true, Source.IsPaused: false } when state.SourceName == name => null,
+
+                // A failback under way can end only if the other cluster is the primary or knows a third one.
+                { IsFailingBack: true, Source.IsPaused: false } when state.SourceName == name
+                    && (peer.Ships || peer.Primary?.ClusterId != replica.Environment.ClusterId) => null,
                 _ when state.Role is GeoRole.Primary or GeoRole.Draining || !peer.Ships => throw WrongState(
                     $"A failback runs on the cluster that was replaced, but this one is {state.Role} and {link.Peer} "
                     + $"is {peer.Role}."),
