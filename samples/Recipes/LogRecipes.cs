@@ -21,6 +21,18 @@ public static class LogRecipes
         // end
     }
 
+    public static async Task ConsumeAsync(
+        IReplicatedLog log, string? saved, Action<ReadOnlyMemory<byte>, string> commit, CancellationToken stop)
+    {
+        // snippet: cursor
+        LogCursor cursor = saved is null ? default : LogCursor.Parse(saved);
+        await foreach (LogRecord record in log.SubscribeAfterAsync(cursor, stop))
+        {
+            commit(record.Value, record.Cursor.ToString());
+        }
+        // end
+    }
+
     public static async Task<long> AppendOnceAsync(IReplicatedLog log, byte[] record)
     {
         // snippet: session

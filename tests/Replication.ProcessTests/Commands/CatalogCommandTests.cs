@@ -32,4 +32,24 @@ public sealed class CatalogCommandTests : ToolTestBase
         await FailAsync(11, "Nothing was deleted", delete);
         await FailAsync(11, "k", "get", "k", "--store", "invoices");
     });
+
+    [Fact]
+    public Task Cursors_and_epochs_identify_a_history() => WithDevAsync(["--nodes=1", "--logs=a,b"], async () =>
+    {
+        await SucceedAsync("store", "create", "s", "--epoch", "5");
+        Assert.Equal(5, (int)(await JsonAsync("store", "raise-epoch", "s", "--epoch", "2"))["epoch"]!);
+        using Grpc.ReplicationClient client = Connect();
+        string token = $"{(await client.KeyValueStore("s").PutAsync("k", "1")).SessionToken}";
+        await client.KeyValueStore("s").PutAsync("k", "2");
+        await client.ReplicatedLog("a").AppendStringAsync("first");
+        string cursor = $"{(await JsonAsync("log", "read", "a"))["cursor"]}";
+        await client.ReplicatedLog("a").AppendStringAsync("second");
+
+        Assert.Equal("2\tsecond\n", await SucceedAsync("log", "read", "a", "--after", cursor));
+        Assert.Equal("3\tPUT\tk\t2\n", await SucceedAsync("watch", "--store", "s", "--after", token, "--limit", "1"));
+        await Task.WhenAll(
+            FailAsync(9, "current history", "log", "read", "b", "--follow", "--after", cursor),
+            FailAsync(2, "not a log cursor", "log", "read", "a", "--after", "1"),
+            FailAsync(2, "one position in store 'kv'", "watch", "--after", token));
+    });
 }

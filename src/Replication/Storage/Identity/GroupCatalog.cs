@@ -85,7 +85,7 @@ internal static class GroupCatalog
 
     private static GroupRecord Read(IFileSystem files, string path)
     {
-        using var stream = new MemoryStream(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion));
+        using MemoryStream stream = new(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion));
         using var reader = new BinaryReader(stream);
         GroupId id = new(reader.ReadInt64());
         byte kind = reader.ReadByte();
