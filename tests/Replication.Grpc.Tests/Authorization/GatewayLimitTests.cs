@@ -1,4 +1,3 @@
-using Replication.Grpc.Tests.Stores;
 using Replication.Grpc.Wire;
 using Replication.Kv;
 

@@ -37,7 +37,7 @@ public sealed class RewindTests : BackupTestBase
         {
             (long revision, HybridTimestamp time) = (points[at].Revision, points[at].Timestamp);
             RestoreOptions options = at % 2 == 0 ? new() { Timestamp = time } : new() { Revision = revision };
-            IKeyValueStore store = (await RestoreAsync(options)).KeyValueStore("kv");
+            KeyValueStore store = (await RestoreAsync(options)).KeyValueStore("kv");
             string[] expected = await DumpAsync(Store, ReadConsistency.Snapshot(revision));
             Assert.Equal(expected, await DumpAsync(store));
 

@@ -103,7 +103,7 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     private async Task UseEverythingAsync(string round, ReplicationClient copy, string? tool)
     {
         using ReplicationClient client = Connect(await Cluster.LeaderAsync());
-        IKeyValueStore store = client.KeyValueStore(Store);
+        RemoteKeyValueStore store = client.KeyValueStore(Store);
         long lease = (await store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
         await store.PutAsync($"lease/{round}", round, leaseId: lease);
         await store.KeepAliveAsync(lease);
