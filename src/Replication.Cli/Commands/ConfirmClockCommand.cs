@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Replication.Cli.Output;
+using Replication.Grpc;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Doctor;
