@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the measurements of docs/performance.md, one after the other, and writes a report of each into a directory; about two hours for all.
+# Runs the measurements of docs/reference/performance.md, one after the other, and writes a report of each into a directory; about two hours for all.
 # Usage: benchmarks/aims.sh DIRECTORY [NAME...], with a new DIRECTORY from the root of the repository and the names below; none means all.
 # benchmarks/aims.sh --page [NAME...] replaces the stored reports that the tables of the page use, and then the tables.
 set -euo pipefail

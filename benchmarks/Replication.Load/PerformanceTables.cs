@@ -7,7 +7,7 @@ namespace Replication.Load;
 /// <remarks>benchmarks/performance-tables.txt has the templates and describes their syntax.</remarks>
 public static partial class PerformanceTables
 {
-    public const string Page = "docs/performance.md";
+    public const string Page = "docs/reference/performance.md";
 
     public static Command Define()
     {

@@ -12,7 +12,7 @@ internal static class RollingRestartReport
     private const int TargetMilliseconds = 100;
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(5);
 
-    // The time that docs/running.md asks for between restarts.
+    // The time that docs/operate/running.md asks for between restarts.
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(2);
 
     public static async Task PrintAsync(string node, int rounds)

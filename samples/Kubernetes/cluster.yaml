@@ -1,4 +1,4 @@
-# Three nodes. They need the Secret replication-tls, and wait until bootstrap.yaml has run once. See docs/kubernetes.md.
+# Three nodes. They need the Secret replication-tls, and wait until bootstrap.yaml has run once. See docs/operate/kubernetes.md.
 apiVersion: v1
 kind: ConfigMap
 metadata:

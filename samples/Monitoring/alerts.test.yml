@@ -16,7 +16,7 @@ tests:
           - exp_labels: {severity: critical, instance: bad, job: replication}
             exp_annotations:
               summary: bad cannot be scraped.
-              runbook_url: docs/troubleshooting.md#a-node-stops-or-does-not-start
+              runbook_url: docs/operate/troubleshooting.md#a-node-stops-or-does-not-start
 
   - interval: 15s
     input_series:
@@ -30,7 +30,7 @@ tests:
           - exp_labels: {severity: critical, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: bad knows no leader of kv.
-              runbook_url: docs/troubleshooting.md#a-group-has-no-leader
+              runbook_url: docs/operate/troubleshooting.md#a-group-has-no-leader
 
   - interval: 15s
     input_series:
@@ -47,7 +47,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: kv loses its majority if another voter fails.
-              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+              runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
   - interval: 1m
     input_series:
@@ -61,7 +61,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv, replication_peer_id: 2}
             exp_annotations:
               summary: Node 2 does not respond to the leader of kv.
-              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+              runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
   - interval: 1m
     input_series:
@@ -79,7 +79,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv, replication_peer_id: 2}
             exp_annotations:
               summary: Node 2 lags behind the leader of kv.
-              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+              runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
   - interval: 1m
     input_series:
@@ -93,7 +93,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: bad applies the entries of kv too slowly.
-              runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+              runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
   - interval: 1m
     input_series:
@@ -107,7 +107,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: bad saw more than 5 leader changes of kv in 10 minutes.
-              runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+              runbook_url: docs/operate/troubleshooting.md#slow-requests-or-frequent-elections
 
   - interval: 15s
     input_series:
@@ -124,7 +124,7 @@ tests:
           - exp_labels: {severity: critical, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: More than 5% of the requests to kv fail on bad.
-              runbook_url: docs/troubleshooting.md#requests-fail
+              runbook_url: docs/operate/troubleshooting.md#requests-fail
 
   - interval: 1m
     input_series:
@@ -142,7 +142,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: The p99 commit latency of kv exceeds 500 ms on bad.
-              runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+              runbook_url: docs/operate/troubleshooting.md#slow-requests-or-frequent-elections
 
   - interval: 1m
     input_series:
@@ -160,7 +160,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad}
             exp_annotations:
               summary: The p99 flush latency exceeds 100 ms on bad.
-              runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+              runbook_url: docs/operate/troubleshooting.md#slow-requests-or-frequent-elections
 
   - interval: 1m
     input_series:
@@ -176,7 +176,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_quota_name: memory}
             exp_annotations:
               summary: bad uses more than 85% of its memory quota.
-              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+              runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
   - interval: 1m
     input_series:
@@ -194,11 +194,11 @@ tests:
           - exp_labels: {severity: warning, instance: bad}
             exp_annotations:
               summary: The disk of bad is near its reserve, or will reach it within 4 hours.
-              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+              runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
           - exp_labels: {severity: warning, instance: filling}
             exp_annotations:
               summary: The disk of filling is near its reserve, or will reach it within 4 hours.
-              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+              runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
   - interval: 1m
     input_series:
@@ -214,7 +214,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
             exp_annotations:
               summary: bad serves more than 85% of the watches that kv accepts.
-              runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+              runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
   - interval: 15s
     input_series:
@@ -228,7 +228,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_group_name: kv, replication_link_name: dr}
             exp_annotations:
               summary: Link dr of kv reports an error.
-              runbook_url: docs/troubleshooting.md#a-link-is-down-or-lags
+              runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
 
   - interval: 1m
     input_series:
@@ -246,7 +246,7 @@ tests:
           - exp_labels: {severity: critical, instance: bad, replication_group_name: kv, replication_link_name: dr}
             exp_annotations:
               summary: A failover of kv over link dr could lose more than a minute of writes.
-              runbook_url: docs/troubleshooting.md#a-link-is-down-or-lags
+              runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
 
   - interval: 15s
     input_series:
@@ -260,7 +260,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad, replication_source_name: legacy}
             exp_annotations:
               summary: Source legacy fails on bad.
-              runbook_url: docs/troubleshooting.md#a-federation-source-fails
+              runbook_url: docs/operate/troubleshooting.md#a-federation-source-fails
 
   - interval: 1m
     input_series:
@@ -278,4 +278,4 @@ tests:
           - exp_labels: {severity: warning, instance: bad}
             exp_annotations:
               summary: A certificate of bad expires soon or has expired.
-              runbook_url: docs/troubleshooting.md#a-certificate-expires
+              runbook_url: docs/operate/troubleshooting.md#a-certificate-expires

@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped."
-          runbook_url: docs/troubleshooting.md#a-node-stops-or-does-not-start
+          runbook_url: docs/operate/troubleshooting.md#a-node-stops-or-does-not-start
 
       - alert: ReplicationNoLeader
         expr: replication_raft_has_leader == 0
@@ -17,7 +17,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} knows no leader of {{ $labels.replication_group_name }}."
-          runbook_url: docs/troubleshooting.md#a-group-has-no-leader
+          runbook_url: docs/operate/troubleshooting.md#a-group-has-no-leader
 
       - alert: ReplicationNoSpareVoter
         expr: |
@@ -27,7 +27,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.replication_group_name }} loses its majority if another voter fails."
-          runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+          runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
       - alert: ReplicationMemberUnresponsive
         expr: replication_raft_follower_active == 0
@@ -35,7 +35,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.replication_peer_id }} does not respond to the leader of {{ $labels.replication_group_name }}."
-          runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+          runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
       - alert: ReplicationFollowerLagging
         expr: replication_raft_follower_lag > 1000 and replication_raft_follower_active == 1
@@ -43,7 +43,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.replication_peer_id }} lags behind the leader of {{ $labels.replication_group_name }}."
-          runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+          runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
       - alert: ReplicationApplyLagging
         expr: replication_raft_apply_lag > 1000
@@ -51,14 +51,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} applies the entries of {{ $labels.replication_group_name }} too slowly."
-          runbook_url: docs/troubleshooting.md#a-member-is-down-or-lags
+          runbook_url: docs/operate/troubleshooting.md#a-member-is-down-or-lags
 
       - alert: ReplicationFrequentLeaderChanges
         expr: increase(replication_raft_leader_changes_total[10m]) > 5
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} saw more than 5 leader changes of {{ $labels.replication_group_name }} in 10 minutes."
-          runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+          runbook_url: docs/operate/troubleshooting.md#slow-requests-or-frequent-elections
 
       - alert: ReplicationRequestsFailing
         expr: |
@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "More than 5% of the requests to {{ $labels.replication_group_name }} fail on {{ $labels.instance }}."
-          runbook_url: docs/troubleshooting.md#requests-fail
+          runbook_url: docs/operate/troubleshooting.md#requests-fail
 
       - alert: ReplicationSlowCommits
         expr: |
@@ -79,7 +79,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p99 commit latency of {{ $labels.replication_group_name }} exceeds 500 ms on {{ $labels.instance }}."
-          runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+          runbook_url: docs/operate/troubleshooting.md#slow-requests-or-frequent-elections
 
       - alert: ReplicationSlowDisk
         expr: |
@@ -89,7 +89,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p99 flush latency exceeds 100 ms on {{ $labels.instance }}."
-          runbook_url: docs/troubleshooting.md#slow-requests-or-frequent-elections
+          runbook_url: docs/operate/troubleshooting.md#slow-requests-or-frequent-elections
 
       - alert: ReplicationQuotaNearlyFull
         expr: replication_quota_usage_bytes / replication_quota_limit_bytes > 0.85
@@ -97,7 +97,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses more than 85% of its {{ $labels.replication_quota_name }} quota."
-          runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+          runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
       - alert: ReplicationDiskNearlyFull
         expr: |
@@ -107,7 +107,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is near its reserve, or will reach it within 4 hours."
-          runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+          runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
       - alert: ReplicationWatchersNearLimit
         expr: replication_watch_active / replication_watch_limit > 0.85
@@ -115,7 +115,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} serves more than 85% of the watches that {{ $labels.replication_group_name }} accepts."
-          runbook_url: docs/troubleshooting.md#a-quota-is-nearly-reached
+          runbook_url: docs/operate/troubleshooting.md#a-quota-is-nearly-reached
 
       - alert: ReplicationLinkDown
         expr: replication_link_up == 0
@@ -123,7 +123,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Link {{ $labels.replication_link_name }} of {{ $labels.replication_group_name }} reports an error."
-          runbook_url: docs/troubleshooting.md#a-link-is-down-or-lags
+          runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
 
       - alert: ReplicationLinkRpoHigh
         expr: replication_link_rpo_seconds > 60 and on (job, instance, replication_group_name) replication_raft_is_leader == 1
@@ -131,7 +131,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A failover of {{ $labels.replication_group_name }} over link {{ $labels.replication_link_name }} could lose more than a minute of writes."
-          runbook_url: docs/troubleshooting.md#a-link-is-down-or-lags
+          runbook_url: docs/operate/troubleshooting.md#a-link-is-down-or-lags
 
       - alert: ReplicationSourceDown
         expr: replication_federation_source_up == 0
@@ -139,7 +139,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Source {{ $labels.replication_source_name }} fails on {{ $labels.instance }}."
-          runbook_url: docs/troubleshooting.md#a-federation-source-fails
+          runbook_url: docs/operate/troubleshooting.md#a-federation-source-fails
 
       - alert: ReplicationCertificateExpiring
         expr: |
@@ -149,4 +149,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires soon or has expired."
-          runbook_url: docs/troubleshooting.md#a-certificate-expires
+          runbook_url: docs/operate/troubleshooting.md#a-certificate-expires

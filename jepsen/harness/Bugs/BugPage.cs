@@ -13,7 +13,8 @@ internal static class BugPage
         # Planted bugs, on real processes
 
         This generated report shows which bugs the harness detects. Each bug is a patch to a copy of the sources,
-        from [bugs](bugs) or from the [simulator's set](../docs/planted-bugs.md). Five patched nodes run under the
+        from [bugs](bugs) or from the [simulator's set](../docs/contribute/planted-bugs.md).
+        Five patched nodes run under the
         row's workload and faults until a checker reports an invalid history. The unpatched code must not fail the
         same run. Undetected bugs stay in the table as *not found*. Bugs that need a duplicated message or an exact
         schedule are left to the simulator.

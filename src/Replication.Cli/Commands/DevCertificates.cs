@@ -5,7 +5,7 @@ using Replication.Access;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>Issues certificates with the names and key usages that docs/security.md requires.</summary>
+/// <summary>Issues certificates with the names and key usages that docs/secure/security.md requires.</summary>
 internal static class DevCertificates
 {
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");

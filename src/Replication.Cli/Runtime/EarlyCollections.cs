@@ -21,7 +21,7 @@ internal readonly record struct YoungCollection(
 }
 
 /// <summary>Has the young generations collected early while much of them survives, as in a store that grows: on a busy
-/// machine a pause for all that their budget holds outlasts an election timeout (docs/tuning.md).</summary>
+/// machine a pause for all that their budget holds outlasts an election timeout (docs/operate/tuning.md).</summary>
 /// <param name="last">Tells of the last collection.</param>
 /// <param name="allocatedBytes">Tells what the process has allocated since its start.</param>
 /// <param name="collect">Collects.</param>

@@ -198,7 +198,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         in ApplyContext context, RequestId request, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
     {
         // Tells a retry from another command under the same number. Any writer may use a session that is not
-        // bound. The hash is part of the format and does not withstand forgers: see docs/access-policy.md.
+        // bound. The hash is part of the format and does not withstand forgers: see docs/secure/access-policy.md.
         UInt128 hash = XxHash128.HashToUInt128(command.Span);
         switch (_sessions.Judge(request, hash, context.Timestamp, out StoredResult stored))
         {

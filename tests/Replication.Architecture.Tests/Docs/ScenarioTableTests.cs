@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 
 namespace Replication.Architecture.Tests.Docs;
 
-/// <summary>docs/scenarios.md names every row once, and nothing in it that does not exist.</summary>
+/// <summary>docs/contribute/scenarios.md names every row once, and nothing in it that does not exist.</summary>
 public sealed partial class ScenarioTableTests
 {
     private const string Scripts = "tests/Replication.Raft.Tests/Scenarios/";
@@ -12,7 +12,7 @@ public sealed partial class ScenarioTableTests
 
     private static readonly string[][] Rows =
     [
-        .. Repository.Read("docs/scenarios.md").Split('\n')
+        .. Repository.Read("docs/contribute/scenarios.md").Split('\n')
             .Where(line => RowStart().IsMatch(line))
             .Select(line => line.Trim().Trim('|').Split('|', StringSplitOptions.TrimEntries)),
     ];
@@ -65,7 +65,7 @@ public sealed partial class ScenarioTableTests
             .Select(file => file[Scripts.Length..])
             .Where(file => !Rows[int.Parse(file.AsSpan(3, 2), CultureInfo.InvariantCulture) - 1][2]
                 .Contains($"`{file}`", StringComparison.Ordinal)),
-        "Add the script to its row of docs/scenarios.md.");
+        "Add the script to its row of docs/contribute/scenarios.md.");
 
     [Fact]
     public void A_row_names_the_bugs_that_are_planted_for_it_and_no_other()

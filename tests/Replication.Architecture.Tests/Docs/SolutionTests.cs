@@ -45,7 +45,7 @@ public sealed partial class SolutionTests
     [Fact]
     public void Every_package_version_has_its_reason_in_the_docs()
     {
-        string docs = Repository.Read("docs/dependencies.md");
+        string docs = Repository.Read("docs/contribute/dependencies.md");
         string[] packages =
         [
             .. XDocument.Load(Repository.FullPath("Directory.Packages.props")).Descendants("PackageVersion")
@@ -56,7 +56,7 @@ public sealed partial class SolutionTests
         Repository.AssertNone(
             packages.Where(p => !docs.Contains($"| {p} |", StringComparison.Ordinal)),
             "Give each a row \"| name version | purpose |\" in "
-                + "docs/dependencies.md.");
+                + "docs/contribute/dependencies.md.");
     }
 
     [Fact]
@@ -68,7 +68,9 @@ public sealed partial class SolutionTests
                 .Select(e => $"{e.Attribute("Include")!.Value} {e.Attribute("Version")!.Value}"),
         ];
         string[] rows =
-            [.. PackageRow().Matches(Repository.Read("docs/dependencies.md")).Select(m => m.Groups[1].Value)];
+        [
+            .. PackageRow().Matches(Repository.Read("docs/contribute/dependencies.md")).Select(m => m.Groups[1].Value),
+        ];
 
         Assert.NotEmpty(rows);
         Repository.AssertNone(

@@ -14,7 +14,7 @@ using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
 namespace Replication.Faster.Tests.Compatibility;
 
-/// <summary>Opens data directories that earlier releases wrote. See docs/upgrades.md.</summary>
+/// <summary>Opens data directories that earlier releases wrote. See docs/contribute/formats.md.</summary>
 public sealed class ReleasedDataTests : IDisposable
 {
     private static readonly string Folder = Path.Combine(AppContext.BaseDirectory, "Compatibility", "fixtures");

@@ -6,8 +6,8 @@ using Check = System.Func<System.Threading.Tasks.Task<string>>;
 
 namespace Replication.Grpc.Tests.Continuity;
 
-/// <summary>Runs each event of the table in docs/continuity.md with all rows alive, and compares what happens with
-/// the table's cells.</summary>
+/// <summary>Runs each event of the table in docs/operate/continuity.md with all rows alive, and compares what
+/// happens with the table's cells.</summary>
 public sealed class ContinuityTests
 {
     private static readonly Row[] AllRows =

@@ -3,7 +3,7 @@ using Replication.Raft.Tests.Clusters;
 
 namespace Replication.Raft.Tests.Contract;
 
-/// <summary>Row 73 of docs/scenarios.md: indexes beyond 32 bits and terms at the end of 64.</summary>
+/// <summary>Row 73 of docs/contribute/scenarios.md: indexes beyond 32 bits and terms at the end of 64.</summary>
 public class BoundaryTests
 {
     [Theory]

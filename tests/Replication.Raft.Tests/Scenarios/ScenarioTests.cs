@@ -10,7 +10,7 @@ public class ScenarioTests
 
     public static TheoryData<string> Names => [.. AllNames];
 
-    /// <summary>Gets the scripts that belong to a row of docs/scenarios.md.</summary>
+    /// <summary>Gets the scripts that belong to a row of docs/contribute/scenarios.md.</summary>
     public static TheoryData<string> NamesOfRows =>
         [.. AllNames.Where(name => name.StartsWith("row", StringComparison.Ordinal))];
 

@@ -8,15 +8,15 @@ public sealed class SourceStateTests : IDisposable
     public SourceStateTests()
     {
         Write("src/a.cs");
-        Write("docs/planted-bugs.jsonl");
+        Write("docs/contribute/planted-bugs.jsonl");
         Git("init", "--quiet");
         Git("add", "--all");
         Git("-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "--quiet", "--message", "first");
     }
 
     [Theory]
-    [InlineData("docs/planted-bugs.jsonl")]
-    [InlineData("docs/planted-bugs.md")]
+    [InlineData("docs/contribute/planted-bugs.jsonl")]
+    [InlineData("docs/contribute/planted-bugs.md")]
     [InlineData("tests/ledger.jsonl")]
     public void What_a_search_writes_is_no_change_of_the_sources(string path)
     {

@@ -4,7 +4,8 @@ using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Simulation.Tests.Scenarios;
 
-/// <summary>Rows 1 to 12 of docs/scenarios.md on whole clusters; each also has a script of the core alone.</summary>
+/// <summary>Rows 1 to 12 of docs/contribute/scenarios.md on whole clusters; each also has a script of the core
+/// alone.</summary>
 public sealed class ElectionScenarios
 {
     private static readonly Script Base = new();

@@ -5,7 +5,7 @@ using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Tests.Scenarios;
 
-/// <summary>Row 47 of docs/scenarios.md: a leader whose disk is slow, but does not fail.</summary>
+/// <summary>Row 47 of docs/contribute/scenarios.md: a leader whose disk is slow, but does not fail.</summary>
 public sealed class GrayDiskScenarios
 {
     [Theory]

@@ -5,7 +5,7 @@ using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Simulation.Tests.Scenarios;
 
-/// <summary>Rows 30 to 35 of docs/scenarios.md on whole clusters: every read of every run is checked for
+/// <summary>Rows 30 to 35 of docs/contribute/scenarios.md on whole clusters: every read of every run is checked for
 /// linearizability.</summary>
 public sealed class ReadScenarios
 {

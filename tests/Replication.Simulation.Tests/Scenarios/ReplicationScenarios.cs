@@ -5,7 +5,7 @@ using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Simulation.Tests.Scenarios;
 
-/// <summary>Rows 13 to 29 and 74 of docs/scenarios.md on whole clusters.</summary>
+/// <summary>Rows 13 to 29 and 74 of docs/contribute/scenarios.md on whole clusters.</summary>
 public sealed class ReplicationScenarios
 {
     // Shrinking sets the classes of faults to their default, and keeps the plan.

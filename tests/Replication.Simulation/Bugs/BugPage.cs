@@ -15,7 +15,7 @@ internal static class BugPage
 
         ```sh
         dotnet run -c Release --project tests/Replication.Simulation -- bugs \
-          --seconds 600 --table docs/planted-bugs.jsonl
+          --seconds 600 --table docs/contribute/planted-bugs.jsonl
         ```
 
         The command regenerates the table and this page. It exits with 0 only if every patch applies, every bug is
@@ -24,8 +24,8 @@ internal static class BugPage
         and `--shrink-seconds` (60) limit shrinking.
 
         [The table](planted-bugs.jsonl) gives each bug's description, failing seed, broken
-        [rule](simulation-rules.md), commit, and the smallest failing run if it was shrunk. Search time is the CPU
-        time per worker until the first failing seed, without the build.
+        [rule](simulation.md#faults-and-invariants), commit, and the smallest failing run if it was shrunk.
+        Search time is the CPU time per worker until the first failing seed, without the build.
 
         | Layer | Found | Distinct rules broken | Median search | Slowest search |
         | --- | --- | --- | --- | --- |

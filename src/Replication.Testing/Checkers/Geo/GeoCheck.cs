@@ -4,7 +4,7 @@ namespace Replication.Testing.Checkers.Geo;
 
 /// <summary>Checks histories of a store with an active-passive link. Thread-safe.</summary>
 /// <remarks>Each write creates its own key, which is never changed again. Record operations with
-/// <see cref="GeoValues"/>; docs/geo-testing.md lists them.</remarks>
+/// <see cref="GeoValues"/>; docs/contribute/geo-testing.md lists them.</remarks>
 public static class GeoCheck
 {
     /// <summary>Checks every guarantee of a link. The verdict is unknown if the history is malformed or exercises

@@ -5,7 +5,8 @@ using Replication.Testing.Histories;
 namespace Replication.Testing.Checkers.Stores;
 
 /// <summary>Checks histories of one key-value store with revisions, within one epoch. Thread-safe.</summary>
-/// <remarks>Record operations with <see cref="StoreValues"/>; docs/store-checkers.md lists them. All checks except
+/// <remarks>Record operations with <see cref="StoreValues"/>; docs/contribute/store-checkers.md lists them.
+/// All checks except
 /// <see cref="Locks"/> need the store's change feed, and first verify it against the clients' transactions. The verdict
 /// is unknown if the history is malformed or exercises too little.</remarks>
 public static class StoreCheck

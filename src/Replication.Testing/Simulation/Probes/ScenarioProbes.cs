@@ -5,7 +5,8 @@ using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Probes;
 
-/// <summary>Notes when a run comes into one of the situations in which others have failed (docs/scenarios.md). It only
+/// <summary>Notes when a run comes into one of the situations in which others have failed
+/// (docs/contribute/scenarios.md). It only
 /// looks: a run is the same with and without it.</summary>
 internal sealed class ScenarioProbes(SimulatedCluster cluster, SimulatedGroup group)
 {

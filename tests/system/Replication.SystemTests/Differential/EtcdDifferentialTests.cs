@@ -5,7 +5,7 @@ using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Differential;
 
-/// <summary>Sends the same random requests to three nodes and to etcd. See docs/etcd-differences.md.</summary>
+/// <summary>Sends the same random requests to three nodes and to etcd. See docs/start/alternatives.md.</summary>
 public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposable
 {
     private const int RequestsPerRound = 100;

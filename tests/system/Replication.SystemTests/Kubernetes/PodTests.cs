@@ -3,7 +3,7 @@ using Xunit.Abstractions;
 
 namespace Replication.SystemTests.Kubernetes;
 
-/// <summary>Follows docs/kubernetes.md with containers in place of pods. Needs root and Docker.</summary>
+/// <summary>Follows docs/operate/kubernetes.md with containers in place of pods. Needs root and Docker.</summary>
 [Collection(nameof(PodTests))]
 [CollectionDefinition(nameof(PodTests), DisableParallelization = true)]
 public sealed class PodTests(ITestOutputHelper output)

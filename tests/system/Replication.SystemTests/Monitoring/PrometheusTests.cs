@@ -33,9 +33,9 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
     [Fact]
     public void Every_alert_links_to_a_troubleshooting_section()
     {
-        string[] sections = [.. File.ReadLines(Path.Combine(Tool.RepositoryRoot, "docs/troubleshooting.md"))
+        string[] sections = [.. File.ReadLines(Path.Combine(Tool.RepositoryRoot, "docs/operate/troubleshooting.md"))
             .Where(line => line.StartsWith("## ", StringComparison.Ordinal))
-            .Select(line => $"docs/troubleshooting.md#{line[3..].Replace(' ', '-').ToLowerInvariant()}")];
+            .Select(line => $"docs/operate/troubleshooting.md#{line[3..].Replace(' ', '-').ToLowerInvariant()}")];
 
         Assert.NotEmpty(Alerts());
         Assert.All(Alerts(), alert => Assert.Contains(alert.Runbook, sections));

@@ -9,7 +9,7 @@ using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Packages;
 
-/// <summary>Follows docs/getting-started.md with packages built from the last commit.</summary>
+/// <summary>Follows docs/start/getting-started.md with packages built from the last commit.</summary>
 [Collection(Tool.ReleaseBuilds)]
 public sealed class PackagedServiceTests : IDisposable
 {

@@ -1,7 +1,7 @@
 namespace Replication.SystemTests.Simulation;
 
 /// <summary>The ordinary search of the simulator finds bugs that are planted into a copy of the sources. Two of
-/// them here; all of them by the command of docs/planted-bugs.md.</summary>
+/// them here; all of them by the command of docs/contribute/planted-bugs.md.</summary>
 [Collection(Tool.ReleaseBuilds)]
 [Trait("Size", "Full")]
 public sealed class PlantedBugTests
