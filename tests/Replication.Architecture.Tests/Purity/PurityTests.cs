@@ -118,7 +118,7 @@ public sealed partial class PurityTests
         string[] arguments =
         [
             "build", project, "-v:q", "-nologo", "-nodeReuse:false", "-p:UseSharedCompilation=false",
-            $"-p:RestoreSources={noFeed}",
+            "-p:RunAnalyzers=true", $"-p:RestoreSources={noFeed}",
         ];
         foreach (string argument in arguments)
         {
