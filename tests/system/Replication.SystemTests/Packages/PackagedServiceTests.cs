@@ -42,6 +42,7 @@ public sealed class PackagedServiceTests : IDisposable
         await EventuallyAsync(async () => (await http.PutAsync(
             $"{urls[0]}/orders/1", new StringContent(Order, Encoding.UTF8, "application/json"))).IsSuccessStatusCode);
         Assert.Contains("already exists", (await RunAsync(tool, ["bootstrap", .. cluster])).Output);
+        await PackagedClientChecks.RunAsync(At("feed"), _version, members[0]);
 
         int leader = 0;
         await EventuallyAsync(async () =>
@@ -92,11 +93,17 @@ public sealed class PackagedServiceTests : IDisposable
     {
         using ZipArchive package = ZipFile.OpenRead(At($"feed/{name}.{_version}.nupkg"));
         using Stream manifest = package.GetEntry($"{name}.nuspec")!.Open();
-        Dictionary<string, string> metadata = XElement.Load(manifest).Elements().First().Elements()
+        XElement root = XElement.Load(manifest);
+        Dictionary<string, string> metadata = root.Elements().First().Elements()
             .ToDictionary(element => element.Name.LocalName, element => element.Value);
         Assert.Matches("Raft|Replication", metadata["description"]);
         Assert.Contains("raft", metadata["tags"]);
         Assert.True(package.GetEntry(metadata["readme"])?.Length > 100, $"{name} has no README.");
+
+        XElement[] siblings = [.. root.Descendants(root.Name.Namespace + "dependency")
+            .Where(dependency => dependency.Attribute("id")!.Value.Split('.')[0] == "Replication")];
+        Assert.Equal(name is "Replication.Raft" or "Replication.Cli", siblings.Length == 0);
+        Assert.All(siblings, sibling => Assert.Equal($"[{_version}]", sibling.Attribute("version")!.Value));
     }
 
     // Packages go to a private folder. The user's cache is only a read-only fallback, for the dependencies.

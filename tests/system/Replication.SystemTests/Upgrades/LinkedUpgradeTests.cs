@@ -9,8 +9,9 @@ namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Upgrades a cluster of release 0.2 that has a standby, leases, a log, a catalog and backups.</summary>
 [Collection(Tool.ReleaseBuilds)]
-public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "9b31b873", "--logs", Log)
+public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, Commit, "--logs", Log)
 {
+    private const string Commit = "9b31b873";
     private const string Log = "audit";
     private const string Store = ClusterClient.Group;
     private const string Link = "dr";
@@ -26,6 +27,7 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     [Fact]
     public async Task Nothing_is_lost_and_release_0_2_reads_everything_until_the_gate_opens()
     {
+        await ReleasedProgramChecks.RunAsync(Commit, Released);
         await using NodeCluster standby = await NodeCluster.InitializeAsync(new NodeClusterOptions
         {
             Directory = Path.Combine(Folder, "standby"),

@@ -1,0 +1,48 @@
+using System.Text.Json.Nodes;
+using KvProcesses.Processes;
+
+namespace Replication.SystemTests.Packages;
+
+/// <summary>Runs a console program and a worker service on the packed Replication.Client.</summary>
+internal static class PackagedClientChecks
+{
+    /// <summary>Runs both against a node that has the store "orders".</summary>
+    public static async Task RunAsync(string feed, string version, string endpoint)
+    {
+        using TemporaryDirectory root = new("packaged-client");
+        string[] locals = await ScratchProject.DotnetAsync("nuget", "locals", "global-packages", "--list");
+        string restore = $"""
+            <RestoreAdditionalProjectSources>{feed}</RestoreAdditionalProjectSources>
+            <RestorePackagesPath>{root.Path}/packages</RestorePackagesPath>
+            <RestoreFallbackFolders>{locals[0].Split(':', 2)[1].Trim()}</RestoreFallbackFolders>
+            """;
+
+        string[] lines = await ScratchProject.DotnetAsync(await BuildAsync("Console", ""), endpoint);
+        Assert.Equal(["read hello", "watched goodbye", "locked", "free"], lines);
+
+        string worker = await BuildAsync(
+            "Worker", """<PackageReference Include="Microsoft.Extensions.Hosting" Version="10.0.0" />""");
+        lines = await ScratchProject.DotnetAsync(worker, $"--Replication:Endpoints={endpoint}");
+        Assert.Contains("read goodbye", lines);
+
+        async Task<string> BuildAsync(string name, string items)
+        {
+            string folder = Path.Combine(root.Path, name);
+            items += $"""<PackageReference Include="Replication.Client" Version="{version}" />""";
+            ScratchProject.WriteProgram(folder, $"Packages/{name}.cs.txt", items, restore);
+            string program = await ScratchProject.BuildAsync(folder);
+            AssertPlainRuntime(program);
+            return program;
+        }
+    }
+
+    // The host loads only the frameworks and assemblies that these two files list.
+    private static void AssertPlainRuntime(string program)
+    {
+        JsonNode config = JsonNode.Parse(File.ReadAllText(Path.ChangeExtension(program, "runtimeconfig.json")))!;
+        Assert.Equal("Microsoft.NETCore.App", (string?)config["runtimeOptions"]!["framework"]?["name"]);
+        Assert.DoesNotMatch(
+            @"AspNetCore|Yaml|IdentityModel|Replication\.Grpc",
+            File.ReadAllText(Path.ChangeExtension(program, "deps.json")));
+    }
+}
