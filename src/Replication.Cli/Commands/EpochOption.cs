@@ -35,7 +35,7 @@ internal static class EpochOption
     }
 
     public static Command CreateCommand(Argument<string> name) => ClientContext.Define(
-        new("raise-epoch", "Raise the epoch of a store's later fencing tokens.") { name, Option },
+        new("raise-epoch", "Raise the epoch of a store's later fencing tokens. Ends held locks.") { name, Option },
         async context =>
         {
             int wanted = context.Arguments.GetValue(Option)

@@ -5,9 +5,11 @@ using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Kv.Machine;
+using Replication.Storage.Identity;
 
 namespace Replication.Grpc.Api;
 
@@ -37,9 +39,13 @@ internal sealed class BackupService(
         try
         {
             GroupState state = await host.ExportAsync(
-                new(request.Group, request.HoldId, hold, request.HistoryId, request.AfterRevision),
+                new(request.Group, request.HoldId, hold, request.HistoryId, request.AfterRevision)
+                {
+                    IncludesFloors = request.IncludeFloors,
+                },
                 chunk => SendAsync(new() { Data = ApiConversions.Wrap(chunk) }),
                 end.Token).ConfigureAwait(false);
+            state = state with { Floors = state.Floors?.Where(floor => IsVisible(floor.Key)).ToDictionary() };
             await SendAsync(new() { State = JsonSerializer.Serialize(state, ManifestJson.Default.GroupState) })
                 .ConfigureAwait(false);
         }
@@ -53,6 +59,8 @@ internal sealed class BackupService(
             };
             throw new RpcException(new Status(code, error.Message));
         }
+
+        bool IsVisible(string store) => store == EpochFloors.AnyStore || Caller.Of(context)?.Sees(store) != false;
 
         Task SendAsync(ExportGroupResponse message)
         {

@@ -33,6 +33,7 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             HoldMs = (uint)request.Hold.TotalMilliseconds,
             HistoryId = request.HistoryId,
             AfterRevision = request.AfterRevision,
+            IncludeFloors = request.IncludesFloors,
         };
         List<(Uri Node, Status Status)> failures = [];
         bool hasData = false;

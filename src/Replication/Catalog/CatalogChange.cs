@@ -2,7 +2,7 @@ using Replication.Storage.Identity;
 
 namespace Replication.Catalog;
 
-/// <summary>The creation or the removal of a store or log.</summary>
+/// <summary>The creation or the removal of a store or log, or an epoch floor.</summary>
 /// <param name="Group">The group, as each node records it.</param>
 /// <param name="Incarnation">The cluster's incarnation at the time. Its founders are void in any later one. It is 0 if
 /// the proposer joined over a transport that does not tell it.</param>

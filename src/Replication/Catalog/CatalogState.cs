@@ -29,6 +29,17 @@ internal sealed record CatalogState
     private ImmutableDictionary<string, (int Epoch, bool IsRecorded)> Epochs { get; init; } =
         ImmutableDictionary.Create<string, (int, bool)>(StringComparer.Ordinal);
 
+    private ImmutableDictionary<string, int> Floors { get; init; } =
+        ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
+
+    /// <summary>Gets the lowest epoch that a restore or recovery allows a store; 0 for any.</summary>
+    public int FloorOf(string name) =>
+        Floors.IsEmpty ? 0 : Math.Max(Floors.GetValueOrDefault(EpochFloors.AnyStore), Floors.GetValueOrDefault(name));
+
+    /// <summary>Lists the floors, and those that follow from deleted stores. A name may appear twice.</summary>
+    public IEnumerable<(string Store, int Floor)> ListFloors() =>
+        Floors.Select(each => (each.Key, each.Value)).Concat(Epochs.Select(each => (each.Key, each.Value.Epoch + 1)));
+
     /// <summary>Gets the highest epoch of the stores that had a name, and whether the last removal recorded it.
     /// Otherwise it is a lower bound.</summary>
     public (int Epoch, bool IsRecorded) LastEpochOf(string name) => Epochs.GetValueOrDefault(name);
@@ -36,6 +47,11 @@ internal sealed record CatalogState
     /// <summary>Decides whether a change may follow this state.</summary>
     public CatalogVerdict Judge(CatalogChange change)
     {
+        if (change.Group.IsFloor)
+        {
+            return change.Group.Epoch > FloorOf(change.Group.Name) ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
+        }
+
         CatalogChange? present = Groups.GetValueOrDefault(change.Group.Name);
         if (change.Group.IsRemoved)
         {
@@ -54,6 +70,11 @@ internal sealed record CatalogState
     public CatalogState With(CatalogChange change)
     {
         (string name, GroupId id) = (change.Group.Name, change.Group.Id);
+        if (change.Group.IsFloor)
+        {
+            return this with { Changes = Changes.Add(change), Floors = Floors.SetItem(name, change.Group.Epoch) };
+        }
+
         return change.Group.IsRemoved
             ? this with
             {

@@ -89,7 +89,8 @@ public sealed class GroupLinks
         (await CallAsync(new(LinkCall.Failover, link), cancellationToken).ConfigureAwait(false)).Promotion!;
 
     /// <summary>Makes later fencing tokens and lease ids of this cluster use at least an epoch: at once on a primary,
-    /// otherwise from the next promotion. Readers, leases and locks continue. The group needs no link.</summary>
+    /// otherwise from the next promotion. Readers and leases continue. Held locks fire <c>Lost</c> when the new epoch
+    /// begins, because their tokens are too low. The group needs no link.</summary>
     /// <param name="epoch">From 1 to 60,000. Choose one above that of every token that a lost copy issued.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The lowest epoch of later tokens, which is higher if the cluster knows of a higher one.</returns>

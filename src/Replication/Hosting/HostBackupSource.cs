@@ -61,9 +61,12 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
             ReadPosition read =
                 await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
             using BlockingStream.Writer output = new(write, cancellationToken);
-            return group.Engine is null
+            GroupState state = group.Engine is null
                 ? await ExportMachineAsync(group, request, read, output, cancellationToken).ConfigureAwait(false)
                 : await ExportEngineAsync(group, request, output, cancellationToken).ConfigureAwait(false);
+            return request.IncludesFloors && ReadFloors() is { Count: > 0 } floors
+                ? state with { Floors = floors }
+                : state;
         }
         finally
         {
@@ -93,6 +96,10 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
             return false;
         }
     }
+
+    private Dictionary<string, int> ReadFloors() =>
+        groups.CatalogMachine.State.ListFloors().Concat(groups.Floors.List())
+            .GroupBy(each => each.Store, each => each.Floor).ToDictionary(same => same.Key, same => same.Max());
 
     private async Task<GroupState> ExportEngineAsync(
         HostedGroup group, ExportRequest request, BlockingStream.Writer output, CancellationToken token)

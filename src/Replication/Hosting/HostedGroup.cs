@@ -55,8 +55,8 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     /// <summary>Gets whether the application supplied the state machine or the engine.</summary>
     public bool IsUserCode => Engine is not CopyOnWriteEngine;
 
-    /// <summary>Gets or sets a live view of the host's groups.</summary>
-    public IEnumerable<HostedGroup> Siblings { get; set; } = [];
+    /// <summary>Gets or sets the host's upgraded nodes. It is set before callers can find the group.</summary>
+    public UpgradedNodes? Upgraded { get; set; }
 
     /// <summary>Gets the client of the running group.</summary>
     public GroupClient Client => _client!;

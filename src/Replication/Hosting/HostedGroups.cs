@@ -35,6 +35,7 @@ internal sealed class HostedGroups : IDisposable
     {
         _definition = definition;
         Floors = EpochFloors.Read(definition.Directory.Files);
+        Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _engineOptions = new MemoryBudget(definition.Options).CreateEngineOptions();
         GroupRecord[] records = RecordsOf(definition, catalog);
         foreach (GroupRecord record in records.Where(record => definition.StateMachines.ContainsKey(record.Name)))
@@ -69,6 +70,8 @@ internal sealed class HostedGroups : IDisposable
     }
 
     public EpochFloors Floors { get; }
+
+    public UpgradedNodes Upgraded { get; }
 
     /// <summary>Gets the checked kinds of the defined groups.</summary>
     public GroupKindCheck Kinds { get; }
@@ -109,7 +112,7 @@ internal sealed class HostedGroups : IDisposable
             return;
         }
 
-        group.Siblings = _groups.Select(named => named.Value);
+        group.Upgraded = Upgraded;
         _groups[group.Name] = group;
         NamesChanged();
     }
@@ -249,10 +252,12 @@ internal sealed class HostedGroups : IDisposable
     private StoreDuties DutiesOf(string name, KvStateMachine store)
     {
         ReplicaHostOptions options = _definition.Options;
+        int floor = Floors.Of(name);
         StoreEnvironment environment = new(options.NodeId, Random.Shared.NextInt64())
         {
             Incarnation = () => _definition.Directory.Incarnation,
-            MinEpoch = Floors.Of(name),
+            MinEpoch = () => Math.Max(floor, CatalogMachine.State.FloorOf(name)),
+            ChosenEpoch = Floors.All,
             AllowsRevisions = options.StoreDefaults.EnableRevisions,
             HoldsUpgrade = options.HoldUpgrade,
             ClockDrift = options.ClockDriftMax,

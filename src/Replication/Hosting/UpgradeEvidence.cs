@@ -9,7 +9,7 @@ namespace Replication.Hosting;
 /// log cannot be rolled back either.</remarks>
 internal sealed class UpgradeEvidence(HostedGroup group)
 {
-    private readonly FormatWait _own = new(group.Client, GateOf(group));
+    private readonly FormatWait _own = new(group.Client, group.Gate);
 
     public async ValueTask RequireAsync(string feature, CancellationToken cancellationToken)
     {
@@ -25,23 +25,15 @@ internal sealed class UpgradeEvidence(HostedGroup group)
         }
     }
 
-    private static FormatGate? GateOf(HostedGroup group) => group.Duties?.Gate ?? (FormatGate?)group.LogDuties;
-
     private void RequireOfMembers(string feature)
     {
-        // Only a running group has links.
-        IEnumerable<HostedGroup> upgraded =
-            group.Siblings.Where(other => other.Links is not null && GateOf(other)?.Format >= GroupFormat.Upgraded);
-        foreach (var member in group.Client.Status.Raft.Membership.Members)
+        if (group.Upgraded!.FindMissing(group) is { } node)
         {
-            if (!upgraded.Any(other => other.Client.Status.Raft.Membership.Find(member.Id) is not null))
-            {
-                throw new KeyValueStoreException(
-                    StoreError.UpgradePending,
-                    $"'{group.Name}' cannot tell that node {member.Id} has finished its upgrade to release 0.3, which "
-                    + $"{feature} needs. Every member must also belong to an upgraded store or log with the built-in "
-                    + "engine.");
-            }
+            throw new KeyValueStoreException(
+                StoreError.UpgradePending,
+                $"'{group.Name}' cannot tell that node {node} has finished its upgrade to release 0.3, which {feature} "
+                + "needs. Every member must also belong to an upgraded store or log with the built-in engine, and a "
+                + "learner must be running.");
         }
     }
 }

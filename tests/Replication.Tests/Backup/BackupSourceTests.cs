@@ -2,6 +2,8 @@ using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Geo;
+using Replication.Geo.State;
+using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
@@ -103,6 +105,29 @@ public sealed class BackupSourceTests : BackupTestBase
 
         Task<BackupInfo> FullAsync(Site site) =>
             CreateAsync(new AlteredSource(site.Host.BackupSource) { DropsOrigin = beganWithoutOrigin });
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_former_edge_hides_no_backup_of_its_primary(bool isRestored)
+    {
+        await using Sites sites = new();
+        (Site primary, Site edge) = (await sites.AddAsync("east"), await sites.AddAsync("shop"));
+        await edge.FollowAsync(primary, edge.From(primary) with { Prefix = HostCluster.Bytes("shop/") });
+        GroupHead head = edge.Store.Replica.Head!;
+        BackupOptions store = new() { Groups = [HostCluster.Store] };
+        await edge.Host.BackupAsync(Location, store);
+        await edge.Links.DeleteAsync(Site.Link);
+        ReplicaHost former = isRestored ? await RestoreAsync() : edge.Host;
+        Assert.Empty((await former.BackupAsync(Location, store)).Warnings);
+        await primary.Store.PutAsync("k", "whole");
+
+        Assert.Empty((await primary.Host.BackupAsync(Location, store)).Warnings);
+        Warns("Backup 3 has more keys", await former.BackupAsync(Location, store));
+
+        Assert.Equal("whole", await RestoredValueAsync());
+        Assert.NotEmpty(CopyOrigin.Of(head with { Geo = head.Geo with { Role = GeoRole.Fenced } }).Prefix);
     }
 
     [Fact]

@@ -152,7 +152,8 @@ public sealed class CatalogRecoveryTests : IDisposable
         Assert.Equal("a* audit log* orders own*", await ListAsync(host));
         Assert.Equal("new", await GetAsync(host, "a"));
         long lease = (await host.KeyValueStore("a").GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
-        Assert.Equal((host.FindGroup("a")!.Id.Value % (1L << 43)) + 1, lease);
+        long earlierEpochs = fixture is null ? 1 : 0;
+        Assert.Equal((earlierEpochs << 44) + (host.FindGroup("a")!.Id.Value % (1L << 43)) + 1, lease);
         Assert.Equal("record", Text((await host.ReplicatedLog("log").ReadAsync(1).SingleAsync()).Value));
         Assert.True(await DeleteAsync(host, "own"));
     }

@@ -102,6 +102,20 @@ public sealed class EpochTests
     }
 
     [Fact]
+    public async Task Raising_the_epoch_ends_held_locks()
+    {
+        await using HostCluster cluster = await StoreClusters.StartAsync(1);
+        KeyValueStore store = await cluster.KvAsync();
+        await using LockHandle held = await store.AcquireLockAsync("lock", TimeSpan.FromHours(1));
+
+        await cluster.Node(1).Links(Store).RaiseEpochAsync(9);
+
+        await UntilAsync(() => held.Lost.IsCancellationRequested);
+        await held.ReleaseAsync();
+        Assert.Equal(9, (await IssueAsync(store)).Token.Epoch);
+    }
+
+    [Fact]
     public async Task A_store_that_is_created_again_continues_above_its_predecessor()
     {
         await using HostCluster cluster = await CatalogCluster.StartAsync();

@@ -6,6 +6,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
+using Replication.Transport;
 using Replication.Transport.InMemory;
 
 namespace Replication.Tests.Hosting;
@@ -26,6 +27,8 @@ internal sealed class HostCluster : IAsyncDisposable
     public Action<ReplicaHostOptions> Configure { get; init; } = _ => { };
 
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
+
+    public Func<ITransport, ITransport> WrapTransport { get; init; } = transport => transport;
 
     public TimeProvider Time { get; set; } = TimeProvider.System;
 
@@ -83,7 +86,7 @@ internal sealed class HostCluster : IAsyncDisposable
             Options = options,
             Directory = DataDirectory.Open(disk ?? _disks[id], Id, new NodeId(id)),
             Records = new SegmentRecordLogFactory(),
-            Transport = Network.CreateTransport(new NodeId(id)),
+            Transport = WrapTransport(Network.CreateTransport(new NodeId(id))),
             TimeProvider = Time,
             LoggerFactory = Loggers,
         };

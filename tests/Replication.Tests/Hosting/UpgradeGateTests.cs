@@ -1,8 +1,16 @@
+using Replication.Catalog;
 using Replication.Geo.State;
 using Replication.Groups.Formats;
 using Replication.Hosting;
+using Replication.Kv;
 using Replication.Log;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Tests.Catalog;
 using Replication.Tests.Geo;
+using Replication.Tests.StateMachines;
+using Replication.Transport;
 using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Hosting;
@@ -78,6 +86,57 @@ public sealed class UpgradeGateTests
         });
     }
 
+    [Fact]
+    public async Task A_link_that_moves_to_an_older_primary_stops_counting_as_upgraded()
+    {
+        await using Sites sites = new();
+        (Site east, Site south) = (await sites.AddAsync("east"), await sites.AddAsync("south"));
+        Site west = await sites.AddAsync("west", configure: options => options.HoldUpgrade = true);
+        await west.FollowAsync(east);
+        await south.FollowAsync(east, south.From(east, "second"));
+        await UntilAsync(() => south.Store.Replica.Head!.AreLinksUpgraded);
+
+        await west.Links.SwitchoverAsync(Site.Link);
+        await south.UntilAsync(status => status.Links[0].Peer.ClusterId == west.Cluster.Id);
+
+        Assert.All([west, south], site => Assert.False(site.Store.Replica.Head!.Geo.Find("second")!.IsPeerUpgraded));
+    }
+
+    [Fact]
+    public async Task An_ignored_learner_does_not_count_as_upgraded()
+    {
+        int version = GroupFormat.ProtocolOf(GroupFormat.Upgraded) - 1;
+        await using HostCluster cluster = new()
+        {
+            Configure = CatalogCluster.Configure,
+            Define = definition => definition.StateMachines.Add("machine", new CountingMachine()),
+            WrapTransport = inner => new OlderSecondNode(inner, () => Volatile.Read(ref version)),
+        };
+        InMemoryFileSystem disk = new();
+        DataDirectory.Initialize(disk, ClusterId, new(1), [Member(1)], Guid.NewGuid());
+        ReplicaHost host = await cluster.StartNodeAsync(1, disk);
+        await CatalogCluster.CreateAsync(host, "locks");
+        await UntilAsync(() => FormatsOf(host) == (4, 4));
+        await cluster.StartJoinerAsync(2);
+        await CatalogCluster.ChangeAllAsync(host, new() { Learners = [Member(2)] });
+        await UntilAsync(() => host.CatalogGroup!.Client.Status.Raft.Membership.Find(new NodeId(2)) is not null);
+
+        await CatalogCluster.DeleteAsync(host, "locks");
+
+        Assert.Equal(1, CatalogCodec.WriteChanges(((CatalogMachine)host.CatalogGroup!.Own!).State.Changes)[0]);
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(RequireAsync);
+        Assert.Equal(StoreError.UpgradePending, error.Error);
+
+        // Version 1 stands for an unreachable node, which stays upgraded.
+        foreach (int next in (int[])[version + 1, 1])
+        {
+            Volatile.Write(ref version, next);
+            await RequireAsync();
+        }
+
+        async Task RequireAsync() => await host.FindGroup("machine")!.Client.RequireUpgrade!("a test", default);
+    }
+
     private static async Task<ReplicaHost> LeadAsync(HostCluster cluster, string group, int node)
     {
         ReplicaHost leader = await cluster.LeaderAsync(group);
@@ -95,4 +154,18 @@ public sealed class UpgradeGateTests
 
     private static (int Store, int Log) FormatsOf(ReplicaHost host) =>
         (GateOf(host, Store).Format, GateOf(host, LogSites.Name).Format);
+
+    private sealed class OlderSecondNode(ITransport inner, Func<int> version) : ITransport
+    {
+        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
+            inner.StartAsync(handler, cancellationToken);
+
+        public void Send(NodeId receiver, PeerMessage message) => inner.Send(receiver, message);
+
+        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
+
+        public int ProtocolVersionOf(NodeId peer) => peer.Value == 2 ? version() : inner.ProtocolVersionOf(peer);
+
+        public ValueTask DisposeAsync() => inner.DisposeAsync();
+    }
 }

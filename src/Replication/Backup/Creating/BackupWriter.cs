@@ -150,7 +150,8 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
     {
         int first = _files.Count;
         GroupState? after = basis?.Find(name)?.State;
-        ExportRequest request = new(name, _id, hold, after?.HistoryId ?? 0, after?.Revision ?? 0);
+        ExportRequest request =
+            new(name, _id, hold, after?.HistoryId ?? 0, after?.Revision ?? 0) { IncludesFloors = first == 0 };
         GroupState state;
         try
         {

@@ -18,4 +18,8 @@ internal interface IBackupSource
 }
 
 /// <summary>Asks for the changes after a revision, or for the whole state if the history id is 0.</summary>
-internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, long HistoryId, long AfterRevision);
+internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, long HistoryId, long AfterRevision)
+{
+    /// <summary>Gets whether it also asks for <see cref="GroupState.Floors"/>.</summary>
+    public bool IncludesFloors { get; init; }
+}

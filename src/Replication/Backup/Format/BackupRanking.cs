@@ -85,14 +85,19 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
         string? lead = HistoryIds.EpochOf(oldHistory) > HistoryIds.EpochOf(history) && !isRestoredSince
             ? "a later epoch"
             : oldHistory == history && oldRevision > revision ? "a later state" : null;
-        byte[] prefix = (await location.ReadOriginAsync(newer, state.Name).ConfigureAwait(false))?.Prefix ?? [];
-        if ((lead is null && prefix.Length == 0)
+        CopyOrigin? now = await location.ReadOriginAsync(newer, state.Name).ConfigureAwait(false);
+        byte[] prefix = now?.Prefix ?? [];
+        bool isFormerEdge = now is { IsFormerEdge: true };
+        if ((lead is null && prefix.Length == 0 && !isFormerEdge)
             || await location.ReadOriginAsync(older, state.Name).ConfigureAwait(false) is not { } before
-            || !prefix.AsSpan().StartsWith(before.Prefix))
+            || !prefix.AsSpan().StartsWith(before.Prefix)
+            || (before.IsFormerEdge && !isFormerEdge && prefix.Length == 0))
         {
             return null;
         }
 
-        return before.Prefix.Length < prefix.Length ? "more keys" : lead;
+        return before.Prefix.Length < prefix.Length || (isFormerEdge && before is { IsFormerEdge: false, Prefix: [] })
+            ? "more keys"
+            : lead;
     }
 }

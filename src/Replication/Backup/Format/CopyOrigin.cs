@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Serialization;
 using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv.History;
@@ -21,6 +22,10 @@ internal sealed record CopyOrigin(
     /// <summary>Gets the highest epoch that the source knew any cluster to have used.</summary>
     public int HighestEpoch { get; init; }
 
+    /// <summary>Gets whether the history began with only the keys of an edge, which was unlinked or restored.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsFormerEdge { get; init; }
+
     /// <summary>Describes a state without asking other clusters, so only a primary counts as current.</summary>
     public static CopyOrigin Of(GroupHead head)
     {
@@ -28,11 +33,11 @@ internal sealed record CopyOrigin(
         HistoryEpoch reached = head.Epochs.LastOrDefault(epoch => epoch.AfterRevision <= head.Revision, head.Epochs[0]);
         var store = head as StoreHead;
         return new(
-            reached.HistoryId, head.Revision, head.Geo.Role,
-            head.Geo is { Role: GeoRole.Standby, Source: { } source } ? source.Prefix : [],
+            reached.HistoryId, head.Revision, head.Geo.Role, head.Geo.Source?.Prefix ?? [],
             store?.OldestRevision ?? 0, store?.Start.Timestamp.Value ?? 0)
         {
             IsCurrent = head.IsPrimary,
+            IsFormerEdge = Array.Exists(head.Epochs, epoch => epoch.AfterTimestamp == HistoryEpoch.AfterPrefix),
             HighestEpoch = (int)Math.Clamp(head.Geo.Epoch, head.HighestEpoch, HistoryIds.LastEpoch),
         };
     }

@@ -54,6 +54,11 @@ internal sealed record GroupState(
     /// <summary>Gets the source of a group that has a history; null otherwise, and from release 0.2.</summary>
     public CopyOrigin? Origin { get; init; }
 
+    /// <summary>Gets the lowest epochs of stores by name, after the cluster's deletions, restores and recoveries. Only
+    /// the first group of a backup has them.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Dictionary<string, int>? Floors { get; init; }
+
     [JsonIgnore]
     public StorePosition Position =>
         new(HistoryId == 0 ? 0 : GroupId.FromName(Name).Value, HistoryId, Revision, new(Timestamp));

@@ -11,11 +11,11 @@ using Replication.Storage.Wal;
 namespace Replication.Backup.Restoring;
 
 /// <summary>Founds a restored cluster's catalog with the restored groups that the old one listed. Nodes that join
-/// learn from it which groups to host.</summary>
+/// learn from it which groups to host, and the epoch floors of the others.</summary>
 internal static class CatalogRestore
 {
     public static void Write(
-        IFileSystem files, WalBatch batch, IEnumerable<GroupState> restored, Membership members, int incarnation,
+        IFileSystem files, WalBatch batch, GroupState[] restored, Membership members, int incarnation,
         ReadOnlyMemory<byte> attachment)
     {
         CatalogChange[] changes =
@@ -24,11 +24,18 @@ internal static class CatalogRestore
                where state.IsInCatalog
                select new CatalogChange(new(GroupId.FromName(state.Name), state.Name, state.Kind), incarnation),
         ];
-        if (changes.Length == 0)
+        CatalogChange[] floors =
+        [
+            .. EpochFloors.Read(files).List().ExceptBy(restored.Select(state => state.Name), each => each.Store)
+                .Select(each => new CatalogChange(GroupRecord.OfFloor(each.Store, each.Floor), incarnation)),
+        ];
+        if (changes.Length + floors.Length == 0)
         {
             return;
         }
 
+        // Release 0.2 cannot read floors. If it can read the groups, the node adds them after the upgrade.
+        changes = Array.Exists(restored, state => state.IsUpgraded) ? [.. changes, .. floors] : changes;
         GroupId id = new(Random.Shared.NextInt64(1, long.MaxValue));
         LogId last = new(new Term(1), new LogIndex(1));
         string folder = DirectoryLayout.StateOf(id);

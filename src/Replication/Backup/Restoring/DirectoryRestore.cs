@@ -63,7 +63,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         }
 
         CatalogRestore.Write(
-            files, batch, plans.Select(plan => plan.Last), members, identity.Incarnation,
+            files, batch, Array.ConvertAll(plans, plan => plan.Last), members, identity.Incarnation,
             restore.AttachmentAt(default));
         GroupKindsFile.Write(files, restored.ToDictionary(
             group => GroupId.FromName(group.Name), group => new RecordedKind(group.Kind, IsCertain: true)));

@@ -48,15 +48,13 @@ internal sealed class GroupRestore(
 
         using IKeyValueEngine engine = (options.Engines ?? new CopyOnWriteEngineFactory())
             .Open(files, new SegmentRecordLogFactory(), folder, new() { ValueCacheBytesMax = 16 << 20 });
-        if (Install(engine, plan.Full, data, last) is not { } head)
+        if (Install(engine, plan.Full, data, last, out bool isEdge) is not { } head)
         {
             return state.Position;
         }
 
-        StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt)
-        {
-            MayLackRenewals = plan.Last.Origin?.Role != GeoRole.Primary,
-        };
+        StoreReplay replay = new((IRevisionEngine)engine, head with { }, options, AttachmentAt);
+        GroupState lastRead = state;
         HybridTimestamp? rewoundTo = RestorePlan.IsAfterTarget(state, options) ? replay.Rewind() : null;
         foreach (GroupCopy increment in plan.Increments.TakeWhile(_ => !replay.IsAtTarget))
         {
@@ -64,6 +62,7 @@ internal sealed class GroupRestore(
             {
                 using BlockingStream.Reader changes = new(location, increment.Files);
                 replay.Apply(changes, increment.State.Revision);
+                lastRead = increment.State;
             }
             catch (Exception error) when (error is InvalidDataException or EndOfStreamException)
             {
@@ -71,7 +70,10 @@ internal sealed class GroupRestore(
             }
         }
 
-        StorePosition position = replay.Finish() with { StoreId = state.Position.StoreId };
+        // A standby sees no keep-alives. They take no revision, so the next backup may have some before the target.
+        bool mayLackRenewals =
+            lastRead.Origin?.Role != GeoRole.Primary || (lastRead != plan.Last && !replay.IsPastTarget);
+        StorePosition position = replay.Finish(mayLackRenewals, isEdge) with { StoreId = state.Position.StoreId };
         last = engine.CheckpointId;
         return position with { Timestamp = rewoundTo ?? position.Timestamp };
     }
@@ -80,12 +82,14 @@ internal sealed class GroupRestore(
         && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys
             or SystemTable.LeaseOwners;
 
-    private StoreHead? Install(IKeyValueEngine engine, GroupCopy copy, Stream data, LogId id)
+    private StoreHead? Install(IKeyValueEngine engine, GroupCopy copy, Stream data, LogId id, out bool isEdge)
     {
         bool isStore = copy.State.Kind == GroupKind.KeyValueStore;
         KeyValueStateReader reader =
             new(data, copy.Files[0].Name, isStore ? KeyValueStateKind.Store : KeyValueStateKind.Log, id);
-        StoreHead? head = !isStore || reader.Metadata is null ? null : StoreHead.Decode(reader.Metadata) with
+        StoreHead? saved = !isStore || reader.Metadata is null ? null : StoreHead.Decode(reader.Metadata);
+        isEdge = saved is { Geo.Source.IsWhole: false };
+        StoreHead? head = saved is null ? null : saved with
         {
             Incarnation = incarnation,
             Geo = GeoState.None,
@@ -97,7 +101,7 @@ internal sealed class GroupRestore(
         IKeyValueInstallation installation = engine.CaptureInstall();
 
         // A fenced store of release 0.2 knows its successor's epoch only from the link.
-        head?.LearnEpoch(StoreHead.Decode(reader.Metadata).Geo.Epoch);
+        head?.LearnEpoch(saved!.Geo.Epoch);
         RestoreEpochs.Prepare(head, copy.State.Name, _floors);
         if (!isStore && installation is StateInstallation log)
         {

@@ -25,12 +25,18 @@ internal static class RestoreEpochs
         {
             foreach ((GroupState state, _, _) in await ReadGroupsAsync(location, number).ConfigureAwait(false))
             {
-                int known = Math.Max(state.Position.Epoch, state.Origin?.HighestEpoch ?? 0);
-                floors[state.Name] = Math.Clamp(known + 1, floors.GetValueOrDefault(state.Name), HistoryIds.LastEpoch);
+                Raise(state.Name, Math.Max(state.Position.Epoch, state.Origin?.HighestEpoch ?? 0) + 1);
+                foreach ((string store, int floor) in state.Floors ?? [])
+                {
+                    Raise(store, floor);
+                }
             }
         }
 
         return new(options.Epoch ?? 0, floors);
+
+        void Raise(string name, int floor) =>
+            floors[name] = Math.Clamp(floor, floors.GetValueOrDefault(name), HistoryIds.LastEpoch);
     }
 
     /// <summary>Makes the next epoch of a restored head at least its floor.</summary>

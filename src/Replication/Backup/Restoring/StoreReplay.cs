@@ -28,7 +28,9 @@ internal sealed class StoreReplay
     private readonly RevisionWriter _writer;
     private LogId _id;
     private bool _hasIncrements;
-    private bool _isPastTarget;
+
+    // A lease that was last written up to this index is not in the last increment, which may hide its renewal.
+    private long _balancesAfter;
 
     public StoreReplay(
         IRevisionEngine engine, StoreHead head, RestoreOptions options,
@@ -40,16 +42,15 @@ internal sealed class StoreReplay
         _writer = new RevisionWriter(engine, head, _history, _leases);
     }
 
-    /// <summary>Gets whether the last backup is from a standby, which sees no keep-alives.</summary>
-    public bool MayLackRenewals { get; init; }
+    public bool IsPastTarget { get; private set; }
 
-    public bool IsAtTarget => _isPastTarget || _head.Revision == _options.Revision;
+    public bool IsAtTarget => IsPastTarget || _head.Revision == _options.Revision;
 
     /// <summary>Undoes the retained history after the wanted revision or time, newest page first.</summary>
     /// <returns>The log time of the last revision that remains.</returns>
     public HybridTimestamp Rewind()
     {
-        (_hasIncrements, _isPastTarget) = (true, true);
+        (_hasIncrements, IsPastTarget) = (true, true);
         HistoryMark target = ReadHistory(history =>
             history.FindLast(mark => mark.Revision <= _options.Revision || mark.Timestamp <= _options.Timestamp));
         while (_head.EndOffset > target.Offset)
@@ -80,8 +81,8 @@ internal sealed class StoreReplay
         {
             foreach (IGrouping<long, ShippedChange> revision in changes.GroupBy(change => change.Revision))
             {
-                _isPastTarget |= revision.Key > _options.Revision || revision.First().Timestamp > _options.Timestamp;
-                if (!_isPastTarget)
+                IsPastTarget |= revision.Key > _options.Revision || revision.First().Timestamp > _options.Timestamp;
+                if (!IsPastTarget)
                 {
                     Commit([.. revision]);
                 }
@@ -90,6 +91,7 @@ internal sealed class StoreReplay
             Publish(withCheckpoint: _engine.UnwrittenBytes > CheckpointBytes);
         }
 
+        _balancesAfter = _id.Index.Value;
         if (isFormat2)
         {
             ResumeLeases(frames);
@@ -105,17 +107,21 @@ internal sealed class StoreReplay
     }
 
     /// <summary>Branches the history, restarts renewable leases and writes the last checkpoint.</summary>
-    public StorePosition Finish()
+    /// <param name="mayLackRenewals">Whether the backups that were read may not show every keep-alive.</param>
+    /// <param name="isEdge">Whether they hold only a prefix.</param>
+    public StorePosition Finish(bool mayLackRenewals, bool isEdge)
     {
         BeginEntry(default);
 
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
-        _head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
+        _head.BeginEpoch(Random.Shared.NextInt64(), isEdge ? HistoryEpoch.AfterPrefix : new(long.MaxValue));
         _leases.BeginEpoch();
         foreach (LeaseRow lease in _leases.ReadAll())
         {
+            bool keepsTime = lease.IsUnrenewed && lease.RenewedBy > _balancesAfter && !mayLackRenewals;
+
             // The change feed does not show whether a lease without keys was revoked.
-            if ((!_hasIncrements || !RemoveIfUnused(lease.Id)) && (MayLackRenewals || !lease.IsUnrenewed))
+            if ((!_hasIncrements || !RemoveIfUnused(lease.Id)) && !keepsTime)
             {
                 _leases.Renew(lease, _id.Index);
             }

@@ -201,13 +201,17 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
                 $"Neither cluster is the primary: {link.Peer} is {source.Role}. Fail over to one.");
         }
 
-        Link moved = link with { Peer = primary };
-        LinkMessage request = new(LinkCall.Register, link.Name) { End = moved.Reversed() };
+        Link moved = link with { Peer = primary, IsPeerUpgraded = replica.IsUpgraded };
+        LinkMessage request = new(LinkCall.Register, link.Name)
+        {
+            End = moved.Reversed(),
+            NeedsUpgrade = link.Arbiter?.MaxLag is not null,
+        };
         LinkMessage reply =
             await contacts.CallAsync(primary, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
 
         // The new primary keeps the id of an earlier link of this name.
-        moved = moved with { Id = reply.LinkId };
+        moved = moved with { Id = reply.LinkId, IsPeerUpgraded = moved.IsPeerUpgraded && reply.Sender!.IsUpgraded };
         if (await replica.TrySetAsync(state.With(moved), cancellationToken).ConfigureAwait(false))
         {
             await contacts.UnregisterAsync(link, cancellationToken, reply.Sender!.Epoch).ConfigureAwait(false);

@@ -52,6 +52,14 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         LinkChecks.Validate(
             new(link.Name, link.Self) { Target = link.Peer, Prefix = link.Prefix, Arbiter = link.Arbiter });
         LinkChecks.RequireRoom(replica.State, link);
+
+        // Members that run release 0.2 would drop these properties, and so store another state.
+        link = link with { IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded };
+        if (link.Arbiter?.MaxLag is not null)
+        {
+            replica.RequireUpgrade("a lag limit");
+        }
+
         if (link.IsWhole)
         {
             // Fencing and a reversed link need this direction too.

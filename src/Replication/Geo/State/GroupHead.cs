@@ -158,4 +158,9 @@ internal abstract record GroupHead : IEngineMetadata
 }
 
 /// <summary>A history, and the point at which it branched from the one before.</summary>
-internal readonly record struct HistoryEpoch(long HistoryId, long AfterRevision, HybridTimestamp AfterTimestamp);
+internal readonly record struct HistoryEpoch(long HistoryId, long AfterRevision, HybridTimestamp AfterTimestamp)
+{
+    /// <summary>Gets the branch time that marks a history which began with only an edge's keys. It follows every real
+    /// timestamp. As part of the history, the mark reaches all standbys and backups.</summary>
+    public static HybridTimestamp AfterPrefix => new(long.MaxValue - 1);
+}

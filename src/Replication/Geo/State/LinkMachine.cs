@@ -88,7 +88,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return command.Step == LinkStep.SetState || IsEmpty;
             case { Step: LinkStep.Promote } when !head.IsPrimary:
                 // A standby has only committed changes, so revisions alone tell which positions it includes.
-                head.BeginEpoch(command.Number, new HybridTimestamp(long.MaxValue));
+                bool isEdge = head is { IsUpgraded: true, Geo.Source.IsWhole: false };
+                head.BeginEpoch(command.Number, isEdge ? HistoryEpoch.AfterPrefix : new HybridTimestamp(long.MaxValue));
                 Promoted(context, command.KeepsLeases);
                 return true;
             case { Step: LinkStep.SetMesh or LinkStep.Merge or LinkStep.Collect }:

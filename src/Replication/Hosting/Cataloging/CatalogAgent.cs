@@ -133,6 +133,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
             await (_founder.IsUnfinished
                 ? TryAsync("finish founding the catalog", token => _founder.FindAsync(mayFound: true, token))
                 : TryAsync("change the catalog's members", _follower.FollowAsync)).ConfigureAwait(false);
+            await TryAsync("record epoch floors in the catalog", Calls.ShareFloorsAsync).ConfigureAwait(false);
         }
     }
 

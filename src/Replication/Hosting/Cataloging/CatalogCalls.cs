@@ -85,6 +85,18 @@ internal sealed class CatalogCalls(
         return RunAsync(token => DeleteCheckedAsync(name, id, token), cancellationToken);
     }
 
+    /// <summary>Records the epoch floors of this node's restore or recovery, so that they bind every member.</summary>
+    public async Task ShareFloorsAsync(CancellationToken token)
+    {
+        if (host.Groups.Catalog is { } catalog && IsVoterOf(catalog))
+        {
+            foreach (GroupRecord floor in host.FindUnsharedFloors(replica.State))
+            {
+                await ProposeAsync(catalog, floor, token).ConfigureAwait(false);
+            }
+        }
+    }
+
     private static StoreInfo InfoOf(GroupRecord group) => new(group.Name, group.Kind!.Value, group.Id, true);
 
     private static CatalogException Conflict(string message) => new(CatalogError.NameConflict, message);

@@ -13,7 +13,7 @@ internal static class CatalogEpochs
     public static GroupRecord WithFirstEpoch(this CatalogContext host, CatalogState state, GroupRecord group)
     {
         (int last, bool isRecorded) = state.LastEpochOf(group.Name);
-        int first = Math.Max(last + 1, host.Groups.Floors.Of(group.Name));
+        int first = Math.Max(last + 1, Math.Max(state.FloorOf(group.Name), host.Groups.Floors.Of(group.Name)));
         if (group.Kind != GroupKind.KeyValueStore || first == 1)
         {
             return group;
@@ -59,16 +59,23 @@ internal static class CatalogEpochs
         return MayRecord(host, state) ? removal with { Epoch = machine.PublishedHead?.HighestEpoch ?? 1 } : removal;
     }
 
-    // Release 0.2 cannot read epochs. The members of an upgraded group can no longer run it.
+    /// <summary>Finds the floors that only this node knows, and that the catalog can record by now.</summary>
+    public static GroupRecord[] FindUnsharedFloors(this CatalogContext host, CatalogState state)
+    {
+        GroupRecord[] floors =
+        [
+            .. from each in host.Groups.Floors.List()
+               where each.Floor > state.FloorOf(each.Store)
+               let hosted = host.Groups.Find(each.Store)
+               where hosted is null
+                   || (hosted.Duties is { } store && (store.Machine.PublishedHead?.WriteEpoch ?? 0) < each.Floor)
+               select GroupRecord.OfFloor(each.Store, each.Floor),
+        ];
+        return floors.Length > 0 && MayRecord(host, state) ? floors : [];
+    }
+
+    // Release 0.2 cannot read epochs.
     private static bool MayRecord(CatalogContext host, CatalogState state) =>
         state.Changes.Exists(change => change.Group.Epoch > 0)
-        || !CatalogContext.MembersOf(host.Groups.Catalog!).Members
-            .ExceptBy(
-                host.Groups.All.Where(IsUpgraded).SelectMany(group => CatalogContext.MembersOf(group).Members)
-                    .Select(member => member.Id),
-                member => member.Id)
-            .Any();
-
-    private static bool IsUpgraded(HostedGroup group) =>
-        group is { Duties.Machine.PublishedHead.IsUpgraded: true } or { LogMachine.PublishedHead.IsUpgraded: true };
+        || host.Groups.Upgraded.FindMissing(host.Groups.Catalog!) is null;
 }

@@ -8,17 +8,18 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Duties;
 
-/// <summary>Raises a store to the epoch that a restore or recovery of this node asked for. Writes wait for that.
-/// </summary>
+/// <summary>Raises a store to the epoch that a restore or recovery asked for. That needs the upgrade, which writes
+/// wait for only if the operator chose the epoch.</summary>
 internal sealed class EpochFloorDuty(KvStateMachine machine, StoreEnvironment environment)
 {
     private readonly LeaderProposer _proposer = new() { GoesFirst = true };
     private bool _isHolding;
     private bool _hasWarned;
 
-    private bool IsDue => environment.MinEpoch > 1 && machine.PublishedHead?.WriteEpoch < environment.MinEpoch;
+    private bool IsDue => environment.MinEpoch() is > 1 and int floor && machine.PublishedHead?.WriteEpoch < floor;
 
-    public bool HoldsWrites() => _isHolding = IsDue;
+    public bool HoldsWrites() => _isHolding =
+        IsDue && machine.PublishedHead is { } head && (head.IsUpgraded || head.WriteEpoch < environment.ChosenEpoch);
 
     public Instant Run(ReplicaGroup group, TurnContext turn, bool leads)
     {
@@ -35,18 +36,22 @@ internal sealed class EpochFloorDuty(KvStateMachine machine, StoreEnvironment en
 
         if (!head.IsUpgraded)
         {
-            if (!_hasWarned)
+            if (!_hasWarned && head.WriteEpoch < environment.ChosenEpoch)
             {
-                _hasWarned = true;
-                turn.Logger.EpochNeedsUpgrade(group.Name, environment.MinEpoch);
+                turn.Logger.EpochNeedsUpgrade(group.Name, environment.ChosenEpoch);
+            }
+            else if (!_hasWarned)
+            {
+                turn.Logger.EpochBelowFloor(group.Name, environment.MinEpoch());
             }
 
+            _hasWarned = true;
             return Instant.Never;
         }
 
         if (turn.Now >= _proposer.ReadyAt)
         {
-            _proposer.Propose(group, EpochRules.Raise(head, environment.MinEpoch, environment.Entropy).ToPayload());
+            _proposer.Propose(group, EpochRules.Raise(head, environment.MinEpoch(), environment.Entropy).ToPayload());
         }
 
         return _proposer.ReadyAt;

@@ -10,8 +10,11 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     /// <summary>Gets the cluster's incarnation, which a joining node learns after its start.</summary>
     public Func<int> Incarnation { get; init; } = () => 1;
 
-    /// <summary>Gets the lowest epoch in which the store may accept writes.</summary>
-    public int MinEpoch { get; init; }
+    /// <summary>Gets the lowest epoch in which the store may accept writes once it is upgraded.</summary>
+    public Func<int> MinEpoch { get; init; } = () => 0;
+
+    /// <summary>Gets the lowest epoch that the operator chose, which also binds before the upgrade.</summary>
+    public int ChosenEpoch { get; init; }
 
     /// <summary>Gets whether the node allows revisions for any store.</summary>
     public bool AllowsRevisions { get; init; } = true;

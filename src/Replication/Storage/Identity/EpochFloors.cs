@@ -4,7 +4,7 @@ namespace Replication.Storage.Identity;
 
 /// <summary>The lowest epochs in which the stores of a restored or recovered node may accept writes. They also cover
 /// stores that have no history yet, or do not exist yet.</summary>
-/// <param name="All">The floor of every store; 0 for none.</param>
+/// <param name="All">The floor that the operator chose for every store; 0 for none.</param>
 /// <param name="Stores">Floors by name.</param>
 /// <remarks>The file holds, little-endian: the floor of all (4), then pairs of a name (length in 7-bit groups, UTF-8)
 /// and its floor (4).</remarks>
@@ -12,6 +12,9 @@ internal sealed record EpochFloors(int All, IReadOnlyDictionary<string, int> Sto
 {
     /// <summary>The highest epoch that can be chosen. The rest of its 16 bits is left for later failovers.</summary>
     public const int Max = 60_000;
+
+    /// <summary>The name under which backups and the catalog keep a floor of every store.</summary>
+    public const string AnyStore = "*";
 
     public const string FileName = "epoch-floors";
     private const int FormatVersion = 1;
@@ -35,7 +38,14 @@ internal sealed record EpochFloors(int All, IReadOnlyDictionary<string, int> Sto
         return new(all, stores);
     }
 
-    public int Of(string store) => Math.Max(All, Stores.GetValueOrDefault(store));
+    public int Of(string store) =>
+        Math.Max(All, Math.Max(Stores.GetValueOrDefault(AnyStore), Stores.GetValueOrDefault(store)));
+
+    /// <summary>Lists the floors that have an effect, including that of <see cref="AnyStore"/>.</summary>
+    public IEnumerable<(string Store, int Floor)> List() =>
+        from store in Stores.Keys.Union([AnyStore])
+        where Of(store) > 1
+        select (store, Of(store));
 
     /// <summary>Replaces the file durably.</summary>
     public void Write(IFileSystem files)

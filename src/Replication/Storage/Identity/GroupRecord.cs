@@ -26,11 +26,16 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
 
     public bool IsRemoved => Kind is null;
 
+    /// <summary>Gets whether this is no group, but the catalog's record of the lowest epoch for a name.</summary>
+    public bool IsFloor => this is { Kind: null, Id.Value: 0, Epoch: > 0 };
+
     /// <summary>Gets the offset of the group's session and lease ids. Clients address a group by name, so without it
     /// their ids from a deleted group would be valid in its successor.</summary>
     /// <remarks>It is random, because a counter could repeat after a recovery or restore. It stays below bit 43: lease
     /// ids hold the epoch from bit 44, and a client of two clusters tags session ids from bit 48.</remarks>
     public long IdBase => IsFromCatalog ? Id.Value & ((1L << 43) - 1) : 0;
+
+    public static GroupRecord OfFloor(string store, int floor) => new(default, store, Kind: null) { Epoch = floor };
 
     public static GroupRecord OfCatalog(GroupId id, Membership founders) =>
         new(id, "(catalog)", GroupKind.StateMachine) { Founders = founders, IsCatalog = true };

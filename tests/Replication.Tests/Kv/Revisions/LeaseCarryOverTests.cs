@@ -35,6 +35,25 @@ public sealed class LeaseCarryOverTests : BackupTestBase
     }
 
     [Theory]
+    [InlineData(true, "55 60 60")]
+    [InlineData(false, "60 60 60")]
+    public async Task A_restore_to_before_a_delete_does_not_miss_the_keys_renewal(bool writesFirst, string expected)
+    {
+        KeyValueStore source = Source.KeyValueStore("kv");
+        await WriteKeysAsync(source);
+        await AgeAsync(source);
+        await BackUpAsync();
+        await source.KeepAliveAsync((await source.ReadAsync("renewed")).LeaseId);
+        await (writesFirst ? source.SetAsync("other", "") : Task.CompletedTask);
+        await source.RunAsync(Delete("renewed"));
+        long deleted = (await BackUpAsync(incremental: true)).Groups[0].Position.Revision;
+
+        ReplicaHost restored = await RestoreAsync(new() { Revision = deleted - 1 });
+
+        Assert.Equal(expected, await MinutesLeftAsync(restored.KeyValueStore("kv")));
+    }
+
+    [Theory]
     [InlineData(true, "55 55 55")]
     [InlineData(false, "60 60 60")]
     public async Task Only_a_switchover_knows_every_renewal(bool isSwitchover, string expected)
@@ -103,10 +122,15 @@ public sealed class LeaseCarryOverTests : BackupTestBase
         Put("plain", "", Hour), Put("renewed", "", Hour), PutUntil("deadline", "", Future),
         Put("shared", "", leaseId: (await store.GrantLeaseAsync(Hour)).Id));
 
-    // Commits the ticks of five minutes.
     private static async Task RenewAndAgeAsync(KeyValueStore store)
     {
         await store.KeepAliveAsync((await store.ReadAsync("renewed")).LeaseId);
+        await AgeAsync(store);
+    }
+
+    // Commits the ticks of five minutes.
+    private static async Task AgeAsync(KeyValueStore store)
+    {
         for (long end = store.Replica.Head!.LeaseClock + 300_000; store.Replica.Head.LeaseClock < end;)
         {
             var tick = StoreCommand.Of(StoreCommandKind.AdvanceLeaseClock, store.Replica.Head.LeaseClock, 5000, 5000);

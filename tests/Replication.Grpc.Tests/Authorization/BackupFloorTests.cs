@@ -1,0 +1,22 @@
+using System.Text.Json.Nodes;
+using Replication.Backup;
+
+namespace Replication.Grpc.Tests.Authorization;
+
+public sealed class BackupFloorTests : GuardedNodeTest
+{
+    [Theory]
+    [InlineData("root", 2)]
+    [InlineData("app", null)]
+    public async Task A_backup_records_the_deleted_stores_that_its_caller_may_see(string caller, int? floor)
+    {
+        Assert.True(await ReloadAsync(Policy + "  - {principals: [app], stores: [kv], allow: [read, admin]}"));
+        await Cluster[1].CreateStoreAsync("gone");
+        await Cluster[1].DeleteStoreAsync("gone");
+
+        await As(caller).BackupAsync(new DirectoryBackupStorage(PathOf("backups")), new() { Groups = ["kv"] });
+
+        JsonNode manifest = JsonNode.Parse(await File.ReadAllTextAsync(PathOf("backups/backup-000001.manifest.json")))!;
+        Assert.Equal(floor, (int?)manifest["backup"]!["groups"]![0]!["state"]!["floors"]?["gone"]);
+    }
+}
