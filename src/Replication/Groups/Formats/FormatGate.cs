@@ -22,7 +22,7 @@ internal abstract class FormatGate(NodeId self)
     private readonly Dictionary<NodeId, (int Format, Instant AskedAt)> _agreements = [];
     private volatile long[] _waitingFor = [];
     private Term _term;
-    private Term _listTerm;
+    private (Term Term, int Format) _listedIn;
     private Instant _leadsSince;
     private Instant _pollAt;
     private Instant _warnAt;
@@ -71,10 +71,11 @@ internal abstract class FormatGate(NodeId self)
 
     public Instant Run(ReplicaGroup group, TurnContext turn, bool leads)
     {
-        if (_listTerm != group.Raft.CurrentTerm)
+        int current = Format;
+        if (_listedIn != (group.Raft.CurrentTerm, current))
         {
-            // The new leader may not poll, and the last one's list would then stay for ever.
-            (_listTerm, _waitingFor) = (group.Raft.CurrentTerm, []);
+            // The leader may no longer poll, and the last list would then stay for ever.
+            (_listedIn, _waitingFor) = ((group.Raft.CurrentTerm, current), []);
         }
 
         if (leads && _term != group.Raft.CurrentTerm)
@@ -82,7 +83,6 @@ internal abstract class FormatGate(NodeId self)
             (_term, _leadsSince, _pollAt) = (group.Raft.CurrentTerm, turn.Now, turn.Now);
         }
 
-        int current = Format;
         int target = current < GroupFormat.Upgraded ? Negotiate(group, turn, leads) ?? current : current;
         Instant deadline = Instant.Never;
         if (leads && (target > current || (current > GroupFormat.First && IsRecovered)))

@@ -47,7 +47,7 @@ public sealed class EngineDamageTests
 
         string message = Assert.Throws<DataDirectoryException>(() => Open(disk)).Message;
 
-        Assert.StartsWith($"{path} has format version 4; this release reads versions up to 3.", message,
+        Assert.StartsWith($"{path} has format version 5; this release reads versions up to 4.", message,
             StringComparison.Ordinal);
     }
 
