@@ -137,6 +137,28 @@ internal sealed class YamlReader(string text, string source)
             pairs.Add((key, keys.Add(key.Text) ? Read(depth) : throw Error($"The key '{key.Text}' appears twice.")));
         }
 
+        return Merge(pairs, keys);
+    }
+
+    // A mapping's own keys win over merged ones, and an earlier merged mapping wins over a later one.
+    private static List<(YamlValue, YamlValue)> Merge(
+        List<(YamlValue Key, YamlValue Value)> pairs, HashSet<string> keys)
+    {
+        int at = pairs.FindIndex(pair => pair.Key is { IsPlain: true, Text: "<<" });
+        if (at >= 0)
+        {
+            (YamlValue key, YamlValue merged) = pairs[at];
+            IReadOnlyList<YamlValue> maps = merged.IsList ? merged.Items : [merged];
+            if (!maps.All(map => map.IsMap))
+            {
+                throw key.Error("'<<' merges only mappings. Write '<<: *name' or '<<: [*first, *second]'.");
+            }
+
+            pairs.RemoveAt(at);
+            keys.Remove(key.Text);
+            pairs.InsertRange(at, [.. maps.SelectMany(map => map.Pairs).Where(pair => keys.Add(pair.Key.Text))]);
+        }
+
         return pairs;
     }
 
