@@ -14,7 +14,7 @@ public sealed class KeyValueCache(
     IKeyValueStore store, string prefix = KeyValueCache.DefaultPrefix, TimeProvider? timeProvider = null)
     : IDistributedCache
 {
-    internal const string DefaultPrefix = "_cache/";
+    internal const string DefaultPrefix = LibraryKeys.Cache + "/";
 
     // An entry is: version, 1 if sliding, the absolute expiration in UTC ticks (little-endian), the value.
     private const byte Version = 1;

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Replication.Kv;
@@ -8,7 +9,9 @@ namespace Replication;
 
 /// <summary>JSON values under string keys. The default options are <see cref="JsonSerializerOptions.Web"/>.</summary>
 /// <remarks>Reads throw <see cref="JsonException"/> for a value that does not match the type. Use a nullable type, such
-/// as <c>int?</c>, to tell an absent key from a default value.</remarks>
+/// as <c>int?</c>, to tell an absent key from a default value. Types without properties, such as tuples, are stored by
+/// their public fields. Enumerations and watches skip the library's <c>_locks/</c>, <c>_elections/</c> and
+/// <c>_cache/</c> keys, unless the prefix starts with one of these.</remarks>
 public static class KeyValueJsonExtensions
 {
     /// <summary>Sets a key to a JSON value.</summary>
@@ -79,8 +82,96 @@ public static class KeyValueJsonExtensions
     public static IAsyncEnumerable<KeyValuePair<string, T?>> EnumerateJsonAsync<T>(
         this IKeyValueReader reader, string prefix = "", ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        reader.EnumerateAsync(prefix, consistency, cancellationToken).Select(
-            item => KeyValuePair.Create(Decode(item.Key), Parse(Decode(item.Key), item.Value, Json<T>())));
+        reader.EnumerateAsync(prefix, consistency, cancellationToken)
+            .Where(item => !LibraryKeys.IsHidden(item.Key, prefix))
+            .Select(item => KeyValuePair.Create(Decode(item.Key), Parse(Decode(item.Key), item.Value, Json<T>())));
+
+    /// <summary>Streams the JSON changes of the keys that start with a prefix.</summary>
+    /// <inheritdoc cref="KeyValueRangeExtensions.WatchKeyAsync"/>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static IAsyncEnumerable<JsonChange<T>> WatchPrefixJsonAsync<T>(
+        this IKeyValueHistory store, string prefix,
+        long fromRevision = 0, CancellationToken cancellationToken = default) =>
+        store.WatchPrefixJsonAsync(prefix, Json<T>(), fromRevision, cancellationToken);
+
+    /// <summary>Streams the JSON changes of the keys that start with a prefix, with the given metadata.</summary>
+    /// <inheritdoc cref="KeyValueRangeExtensions.WatchKeyAsync"/>
+    public static IAsyncEnumerable<JsonChange<T>> WatchPrefixJsonAsync<T>(
+        this IKeyValueHistory store, string prefix, JsonTypeInfo<T> typeInfo,
+        long fromRevision = 0, CancellationToken cancellationToken = default) =>
+        store.WatchPrefixAsync(prefix, fromRevision, cancellationToken)
+            .Where(change => !LibraryKeys.IsHidden(change.Item.Key, prefix)).Select(change => Parse(change, typeInfo));
+
+    /// <summary>Streams the JSON changes of a key.</summary>
+    /// <inheritdoc cref="KeyValueRangeExtensions.WatchKeyAsync"/>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static IAsyncEnumerable<JsonChange<T>> WatchKeyJsonAsync<T>(
+        this IKeyValueHistory store, string key,
+        long fromRevision = 0, CancellationToken cancellationToken = default) =>
+        store.WatchKeyJsonAsync(key, Json<T>(), fromRevision, cancellationToken);
+
+    /// <summary>Streams the JSON changes of a key, with the given metadata.</summary>
+    /// <inheritdoc cref="KeyValueRangeExtensions.WatchKeyAsync"/>
+    public static IAsyncEnumerable<JsonChange<T>> WatchKeyJsonAsync<T>(
+        this IKeyValueHistory store, string key, JsonTypeInfo<T> typeInfo,
+        long fromRevision = 0, CancellationToken cancellationToken = default) =>
+        store.WatchKeyAsync(key, fromRevision, cancellationToken).Select(change => Parse(change, typeInfo));
+
+    /// <summary>Adds a put of a JSON value that runs if all conditions hold.</summary>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static KeyValueTransaction ThenPutJson<T>(
+        this KeyValueTransaction transaction, string key, T value,
+        TimeSpan? ttl = null, long leaseId = 0) =>
+        transaction.ThenPutJson(key, value, Json<T>(), ttl, leaseId);
+
+    /// <summary>Adds a put of a JSON value that runs if all conditions hold, with the given metadata.</summary>
+    public static KeyValueTransaction ThenPutJson<T>(
+        this KeyValueTransaction transaction, string key, T value, JsonTypeInfo<T> typeInfo,
+        TimeSpan? ttl = null, long leaseId = 0) =>
+        (transaction ?? throw new ArgumentNullException(nameof(transaction)))
+            .Then(TxnOperation.Put(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), ttl, leaseId));
+
+    /// <summary>Adds a put of a JSON value that runs if a condition fails.</summary>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static KeyValueTransaction ElsePutJson<T>(
+        this KeyValueTransaction transaction, string key, T value,
+        TimeSpan? ttl = null, long leaseId = 0) =>
+        transaction.ElsePutJson(key, value, Json<T>(), ttl, leaseId);
+
+    /// <summary>Adds a put of a JSON value that runs if a condition fails, with the given metadata.</summary>
+    public static KeyValueTransaction ElsePutJson<T>(
+        this KeyValueTransaction transaction, string key, T value, JsonTypeInfo<T> typeInfo,
+        TimeSpan? ttl = null, long leaseId = 0) =>
+        (transaction ?? throw new ArgumentNullException(nameof(transaction)))
+            .Else(TxnOperation.Put(key, JsonSerializer.SerializeToUtf8Bytes(value, typeInfo), ttl, leaseId));
+
+    /// <summary>Decodes the value as JSON.</summary>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static T? ValueAsJson<T>(this KeyValueItem item) =>
+        item.ValueAsJson(Json<T>());
+
+    /// <summary>Decodes the value as JSON, with the given metadata.</summary>
+    public static T? ValueAsJson<T>(this KeyValueItem item, JsonTypeInfo<T> typeInfo) =>
+        Parse(Encoding.UTF8.GetString(item.Key.Span), item.Value, typeInfo);
+
+    /// <summary>Decodes the value as JSON.</summary>
+    /// <returns>The default if the key is absent.</returns>
+    [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
+    public static T? ValueAsJson<T>(this KeyValueReadResult result) =>
+        result.ValueAsJson(Json<T>());
+
+    /// <summary>Decodes the value as JSON, with the given metadata.</summary>
+    /// <returns>The default if the key is absent.</returns>
+    public static T? ValueAsJson<T>(this KeyValueReadResult result, JsonTypeInfo<T> typeInfo) =>
+        result.Found ? JsonSerializer.Deserialize(result.Value.Span, typeInfo) : default;
+
+    private static JsonChange<T> Parse<T>(KeyValueChange change, JsonTypeInfo<T> typeInfo) => new()
+    {
+        Key = Decode(change.Item.Key),
+        Value = change.IsDelete ? default : change.Item.ValueAsJson(typeInfo),
+        IsDelete = change.IsDelete,
+        Revision = change.Revision,
+    };
 
     private static T? Parse<T>(string key, ReadOnlyMemory<byte> value, JsonTypeInfo<T> typeInfo)
     {

@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace Replication;
@@ -24,5 +23,5 @@ internal static class ValueFormats
     public static string Decode(ReadOnlyMemory<byte> bytes) => StrictUtf8.GetString(bytes.Span);
 
     [RequiresUnreferencedCode(UsesReflection), RequiresDynamicCode(UsesReflection)]
-    public static JsonTypeInfo<T> Json<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T));
+    public static JsonTypeInfo<T> Json<T>() => (JsonTypeInfo<T>)JsonFields.Options.GetTypeInfo(typeof(T));
 }

@@ -30,9 +30,9 @@ internal sealed class LockQueue
 
     private int StampOffset => _range.From.Length;
 
-    public static LockQueue OfLock(IKeyValueStore store, string name) => new(store, "_locks", name);
+    public static LockQueue OfLock(IKeyValueStore store, string name) => new(store, LibraryKeys.Locks, name);
 
-    public static LockQueue OfElection(IKeyValueStore store, string name) => new(store, "_elections", name);
+    public static LockQueue OfElection(IKeyValueStore store, string name) => new(store, LibraryKeys.Elections, name);
 
     /// <summary>Adds a key to the end of the queue, and returns it. Not idempotent.</summary>
     public async Task<byte[]> JoinAsync(byte[] value, long leaseId, CancellationToken cancellationToken)
