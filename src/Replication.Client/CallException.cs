@@ -16,4 +16,7 @@ internal sealed class CallException(Status status, Metadata? trailers = null)
 
     /// <summary>Gets whether the status came from the server or a proxy, rather than from this client.</summary>
     public bool IsFromServer { get; init; }
+
+    /// <summary>Gets or sets the node that was called, if known.</summary>
+    public Uri? Address { get; set; }
 }

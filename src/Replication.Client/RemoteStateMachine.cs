@@ -52,7 +52,14 @@ public sealed class RemoteStateMachine
         if (result.Response is not { } response)
         {
             KeyValueWriteResult failed = RemoteOutcomes.OfFailedWrite(result, Name, cancellationToken);
-            return new() { Outcome = failed.Outcome, Reason = failed.Reason, Leader = failed.Leader, Id = failed.Id };
+            return new()
+            {
+                Outcome = failed.Outcome,
+                Reason = failed.Reason,
+                Detail = failed.Detail,
+                Leader = failed.Leader,
+                Id = failed.Id,
+            };
         }
 
         return new()

@@ -9,6 +9,14 @@ namespace Replication;
 public sealed class WriteFailedException(WriteOutcome outcome, RejectReason reason)
     : ReplicationException(Describe(outcome, reason))
 {
+    private readonly string? _detail;
+
+    internal WriteFailedException(WriteOutcome outcome, RejectReason reason, string? detail)
+        : this(outcome, reason) => _detail = detail;
+
+    /// <inheritdoc/>
+    public override string Message => _detail is null ? base.Message : $"{base.Message} Last error: {_detail}.";
+
     /// <summary>Gets how the write ended. An indeterminate write may have taken effect, or may do so later.</summary>
     public WriteOutcome Outcome { get; } = outcome;
 

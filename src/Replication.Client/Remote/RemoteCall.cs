@@ -44,6 +44,10 @@ internal readonly record struct RemoteResult<TResponse>
     /// </summary>
     public CallException? Failure { get; init; }
 
+    /// <summary>Gets the last failure and its address, for messages.</summary>
+    public string? FailureText => Failure is null ? null
+        : Failure.Message.TrimEnd('.') + (Failure.Address is { } address ? $" (at {address.Authority})" : "");
+
     /// <summary>Gets what the cluster said about the last failure; null if it said nothing.</summary>
     public ReplicationError? Error { get; init; }
 

@@ -104,6 +104,7 @@ internal sealed class RemoteCaller(
             }
             catch (CallException e)
             {
+                e.Address = endpoint.Address;
                 ReplicationError? error = ErrorDetails.Find(e);
                 FailureVerdict verdict = FailureVerdict.Of(e, error, kind);
                 result = Record(result, e, error, verdict);

@@ -52,10 +52,11 @@ internal static class RemoteOutcomes
         in RemoteResult<TResponse> result, string group, CancellationToken cancellationToken)
         where TResponse : class
     {
+        string? detail = result.FailureText;
         if (result.MayHaveEntered)
         {
             // Also if the last attempt was rejected: an earlier one may stand in a log.
-            return Result(WriteOutcome.Indeterminate, RejectReason.None, result.Error);
+            return Result(WriteOutcome.Indeterminate, RejectReason.None, result.Error, detail);
         }
 
         if (result.IsCancelled)
@@ -69,7 +70,7 @@ internal static class RemoteOutcomes
             throw new ReplicationException($"The write to '{group}' was refused: {failure.Message}.", failure);
         }
 
-        return Result(WriteOutcome.Rejected, ReasonOf(result.Error), result.Error);
+        return Result(WriteOutcome.Rejected, ReasonOf(result.Error), result.Error, detail);
     }
 
     public static Exception OfFailedRead<TResponse>(
@@ -81,7 +82,7 @@ internal static class RemoteOutcomes
             return new OperationCanceledException("The read was cancelled.", cancellationToken);
         }
 
-        string detail = (result.Failure?.Message ?? "timed out before the first attempt").TrimEnd('.');
+        string detail = result.FailureText ?? "timed out before the first attempt";
         ThrowIfMistake(result.Failure?.Status.Detail, result.Error, group);
         bool isRefused = result.Failure is { } failure
             && !FailureVerdict.Of(failure, result.Error, CallKind.Read).MayRetry;
@@ -131,15 +132,15 @@ internal static class RemoteOutcomes
         error is { Reason: > WireReason.None and < WireReason.UnknownGroup } ? (
             RejectReason)error.Reason : RejectReason.NoQuorum;
 
-    private static KeyValueWriteResult Result(WriteOutcome outcome, RejectReason reason, ReplicationError? error) =>
-        new()
+    private static KeyValueWriteResult Result(
+        WriteOutcome outcome, RejectReason reason, ReplicationError? error, string? detail) => new()
     {
         Outcome = outcome,
         Reason = reason,
         Leader = new NodeId(error?.Leader?.NodeId ?? 0),
         Id = error?.Position.ToLogId() ?? default,
         Node = new NodeId(error?.NodeId ?? 0),
-        Operations = [],
+        Operations = new NoResults<KeyValueOperationResult>(detail),
         FailedAt = -1,
     };
 }

@@ -34,7 +34,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         }
 
         KeyValueWriteResult failed = WriteFailure(result, token);
-        throw new WriteFailedException(failed.Outcome, failed.Reason);
+        throw new WriteFailedException(failed.Outcome, failed.Reason, failed.Detail);
     }
 
     public ValueTask<KeyValuePage> ReadRangeAsync(
@@ -65,6 +65,7 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
             {
                 Outcome = failed.Outcome,
                 Reason = failed.Reason,
+                Results = new NoResults<Kv.TxnOperationResult>(failed.Detail),
                 Durability = options.Durability,
                 Node = failed.Node,
                 Leader = failed.Leader,

@@ -59,6 +59,9 @@ public readonly record struct KeyValueWriteResult
     /// <summary>Gets why it was rejected.</summary>
     public RejectReason Reason { get; init; }
 
+    /// <summary>Gets the last error of a remote write that failed, such as a refused connection; or null.</summary>
+    public string? Detail => (Operations as NoResults<KeyValueOperationResult>)?.Detail;
+
     /// <summary>Gets the leader as far as known; none if not.</summary>
     public NodeId Leader { get; init; }
 

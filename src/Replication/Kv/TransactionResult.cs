@@ -12,6 +12,9 @@ public sealed record TransactionResult
     /// <summary>Gets why it was rejected.</summary>
     public RejectReason Reason { get; init; }
 
+    /// <summary>Gets the last error of a remote write that failed, such as a refused connection; or null.</summary>
+    public string? Detail => (Results as NoResults<TxnOperationResult>)?.Detail;
+
     /// <summary>Gets whether it committed and all conditions held.</summary>
     public bool Succeeded { get; init; }
 
