@@ -12,13 +12,32 @@ internal sealed class BootstrapRun(
     EndpointSet endpoints, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
-    private readonly long _began = time.GetTimestamp();
+
+    // A running node reports advertised addresses, which this caller may not reach.
+    private readonly Dictionary<int, string> _foundingAddresses = [];
+
+    // The nodes that have yet to confirm their start; null until all are prepared.
+    private HashSet<int>? _unstarted;
+    private long _began = time.GetTimestamp();
     private Uri? _lastCalled;
     private bool _hasSeenElection;
 
     private TimeSpan Remaining => timeout - time.GetElapsedTime(_began);
 
     public async Task<bool> RunAsync()
+    {
+        try
+        {
+            return await FoundAndWaitAsync().ConfigureAwait(false);
+        }
+        catch (ReplicationException) when (_unstarted is { Count: 0 })
+        {
+            // The cluster is founded, even if a node is slow to open its stores or refuses to report its status.
+            return true;
+        }
+    }
+
+    private async Task<bool> FoundAndWaitAsync()
     {
         bool hasActed = false;
         string problem = "";
@@ -72,7 +91,14 @@ internal sealed class BootstrapRun(
 
     private async Task AdvanceAsync(ObservedNode[] nodes)
     {
-        foreach ((Uri address, _, BootstrapState? state) in nodes)
+        if (_unstarted is null && nodes is [{ Waiting.Prepared: true }, ..])
+        {
+            // Waiting for the members must not use up the time for starting them.
+            _unstarted = [.. nodes.Select(node => node.Id)];
+            _began = time.GetTimestamp();
+        }
+
+        foreach ((Uri address, int id, BootstrapState? state) in nodes)
         {
             await CallAsync(
                 address,
@@ -80,6 +106,10 @@ internal sealed class BootstrapRun(
                 (channel, request, options) => state.Prepared
                     ? channel.Bootstrap.StartAsync(request, options)
                     : channel.Bootstrap.PrepareAsync(request, options)).ConfigureAwait(false);
+            if (state.Prepared)
+            {
+                _unstarted?.Remove(id);
+            }
         }
     }
 
@@ -94,7 +124,8 @@ internal sealed class BootstrapRun(
 
         foreach ((int id, string address) in members)
         {
-            if (nodes.All(node => node.Id != id) && endpoints.Learn(address) is { } endpoint)
+            if (nodes.All(node => node.Id != id)
+                && endpoints.Learn(_foundingAddresses.GetValueOrDefault(id, address)) is { } endpoint)
             {
                 nodes.Add(await ObserveAsync(endpoint.Address, []).ConfigureAwait(false));
             }
@@ -112,6 +143,11 @@ internal sealed class BootstrapRun(
                 new GetBootstrapStateRequest(),
                 (channel, request, options) => channel.Bootstrap.GetStateAsync(request, options)).ConfigureAwait(false);
             members.AddRange(state.Members.Select(member => (member.NodeId, member.Address)));
+            foreach (FoundingMember member in state.Members)
+            {
+                _foundingAddresses.TryAdd(member.NodeId, member.Address);
+            }
+
             return new ObservedNode(address, state.NodeId, state);
         }
         catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
@@ -119,6 +155,7 @@ internal sealed class BootstrapRun(
             StatusResponse status =
                 await CallAsync(address, new StatusRequest(), KeyValueMethods.Status).ConfigureAwait(false);
             members.AddRange(status.Members.Select(member => (member.NodeId, member.Address)));
+            _unstarted?.Remove(status.NodeId);
             _hasSeenElection |= status.Groups.Count == 0 || status.Groups.Any(group => group.Term > 0);
             return new ObservedNode(address, status.NodeId, null);
         }
