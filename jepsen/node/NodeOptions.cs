@@ -39,7 +39,7 @@ internal sealed record NodeOptions
     /// <exception cref="NodeException">An option is missing, unknown or malformed.</exception>
     public static NodeOptions Parse(IReadOnlyList<string> arguments)
     {
-        Option<IPEndPoint> http = CommandLine.Option("--http", "IP:PORT", "where to serve HTTP", SettingText.EndPoint);
+        Option<IPEndPoint> http = CommandLine.Option("--http", "IP:PORT", "where to serve HTTP", IPEndPoint.Parse);
         http.Required = true;
         Command run = new Command("run") { http }.WithHiddenSettings();
         ParseResult parsed = CommandLine.Parse(new Command("ServiceNode") { run }, arguments);

@@ -38,7 +38,15 @@ public sealed class ReplicationNodeOptions
     public ReplicaHostOptions Host { get; } = new();
 
     /// <summary>Gets the network and TLS options. By default the node listens on its member address.</summary>
-    public GrpcTransportOptions Transport { get; } = new();
+    public GrpcTransportOptions Transport { get; internal set; } = new();
+
+    internal bool IsInMemory { get; set; }
+
+    /// <summary>Gets the warnings about configured values, which the node logs at its start.</summary>
+    internal List<string> Warnings { get; } = [];
+
+    /// <summary>Gets the configured keys that only the tool uses.</summary>
+    internal List<string> IgnoredKeys { get; } = [];
 
     internal bool IsStandalone => ClusterName is null && NodeId == 0 && Members.Count == 0 && !Join;
 

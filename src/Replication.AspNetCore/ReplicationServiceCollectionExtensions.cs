@@ -11,6 +11,7 @@ using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Storage.Files;
+using Replication.Storage.Records;
 using Replication.Stores;
 
 namespace Replication;
@@ -35,13 +36,13 @@ public static class ReplicationServiceCollectionExtensions
         NamedServices.RequireFirst<ReplicationNode>(services, nameof(AddReplicationNode));
         NamedServices.RequireFirst<ReplicaHostAccess>(services, nameof(ReplicationServices.AddReplication));
         services.AddOptions<ReplicationNodeOptions>()
-            .Configure(options => NodeConfigurationReader.Read(configuration, options))
+            .Configure(options => new FlatSettings(configuration).Read(options))
             .Configure(options => configure?.Invoke(options))
             .PostConfigure<IHostEnvironment>((options, environment) =>
                 NodeDefaults.Apply(options, environment, (configuration as IConfigurationSection)?.Path));
         services.TryAddSingleton(TimeProvider.System);
         services.AddSingleton(provider =>
-            new ReplicationNode(provider.GetRequiredService<TimeProvider>(), OptionsOf(provider).Host.ReadTimeout));
+            new ReplicationNode(PollingClockOf(provider), OptionsOf(provider).Host.ReadTimeout));
         services.AddSingleton(provider => provider.GetRequiredService<ReplicationNode>().Host);
         services.AddHostedService<NodeLifetime>();
         services.AddHealthChecks()
@@ -49,11 +50,15 @@ public static class ReplicationServiceCollectionExtensions
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-ready", null, tags: ["ready"], args: true);
         return new ReplicationNodeBuilder(new ReplicationBuilder(services)
             .UseStorage(
-                provider => new PhysicalFileSystem(OptionsOf(provider).DataDirectory),
-                _ => new FasterRecordLogFactory())
+                provider => OptionsOf(provider).IsInMemory
+                    ? new InMemoryFileSystem()
+                    : new PhysicalFileSystem(OptionsOf(provider).DataDirectory),
+                provider => OptionsOf(provider).IsInMemory
+                    ? new SegmentRecordLogFactory()
+                    : new FasterRecordLogFactory())
             .UseTransport((provider, directory) => new GrpcTransport(
                 OptionsOf(provider).Transport, directory, provider.GetService<ILoggerFactory>(),
-                provider.GetService<TimeProvider>())));
+                PollingClockOf(provider))));
     }
 
     /// <inheritdoc cref="ReplicationClientServiceCollectionExtensions.AddReplicationClient"/>
@@ -70,6 +75,10 @@ public static class ReplicationServiceCollectionExtensions
         this IServiceCollection services, string? storeName = null, string prefix = KeyValueCache.DefaultPrefix) =>
         services.AddSingleton<IDistributedCache>(provider => new KeyValueCache(
             provider.GetRequiredKeyedService<IKeyValueStore>(storeName), prefix, provider.GetService<TimeProvider>()));
+
+    // A test's clock stands still, which would stall readiness checks and the wait for leadership.
+    private static TimeProvider PollingClockOf(IServiceProvider provider) =>
+        OptionsOf(provider).IsInMemory ? TimeProvider.System : provider.GetRequiredService<TimeProvider>();
 
     private static ReplicationNodeOptions OptionsOf(IServiceProvider provider) =>
         provider.GetRequiredService<IOptions<ReplicationNodeOptions>>().Value;

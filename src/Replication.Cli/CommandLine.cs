@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli;
 
@@ -70,7 +71,13 @@ internal static class CommandLine
     {
         try
         {
-            return result.Tokens is [.., var last] ? parse(last.Value) : default;
+            T? value = result.Tokens is [.., var last] ? parse(last.Value) : default;
+            if (value is TimeSpan or DateTimeOffset && result.Tokens.Count > 0)
+            {
+                InputWarnings.Write(DurationWarning.For(name, result.Tokens[^1].Value));
+            }
+
+            return value;
         }
         catch (FormatException e)
         {
@@ -129,15 +136,18 @@ internal static class CommandLine
             token => token.Value is ['-', '-', ..] && operands.Any(operand => ReferenceEquals(operand, token)));
         if (misspelled is not null)
         {
-            return $"{misspelled.Value} is not an option (if it is data, put -- before it)";
+            return $"{misspelled.Value} is not an option" + (OptionHint(misspelled.Value) is { Length: > 0 } hint
+                ? hint
+                : " (if it is data, put -- before it)");
         }
 
         if (parsed.UnmatchedTokens is [string unknown, ..])
         {
             string[] names = [.. result.Command.Subcommands.Select(command => command.Name)];
             return names.Length > 0
-                    ? $"{unknown} is not a command: it is {string.Join(", ", names[..^1])} or {names[^1]}"
-                : unknown.StartsWith('-') ? $"{unknown} is not an option"
+                    ? $"{unknown} is not a command{Spelling.Hint(unknown, names)}: it is "
+                        + $"{string.Join(", ", names[..^1])} or {names[^1]}"
+                : unknown.StartsWith('-') ? $"{unknown} is not an option{OptionHint(unknown)}"
                 : $"\"{unknown}\" is one argument too many (quote text that contains spaces)";
         }
 
@@ -146,5 +156,8 @@ internal static class CommandLine
         return empty is not null ? $"{empty.Option.Name} needs a value"
             : parsed.Errors is [var error, ..] ? error.Message.TrimEnd('.')
             : null;
+
+        string OptionHint(string typed) => Spelling.Hint(
+            typed.Split('=')[0], [.. result.Command.Options.Select(option => option.Name), Json.Name, "--help"]);
     }
 }

@@ -3,6 +3,7 @@ using System.CommandLine.Help;
 using Replication.Cli.Commands;
 using Replication.Cli.Gateway;
 using Replication.Cli.Output;
+using Replication.Cli.Settings;
 using Replication.Errors;
 
 namespace Replication.Cli;
@@ -31,12 +32,14 @@ internal static class Tool
     /// <summary>Returns the exit code and the message for an error.</summary>
     public static (ExitCode Code, string Message) Explain(Exception error) => error switch
     {
+        NodeException { Code: ExitCode.BadCertificate } e => (e.Code, FlagNames.Insert(e.Message)),
         NodeException e => (e.Code, e.Message),
         DataDirectoryException e => (ExitCode.BadDirectory, e.Message),
         StorageCorruptedException e => (ExitCode.Corrupted, e.Message),
         StorageFailedException e => (ExitCode.StorageFailed, e.Message),
-        ArgumentException e =>
-            (ExitCode.BadSetting, e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal)),
+        Access.YamlFileException e => (ExitCode.BadSetting, e.Message),
+        ArgumentException e => (ExitCode.BadSetting,
+            FlagNames.Insert(e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal))),
         OutOfMemoryException => (ExitCode.Unexpected,
             $"Out of memory, with a heap limit of {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20} MiB. A node "
                 + "keeps all its keys in memory. Raise the container's memory limit or DOTNET_GCHeapHardLimit."),
@@ -72,6 +75,8 @@ internal static class Tool
         Array.ForEach(commands, root.Subcommands.Add);
         try
         {
+            ArgumentEncoding.Check(args);
+
             // The commands handle signals themselves.
             return await CommandLine.Parse(root, args).InvokeAsync(
                 new() { EnableDefaultExceptionHandler = false, ProcessTerminationTimeout = null });

@@ -1,10 +1,7 @@
-using System.Net;
-using System.Net.Sockets;
-using System.Security.Cryptography;
-using System.Text;
 using Microsoft.Extensions.Hosting;
 using Replication.Hosting;
 using Replication.Lifetime;
+using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
 
 namespace Replication.Configuration;
@@ -14,6 +11,11 @@ internal static class NodeDefaults
 {
     public static void Apply(ReplicationNodeOptions options, IHostEnvironment environment, string? section)
     {
+        if (options.IsInMemory)
+        {
+            Isolate(options);
+        }
+
         Require(
             options.Host.ClusterId == Guid.Empty && options.Host.NodeId.IsNone,
             "Set ClusterName and NodeId instead of Host:ClusterId and Host:NodeId.");
@@ -24,7 +26,7 @@ internal static class NodeDefaults
         if (options.IsStandalone)
         {
             Require(
-                environment.IsDevelopment(),
+                options.IsInMemory || environment.IsDevelopment(),
                 "Set ClusterName, NodeId and Members. A node runs without them only in the Development environment, "
                 + $"and this is '{environment.EnvironmentName}'.");
             (options.Host.ClusterId, options.Host.NodeId) = (StandaloneNode.ClusterId, StandaloneNode.Id);
@@ -40,7 +42,8 @@ internal static class NodeDefaults
                 + $"{string.Join(", ", options.Members.Select(member => $"{member.NodeId}={member.Address}"))}.");
             ClusterMember? self = options.Members.FirstOrDefault(member => member.NodeId.Value == options.NodeId);
             Require(self is not null, $"Members has no entry for this node, whose NodeId is {options.NodeId}.");
-            (options.Host.ClusterId, options.Host.NodeId) = (ClusterIdOf(options.ClusterName!), self!.NodeId);
+            options.Host.ClusterId = Grpc.NodeSettingKeys.ClusterIdOf(options.ClusterName!);
+            options.Host.NodeId = self!.NodeId;
             foreach (ClusterMember member in options.Members)
             {
                 Require(
@@ -50,8 +53,8 @@ internal static class NodeDefaults
                     + "Transport:AllowPlaintextBeyondLoopback, which lets anyone on the network change everything.");
             }
 
-            IPEndPoint listen = options.HasListenAddress ? options.Transport.Listen : new(InterfaceOf(self.Address), 0);
-            options.Transport.Listen = listen.Port == 0 ? new IPEndPoint(listen.Address, self.Address.Port) : listen;
+            options.Transport.Listen = Grpc.NodeSettingKeys.ListenAddress(
+                options.HasListenAddress ? options.Transport.Listen : null, self.Address);
         }
 
         List<string> failures = ReplicaHostOptionsValidator.Check(options.Host);
@@ -69,15 +72,17 @@ internal static class NodeDefaults
         }
     }
 
-    // Data directories and certificates hold the result, so this function must never change.
-    private static Guid ClusterIdOf(string name) => Guid.TryParse(name, out Guid id)
-        ? id
-        : new Guid(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 16), bigEndian: true);
+    private static void Isolate(ReplicationNodeOptions options)
+    {
+        (options.ClusterName, options.NodeId, options.Join) = (null, 0, false);
+        options.Members.Clear();
+        options.Transport = new();
 
-    // As in Kestrel, a host name means all interfaces: locally it may resolve to loopback, or not at all.
-    private static IPAddress InterfaceOf(Uri address) =>
-        IPAddress.TryParse(address.DnsSafeHost, out IPAddress? ip) ? ip
-        : address.IsLoopback ? IPAddress.Loopback
-        : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any
-        : IPAddress.Any;
+        // One node cannot meet a rule for several, and has no other clock to drift from.
+        options.Host.CommitRule = CopyRule.Majority;
+        options.Host.GroupCommitRules.Clear();
+        options.Host.SelfHealing = SelfHealingMode.Off;
+        options.Host.LeaseDuration = TimeSpan.Zero;
+        options.Host.ClockDriftMax = 0;
+    }
 }

@@ -27,6 +27,8 @@ internal sealed class NodeLifetime(
 
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
+        _options.Warnings.ForEach(_logger.DoubtfulSetting);
+        _options.IgnoredKeys.ForEach(_logger.ToolSettingIgnored);
         try
         {
             if (OpenDirectory() is not { } founding)
@@ -74,7 +76,7 @@ internal sealed class NodeLifetime(
         if (_options.IsStandalone)
         {
             StandaloneNode.EnsureInitialized(files);
-            _logger.RunningStandalone(_options.DataDirectory);
+            _logger.RunningStandalone(_options.IsInMemory ? "memory" : _options.DataDirectory);
             return null;
         }
 

@@ -7,6 +7,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Parsing;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

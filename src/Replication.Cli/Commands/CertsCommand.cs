@@ -2,7 +2,7 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

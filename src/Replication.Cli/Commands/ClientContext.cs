@@ -6,6 +6,7 @@ using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Parsing;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Cli.Http;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

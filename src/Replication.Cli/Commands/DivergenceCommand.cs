@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Geo;
+using Replication.Parsing;
 using Replication.Storage.Files;
 
 namespace Replication.Cli.Commands;

@@ -2,10 +2,10 @@ using System.CommandLine;
 using System.Text.Json;
 using Replication.Access;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Doctor;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

@@ -4,6 +4,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Parsing;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
@@ -62,7 +63,7 @@ internal static class KeyCommands
     public static byte[] ValueOf(ClientContext context) =>
         (context.Arguments.GetValue(Value), context.Arguments.GetValue(ValueFile)) switch
         {
-            (string given, null) => Encoding.UTF8.GetBytes(given),
+            (string given, null) => Literal(given),
             (null, string path) => ReadFile(path),
             _ => throw new NodeException(ExitCode.BadSetting, "Give either VALUE or --file PATH."),
         };
@@ -89,6 +90,16 @@ internal static class KeyCommands
             throw new NodeException(
                 ExitCode.NotDone, $"The write was rejected ({reason}) and changed nothing. {remedy}");
         }
+    }
+
+    private static byte[] Literal(string value)
+    {
+        if (value == "-" && Console.IsInputRedirected)
+        {
+            InputWarnings.Write("The value is the text \"-\". To read standard input, use --file -.");
+        }
+
+        return Encoding.UTF8.GetBytes(value);
     }
 
     private static Task PutAsync(ClientContext context)

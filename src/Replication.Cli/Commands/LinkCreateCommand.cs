@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
-using Replication.Cli.Settings;
 using Replication.Geo;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

@@ -5,6 +5,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Coordination;
 using Replication.Grpc;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

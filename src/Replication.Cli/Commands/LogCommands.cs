@@ -1,10 +1,10 @@
 using System.CommandLine;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
 using Replication.Geo;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

@@ -4,6 +4,7 @@ using System.Security.Cryptography;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

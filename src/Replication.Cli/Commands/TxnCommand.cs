@@ -2,9 +2,9 @@ using System.CommandLine;
 using System.Text;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Cli.Settings;
 using Replication.Cli.Transactions;
 using Replication.Kv;
+using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 

@@ -4,6 +4,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
+using Replication.Parsing;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;

@@ -2,6 +2,7 @@ using System.Text.RegularExpressions;
 using Replication.Access;
 using Replication.Access.Yaml;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli.Gateway;
 

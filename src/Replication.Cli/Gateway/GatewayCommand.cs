@@ -6,6 +6,7 @@ using Replication.Cli.Http;
 using Replication.Cli.Settings;
 using Replication.Federation;
 using Replication.Grpc;
+using Replication.Parsing;
 
 namespace Replication.Cli.Gateway;
 

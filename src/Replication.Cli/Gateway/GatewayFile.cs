@@ -4,6 +4,7 @@ using Replication.Access.Yaml;
 using Replication.Cli.Settings;
 using Replication.Federation;
 using Replication.Kv;
+using Replication.Parsing;
 
 namespace Replication.Cli.Gateway;
 

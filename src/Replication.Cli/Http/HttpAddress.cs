@@ -1,5 +1,5 @@
 using System.Net;
-using Replication.Cli.Settings;
+using Replication.Parsing;
 
 namespace Replication.Cli.Http;
 

@@ -1,4 +1,4 @@
-using static Replication.Cli.Settings.SettingText;
+using static Replication.Parsing.SettingText;
 
 namespace Replication.Cli.Settings;
 

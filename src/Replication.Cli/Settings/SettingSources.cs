@@ -2,6 +2,7 @@ using System.Collections;
 using System.CommandLine;
 using System.Text.Json;
 using Microsoft.Extensions.Configuration;
+using Replication.Parsing;
 
 namespace Replication.Cli.Settings;
 
@@ -12,7 +13,7 @@ internal static class SettingSources
     private const string Section = "Replication";
     private const string EnvironmentPrefix = "REPLICATION__";
 
-    // The keys of AddReplicationNode that are not also settings of the tool.
+    // A client command must not take over the identity of a service whose environment it shares.
     private static readonly string[] ServiceKeys =
         ["ClusterName", "Members", "StopApplicationOnFault", "Host", "Transport"];
 
@@ -39,7 +40,7 @@ internal static class SettingSources
     ]);
 
     /// <summary>Reads the command line alone.</summary>
-    public static NodeSettings ReadCommandLine(ParseResult parsed) => Apply(FromCommandLine(parsed));
+    public static NodeSettings ReadCommandLine(ParseResult parsed) => Apply([.. FromCommandLine(parsed)]);
 
     private static Assignment[] FromFile(string path, bool optional)
     {
@@ -57,6 +58,7 @@ internal static class SettingSources
             IConfigurationRoot root = new ConfigurationBuilder().AddJsonStream(file).Build();
             CheckSection(root, path, optional);
             return FromEntries(
+                key => $"{path}: {Section}:{key}",
                 from pair in root.GetSection(Section).AsEnumerable(makePathsRelative: true)
                 where pair.Key.Length > 0 && pair.Value is not null
                 select new Entry(pair.Key.Split(':'), pair.Value!, $"{path}: {Section}:{pair.Key}"));
@@ -90,6 +92,7 @@ internal static class SettingSources
         SettingTable.All.FirstOrDefault(setting => setting.Name.Equals(name, StringComparison.OrdinalIgnoreCase));
 
     private static Assignment[] FromEnvironment(IDictionary environment) => FromEntries(
+        key => EnvironmentPrefix + key.Replace(":", "__", StringComparison.Ordinal),
         from name in environment.Keys.Cast<string>()
         where name.StartsWith(EnvironmentPrefix, StringComparison.OrdinalIgnoreCase)
         let key = name[EnvironmentPrefix.Length..].Replace("__", ":", StringComparison.Ordinal)
@@ -100,7 +103,25 @@ internal static class SettingSources
         from value in parsed.ValuesOf(setting.Option)
         select new Assignment(setting, value, setting.Option);
 
-    private static Assignment[] FromEntries(IEnumerable<Entry> entries) =>
+    private static Assignment[] FromEntries(Func<string, string> sourceOf, IEnumerable<Entry> entries)
+    {
+        ILookup<bool, Entry> isNested = entries.ToLookup(entry => NestedSettings.IsRoot(entry.Key[0]));
+        Assignment[] flat = FromFlatEntries(isNested[false]);
+        Assignment[] nested = new NestedSettings(sourceOf).Read(
+            isNested[true].Select(entry => KeyValuePair.Create(string.Join(':', entry.Key), (string?)entry.Value)));
+        foreach (Assignment first in flat.Where(assignment => !assignment.Setting.IsPerNode))
+        {
+            if (Array.Find(nested, other => other.Setting.Name == first.Setting.Name) is { } second)
+            {
+                throw new NodeException(
+                    ExitCode.BadSetting, $"{first.Source} and {second.Source} are the same setting. Remove one.");
+            }
+        }
+
+        return [.. nested, .. flat];
+    }
+
+    private static Assignment[] FromFlatEntries(IEnumerable<Entry> entries) =>
     [
         .. entries.OrderBy(entry => string.Join(':', entry.Key), ConfigurationKeyComparer.Instance)
             .GroupBy(entry => entry.Key[0], StringComparer.OrdinalIgnoreCase)
@@ -110,8 +131,10 @@ internal static class SettingSources
     private static IEnumerable<Assignment> FromEntriesOfOneSetting(Entry[] entries)
     {
         Entry first = entries[0];
-        Setting setting = Find(first.Key[0])
-            ?? throw new NodeException(ExitCode.BadSetting, $"{first.Source} is not a setting; see --help.");
+        Setting setting = Find(first.Key[0]) ?? throw new NodeException(ExitCode.BadSetting,
+            $"{first.Source} is not a setting"
+            + Spelling.Hint(first.Key[0], [.. SettingTable.All.Select(known => known.Name), .. NestedSettings.Roots])
+            + "; see --help.");
 
         // Array indexes start at 0 and node ids at 1.
         bool isArray = first.Key is [_, "0"]
@@ -138,7 +161,7 @@ internal static class SettingSources
         };
     }
 
-    private static NodeSettings Apply(IEnumerable<Assignment> assignments)
+    private static NodeSettings Apply(Assignment[] assignments)
     {
         NodeSettings settings = new();
 
@@ -154,17 +177,18 @@ internal static class SettingSources
                 {
                     setting.Apply(settings, part);
                 }
+
+                InputWarnings.Write(setting.Form == "DURATION" ? DurationWarning.For(source, value) : null);
             }
-            catch (FormatException e)
+            catch (Exception e) when (e is FormatException or InvalidOperationException)
             {
                 throw new NodeException(ExitCode.BadSetting, $"{source} is \"{value}\": {e.Message.TrimEnd('.')}.", e);
             }
         }
 
+        NestedSettings.ApplyDefaults(settings, assignments);
         return settings;
     }
 
     private sealed record Entry(string[] Key, string Value, string Source);
-
-    private sealed record Assignment(Setting Setting, string Value, string Source);
 }

@@ -1,9 +1,10 @@
 using Replication.Cli.Http;
 using Replication.Hosting;
+using Replication.Parsing;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
-using static Replication.Cli.Settings.Quantities;
-using static Replication.Cli.Settings.SettingText;
+using static Replication.Parsing.Quantities;
+using static Replication.Parsing.SettingText;
 
 namespace Replication.Cli.Settings;
 
@@ -173,12 +174,9 @@ internal static class SettingTable
 
     private static void SetGroupCommitRules(NodeSettings settings, string text)
     {
-        foreach (string rule in text.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
+        foreach ((string group, string rule) in GroupRules(text))
         {
-            int colon = rule.IndexOf(':', StringComparison.Ordinal);
-            settings.Host.GroupCommitRules[rule[..Math.Max(colon, 0)]] = colon > 0
-                ? Rule(rule[(colon + 1)..])
-                : throw new FormatException("GROUP:RULE is expected, separated by semicolons");
+            settings.Host.GroupCommitRules[group] = Rule(rule);
         }
     }
 

@@ -1,6 +1,7 @@
 using Replication.Hosting;
 using Replication.Kv;
-using static Replication.Cli.Settings.Quantities;
+using Replication.Parsing;
+using static Replication.Parsing.Quantities;
 
 namespace Replication.Cli.Settings;
 
@@ -44,17 +45,16 @@ internal static class StoreSettings
         }
     }
 
+    public static void Set(KeyValueStoreOptions options, string name, string text) =>
+        Rows.Single(row => row.Name == name).Apply(options, text);
+
     private static void Copy(KeyValueStoreOptions from, KeyValueStoreOptions to) => Array.ForEach(
         typeof(KeyValueStoreOptions).GetProperties(), property => property.SetValue(to, property.GetValue(from)));
 
     // Runs after all other settings, so the stores and the defaults are final.
     private static void Override(NodeSettings settings, string text)
     {
-        if (text.Split([':', '='], 3, StringSplitOptions.TrimEntries) is not [string store, string name, string value])
-        {
-            throw new FormatException("STORE:NAME=VALUE is expected, such as cache:max-leases=100");
-        }
-
+        (string store, string name, string value) = SettingText.StoreOverride(text);
         if (!settings.Stores.Contains(store))
         {
             throw new FormatException($"'{store}' is not one of --stores ({string.Join(", ", settings.Stores)})");
@@ -69,6 +69,7 @@ internal static class StoreSettings
         }
 
         row.Apply(settings.Host.StoreOverrides[store], value);
+        InputWarnings.Write(row.Form == "DURATION" ? DurationWarning.For($"{store}:{name}", value) : null);
     }
 
     private sealed record Row(string Name, string Form, string Description, Action<KeyValueStoreOptions, string> Apply);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Replication.Parsing;
 using Replication.Primitives;
 
 namespace Replication.Cli.Settings;

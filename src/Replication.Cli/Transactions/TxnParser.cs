@@ -1,5 +1,6 @@
 using Replication.Cli.Settings;
 using Replication.Kv;
+using Replication.Parsing;
 
 namespace Replication.Cli.Transactions;
 
@@ -143,7 +144,9 @@ internal sealed class TxnParser(string text)
     private long ReadAmount() =>
         _input.IsAtStatementEnd || _input.Peek() is ['-', '-', ..] ? 1 : _input.Read("an amount", StoreText.Signed);
 
-    private TimeSpan? ReadTtl() => _input.TakeOption("--ttl") ? _input.Read("a time to live", StoreText.Ttl) : null;
+    private TimeSpan? ReadTtl() => _input.TakeOption("--ttl")
+        ? _input.Read("a time to live", text => InputWarnings.Duration("--ttl", text, StoreText.Ttl))
+        : null;
 
     private TxnOperation ReadDelete()
     {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Replication.Grpc;
+using Replication.Parsing;
 
 namespace Replication.Configuration;
 
@@ -9,20 +10,17 @@ internal static class ConfigurationReader
 {
     public const string LinkedCluster = "LinkedCluster";
 
-    // REPLICATION__ENDPOINTS is often set for the tool. Its TLS variables stay errors: ignoring them would mislead.
-    private const string ToolEndpoints = "Replication:Endpoints";
-
     public static void Read(IConfiguration configuration, ReplicationClientOptions options)
     {
         RequireObject(configuration);
 
         // The binder reads neither a comma-separated list nor an address without a scheme.
-        IConfigurationSection endpoints = configuration.GetSection(nameof(options.Endpoints));
-        IEnumerable<string> skipped = endpoints.AsEnumerable()
-            .Concat(configuration.GetSection(LinkedCluster).AsEnumerable()).Select(pair => pair.Key);
-        IConfiguration rest = new ConfigurationBuilder().AddInMemoryCollection(
-            configuration.AsEnumerable().ExceptBy(skipped, pair => pair.Key, StringComparer.OrdinalIgnoreCase)).Build();
-        Bind(configuration is IConfigurationSection section ? rest.GetSection(section.Path) : rest, options);
+        SectionRewriter copy = new(configuration);
+        IConfigurationSection endpoints = copy.Take(nameof(options.Endpoints));
+        copy.Take(LinkedCluster);
+        copy.Rewrite(SettingKey.Of(typeof(ReplicationClientOptions).GetProperties(), ""));
+        copy.Rewrite(SettingKey.OfCertificates(""));
+        Bind(WithValues(configuration, copy.Values), options);
         foreach (IConfigurationSection entry in Entries(endpoints))
         {
             foreach (string address in Items(entry))
@@ -48,15 +46,23 @@ internal static class ConfigurationReader
         return options.Endpoints.Count > 0 ? options : throw Invalid(section, "Endpoints");
     }
 
+    /// <summary>Creates a section at the same path as another, from values with full paths.</summary>
+    public static IConfiguration WithValues(IConfiguration original, Dictionary<string, string?> values)
+    {
+        IConfiguration root = new ConfigurationBuilder().AddInMemoryCollection(values).Build();
+        return original is IConfigurationSection section ? root.GetSection(section.Path) : root;
+    }
+
     public static void ReadKeys(IConfiguration parent, params (string Name, Action<IConfigurationSection> Read)[] keys)
     {
         RequireObject(parent);
         string[] names = [.. keys.Select(key => key.Name)];
         if (parent.GetChildren().ExceptBy(names, key => key.Key, StringComparer.OrdinalIgnoreCase)
-            .FirstOrDefault(key => !key.Path.Equals(ToolEndpoints, StringComparison.OrdinalIgnoreCase)) is { } unknown)
+            .FirstOrDefault() is { } unknown)
         {
             throw new InvalidOperationException(
-                $"Configuration key '{unknown.Path}' is unknown. The keys here are {string.Join(", ", names)}.");
+                $"Configuration key '{unknown.Path}' is unknown{Spelling.Hint(unknown.Key, names)}. "
+                + $"The keys here are {string.Join(", ", names)}.");
         }
 
         foreach ((string name, Action<IConfigurationSection> read) in keys)

@@ -29,7 +29,7 @@ internal sealed class HostClock(
     // Null while there is no jump.
     private Instant? _warnAt;
 
-    public ClockGuard Guard { get; } = new();
+    public ClockGuard Guard { get; } = new() { IsDisabled = parts.Options.TestClock is not null };
 
     /// <summary>Gets the unconfirmed jump, if there is one.</summary>
     public ClockJump? Jump

@@ -260,6 +260,7 @@ internal sealed class HostedGroups : IDisposable
             ChosenEpoch = Floors.All,
             AllowsRevisions = options.StoreDefaults.EnableRevisions,
             HoldsUpgrade = options.HoldUpgrade,
+            TestClock = options.TestClock?.StartStopwatch(),
             ClockDrift = options.ClockDriftMax,
             DiskReserveBytes = options.DiskReserveBytes,
             MemoryLimitBytes = new MemoryBudget(options).LimitBytes,

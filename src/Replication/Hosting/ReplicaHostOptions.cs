@@ -231,6 +231,9 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets the settings of the key-value engines.</summary>
     public KeyValueEngineOptions Engine { get; } = new();
 
+    /// <summary>Gets or sets the clock by which a test makes keys expire. Only for a single node.</summary>
+    internal TestWallClock? TestClock { get; set; }
+
     /// <summary>Sets <see cref="Timing"/> for groups that span regions, and returns these options.</summary>
     public ReplicaHostOptions UseWanTiming()
     {

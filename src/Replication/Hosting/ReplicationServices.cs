@@ -50,7 +50,7 @@ public static class ReplicationServices
                 Records = services.GetRequiredService<IRecordLogFactory>(),
                 Engines = services.GetService<IKeyValueEngineFactory>() ?? ReplicaHostDefinition.DefaultEngines,
                 Transport = transport.Create(services, directory),
-                TimeProvider = services.GetRequiredService<TimeProvider>(),
+                TimeProvider = options.TestClock ?? services.GetRequiredService<TimeProvider>(),
                 LoggerFactory = services.GetService<ILoggerFactory>() ?? NullLoggerFactory.Instance,
                 MeterFactory = services.GetService<IMeterFactory>(),
             };

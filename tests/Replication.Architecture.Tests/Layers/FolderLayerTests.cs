@@ -26,6 +26,7 @@ public sealed partial class FolderLayerTests
             ["Replication.Codecs", "Replication.Serialization.MessagePackSerializationException"],
         ["Replication.Errors"] = ["Replication.Primitives"],
         ["Replication.Codecs"] = [],
+        ["Replication.Parsing"] = ["Replication.Storage.Identity"],
         ["Replication.Serialization"] = ["Replication.Codecs"],
         ["Replication.Diagnostics"] = ["Replication.Primitives"],
         ["Replication.Sessions"] = Leaves,

@@ -5,6 +5,7 @@ using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 using static Replication.ProcessTests.Nodes.SettingTests;
 
 namespace Replication.ProcessTests.Commands;

@@ -3,6 +3,7 @@ using System.CommandLine;
 using KvProcesses.Processes;
 using Replication.Cli;
 using Replication.Cli.Settings;
+using Replication.Parsing;
 using Replication.Raft.Quorums;
 
 namespace Replication.ProcessTests.Nodes;

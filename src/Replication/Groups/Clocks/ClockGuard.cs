@@ -25,6 +25,9 @@ internal sealed class ClockGuard
     private long _offset = Unknown;
     private long? _followedAt;
 
+    /// <summary>Gets whether no time is ever recorded, so that a test's clock may jump freely.</summary>
+    public bool IsDisabled { get; init; }
+
     /// <summary>Gets the trusted time; null until the node has a log entry.</summary>
     public long? TrustedAt(Instant now) =>
         Volatile.Read(ref _offset) is not Unknown and long offset ? offset + Milliseconds(now) : null;
@@ -61,7 +64,8 @@ internal sealed class ClockGuard
     private void Raise(long time, Instant now, long slack)
     {
         long wanted = time - Milliseconds(now);
-        while (time >= MinTime && Volatile.Read(ref _offset) is var offset && wanted - slack > offset)
+        while (!IsDisabled && time >= MinTime
+            && Volatile.Read(ref _offset) is var offset && wanted - slack > offset)
         {
             Interlocked.CompareExchange(ref _offset, wanted, offset);
         }

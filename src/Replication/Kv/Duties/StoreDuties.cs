@@ -18,6 +18,7 @@ internal sealed class StoreDuties : IGroupDuties
     private readonly HistoryRetention _retention;
     private readonly LeaseExpiry _leases;
     private readonly DeadlineExpiry _deadlines;
+    private readonly ExactExpiry? _exact;
 
     public StoreDuties(KvStateMachine machine, KeyValueStoreOptions options, StoreEnvironment environment)
     {
@@ -26,6 +27,8 @@ internal sealed class StoreDuties : IGroupDuties
         _retention = new HistoryRetention(options, environment);
         _leases = new LeaseExpiry(machine.Timers);
         _deadlines = new DeadlineExpiry(machine);
+        machine.Timers.Clock.Replacement = environment.TestClock;
+        _exact = environment.TestClock is null ? null : new ExactExpiry(machine.Timers);
         _floor = new EpochFloorDuty(machine, environment);
         Gate = new RevisionGate(machine, options, environment, _retention);
     }
@@ -47,7 +50,9 @@ internal sealed class StoreDuties : IGroupDuties
             bool isWritable = leads
                 ? Machine.Guard!.IsActive(head.Geo, turn.Now)
                 : head.IsPrimary && !group.Raft.Leader.IsNone;
-            deadline = Instant.Min(deadline, _leases.Run(group, head, turn.Now, leads, isWritable));
+            deadline = Instant.Min(
+                deadline,
+                _exact?.Run(group, turn, head, leads) ?? _leases.Run(group, head, turn.Now, leads, isWritable));
             deadline = Instant.Min(deadline, _deadlines.Run(group, turn, leads && head.IsPrimary));
 
             // Nothing wakes an idle group when it regains its arbiter's lease.
@@ -60,9 +65,10 @@ internal sealed class StoreDuties : IGroupDuties
     }
 
     public bool HoldsWrites(ReplicaGroup group, TurnContext turn) =>
-        Gate.HoldsWrites(group, turn) || _floor.HoldsWrites() || _deadlines.Holds(group, turn);
+        Gate.HoldsWrites(group, turn) || _floor.HoldsWrites() || HoldsReads(group, turn);
 
-    public bool HoldsReads(ReplicaGroup group, TurnContext turn) => _deadlines.Holds(group, turn);
+    public bool HoldsReads(ReplicaGroup group, TurnContext turn) =>
+        _deadlines.Holds(group, turn) || _exact?.Holds(group, turn) == true;
 
     public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
         Gate.Intercept(group, turn, from, message);

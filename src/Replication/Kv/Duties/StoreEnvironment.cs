@@ -22,6 +22,9 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     /// <summary>Gets whether the node keeps its stores readable by release 0.2.</summary>
     public bool HoldsUpgrade { get; init; }
 
+    /// <summary>Gets the clock of a test, if any; see <see cref="ExactExpiry"/>.</summary>
+    public Func<Instant>? TestClock { get; init; }
+
     public double ClockDrift { get; init; } = 0.1;
 
     public long DiskReserveBytes { get; init; }

@@ -88,6 +88,9 @@ internal sealed class LeaseTimers
         }
     }
 
+    /// <summary>Scans all timers for one that has run out.</summary>
+    public bool HasExpired() => _running.Any(timer => timer.Value.Deadline <= Clock.Now);
+
     public void StopLeading() => _due = null;
 
     /// <summary>Lists expired leases as pairs of id and renewal index; null if there are none. Each is listed again at

@@ -11,11 +11,14 @@ internal sealed class QuorumClock
     private long _offset;
     private long _limit;
 
+    /// <summary>Gets or sets a test's clock, which then supplies every reading.</summary>
+    public Func<Instant>? Replacement { get; set; }
+
     /// <summary>Gets the reading at the last turn.</summary>
     public Instant Now => new(Volatile.Read(ref _reading));
 
     /// <summary>Gets the reading at a monotonic time. On other threads it is an estimate.</summary>
-    public Instant At(Instant monotonic) =>
+    public Instant At(Instant monotonic) => Replacement?.Invoke() ??
         new(Math.Min(monotonic.Nanoseconds - Volatile.Read(ref _offset), Volatile.Read(ref _limit)));
 
     public void Advance(Instant monotonic)

@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
 
-namespace Replication.Cli.Settings;
+namespace Replication.Parsing;
 
 /// <summary>Parses numbers, sizes and durations. A <see cref="FormatException"/> says what was expected.</summary>
 internal static partial class Quantities

@@ -6,7 +6,7 @@ using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
 
-namespace Replication.Cli.Settings;
+namespace Replication.Parsing;
 
 /// <summary>Turns the texts of settings into values. Every refusal is a FormatException that says what was
 /// expected.</summary>
@@ -111,6 +111,19 @@ internal static partial class SettingText
 
     // An empty text, such as an unset shell variable, is refused: it would parse as the weakest rule.
     public static CopyRule Rule(string text) => CopyRule.Parse(string.Join(',', Names(text)));
+
+    public static (string Group, string Rule)[] GroupRules(string text) =>
+    [
+        .. text.Split(';', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(
+            part => part.Split(':', 2) is [{ Length: > 0 } group, string rule]
+                ? (group, string.Join(',', Names(rule)))
+                : throw new FormatException("GROUP:RULE is expected, separated by semicolons")),
+    ];
+
+    public static (string Store, string Name, string Value) StoreOverride(string text) =>
+        text.Split([':', '='], 3, StringSplitOptions.TrimEntries) is [string store, string name, string value]
+            ? (store, name, value)
+            : throw new FormatException("STORE:NAME=VALUE is expected, such as cache:max-leases=100");
 
     public static RegionPriorities Priorities(string text)
     {

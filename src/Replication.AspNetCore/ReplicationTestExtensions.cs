@@ -1,0 +1,34 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+
+namespace Replication;
+
+/// <summary>Prepares an application for tests, such as those with <c>WebApplicationFactory</c>.</summary>
+public static class ReplicationTestExtensions
+{
+    /// <summary>Makes <c>AddReplicationNode</c> run a single, empty node in memory. Call it before or after that
+    /// method. All data is lost when the application stops.</summary>
+    /// <remarks>The configured stores and limits apply. The cluster, the data directory and the transport settings,
+    /// including TLS and the access policy, are ignored: the node listens on a free loopback port.</remarks>
+    /// <param name="services">The services.</param>
+    /// <param name="timeProvider">Replaces the application's <see cref="TimeProvider"/>, which the node follows. Once a
+    /// fake clock has reached a key's expiry, no write or linearizable read sees the key. Timeouts stay in real
+    /// time.</param>
+    /// <returns>The services.</returns>
+    public static IServiceCollection UseInMemoryReplicationNode(
+        this IServiceCollection services, TimeProvider? timeProvider = null)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        if (timeProvider is not null)
+        {
+            services.RemoveAll<TimeProvider>().AddSingleton(timeProvider);
+        }
+
+        services.AddOptions<ReplicationNodeOptions>().Configure<TimeProvider>((options, time) =>
+        {
+            options.IsInMemory = true;
+            options.Host.TestClock = time == TimeProvider.System ? null : new(time);
+        });
+        return services;
+    }
+}

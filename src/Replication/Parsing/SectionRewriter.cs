@@ -1,0 +1,83 @@
+using Microsoft.Extensions.Configuration;
+
+namespace Replication.Parsing;
+
+/// <summary>Copies a section into the form that the configuration binder reads: nested names, and no units.</summary>
+internal sealed class SectionRewriter(IConfiguration section)
+{
+    private readonly string _prefix = section is IConfigurationSection { Path: var path } ? $"{path}:" : "";
+
+    /// <summary>Gets the rewritten values by their full paths.</summary>
+    public Dictionary<string, string?> Values { get; } = new(section.AsEnumerable(), StringComparer.OrdinalIgnoreCase);
+
+    public List<string> Warnings { get; } = [];
+
+    /// <summary>Parses a key's value, and reports a failure with the key's path.</summary>
+    public static T Parse<T>(IConfigurationSection key, Func<string, T> parse)
+    {
+        try
+        {
+            return parse(key.Value ?? "");
+        }
+        catch (FormatException e)
+        {
+            throw new InvalidOperationException(
+                $"Configuration value '{key.Value}' at '{key.Path}' is invalid: {e.Message.TrimEnd('.')}.", e);
+        }
+    }
+
+    public void Rewrite(IEnumerable<SettingKey> keys)
+    {
+        foreach (SettingKey key in keys)
+        {
+            if (section.GetSection(key.Nested) is { Value.Length: > 0 } nested)
+            {
+                Values[nested.Path] = Normalize(key, nested, isNested: true);
+            }
+
+            if (key.Flat != key.Nested && section.GetSection(key.Flat) is { Value: not null } flat)
+            {
+                Values.Remove(flat.Path);
+                Set(key.Nested, Normalize(key, flat, isNested: false), flat);
+            }
+        }
+    }
+
+    /// <summary>Leaves a key and its children out of the copy, and returns the original.</summary>
+    public IConfigurationSection Take(string name)
+    {
+        IConfigurationSection key = section.GetSection(name);
+        foreach ((string path, _) in key.AsEnumerable())
+        {
+            Values.Remove(path);
+        }
+
+        return key;
+    }
+
+    /// <summary>Sets a nested key. A section does not tell which source is the later one, so using both names fails.
+    /// </summary>
+    public void Set(string nested, string value, IConfigurationSection origin)
+    {
+        if (Get(nested) is not null)
+        {
+            throw new InvalidOperationException(
+                $"Configuration keys '{origin.Path}' and '{_prefix}{nested}' are the same setting. Use one of the "
+                + "names in all sources.");
+        }
+
+        Values[_prefix + nested] = value;
+    }
+
+    public string? Get(string nested) => Values.GetValueOrDefault(_prefix + nested);
+
+    private string Normalize(SettingKey key, IConfigurationSection entry, bool isNested)
+    {
+        if (key.WarningFor(entry.Path, entry.Value!) is { } warning)
+        {
+            Warnings.Add(warning);
+        }
+
+        return Parse(entry, text => key.Normalize(text, isNested));
+    }
+}

@@ -1,0 +1,142 @@
+using System.Collections;
+using System.Text.Json;
+using KvProcesses.Processes;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using Replication.Cli;
+using Replication.Cli.Settings;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Parsing;
+using Replication.Storage.Identity;
+
+namespace Replication.ProcessTests.Nodes;
+
+/// <summary>The tool and an application read one file alike.</summary>
+public sealed class SharedSectionTests : IDisposable
+{
+    private const string Shop = "'ClusterName': 'shop', 'NodeId': 1, 'Members': { '1': 'localhost:7001' }, ";
+    private readonly TemporaryDirectory _directory = new("replication-section");
+
+    public void Dispose() => _directory.Dispose();
+
+    [Theory]
+    [InlineData("""
+        'ClusterName': 'shop', 'NodeId': 1, 'StopApplicationOnFault': false,
+        'Members': { '1': 'localhost:7001', '2': { 'Address': 'localhost:7002', 'Priority': 3, 'Region': 'east' },
+          '3': { 'Address': 'localhost:7003', 'IsWitness': true } },
+        'Host': { 'WriteTimeout': '5s', 'Timing': 'Wan', 'HeartbeatInterval': '50ms', 'PendingBytesMax': '0x1000000',
+          'Engine': { 'ValueCacheBytesMax': '64MB' }, 'CommitRule': { 'DataCopiesMin': 2 },
+          'GroupCommitRules': { 'kv': 'copies=3' }, 'StoreDefaults': { 'MaxLeases': 7 },
+          'StoreOverrides': { 'Later': { 'MaxHistoryBytes': '1MiB' } } },
+        'Transport': { 'Listen': { 'Address': '127.0.0.2' }, 'PeerAddresses': { '2': 'https://localhost:2' },
+          'CertificateFiles': { 'CertificatePath': 'a.pem' }, 'Access': { 'PolicyText': 'a' }, 'StopGrace': '1s' }
+        """)]
+    [InlineData("""
+        'ClusterId': '8d3b1c52-64c1-4b0e-9f5e-3b1f0a6a7c11', 'NodeId': 1, 'Listen': 'localhost:9', 'Stores': ['kv'],
+        'Member': ['1=localhost:7001,region=west', '2=localhost:7002,3,region=east', '3=localhost:7003,witness'],
+        'RegionPriorities': 'east=2,west=1', 'WriteTimeout': '5s', 'ValueCacheBytesMax': '64MB', 'ForwardWrites': 'no',
+        'SelfHealing': 'dry-run', 'CommitRule': ['copies=2', 'regions=2'], 'GroupCommitRules': 'kv:copies=3',
+        'MaxLeases': '7,000', 'StoreOverrides': { 'kv': { 'MaxHistoryBytes': '1MiB' } }, 'ClockDriftMax': '5%',
+        'DefaultConsistency': ['bounded:2s', 'prefix'], 'Peer': { '2': 'localhost:2' }, 'Advertise': '1=localhost:1',
+        'Certificate': 'a.pem', 'Authority': 'b.pem', 'TokenIssuer': 'issuer'
+        """)]
+    public void Both_read_either_form(string keys)
+    {
+        keys += ", 'LogFlushesMax': 2, 'AllowSynchronousContinuations': false";
+        (NodeSettings tool, ReplicationNodeOptions app) = (ByTool(keys), ByNode(keys));
+
+        Assert.Equal((5, 64_000_000), (app.Host.WriteTimeout.Seconds, app.Host.Engine.ValueCacheBytesMax));
+        Assert.Equal(Describe(app.Host, app.Transport), Describe(tool.Host, tool.Network));
+        Assert.Equal<ClusterMember>(app.Members, tool.Ranked(tool.Members.Values));
+        Assert.Equal(app.Transport.Listen, tool.Listen);
+        Assert.Equivalent(app.Transport.CertificateFiles, tool.Certificates);
+    }
+
+    [Fact]
+    public void An_application_knows_every_setting_of_a_running_node() => Assert.All(
+        SettingTable.All.Select(setting => setting.Name).Except(["Add", "Learner", "Remove", "AcceptDataLoss"]),
+        name => Assert.DoesNotContain("is unknown", Record.Exception(() => ByNode($"'{name}': '1'"))?.Message ?? ""));
+
+    [Fact]
+    public void Random_durations_keep_the_meaning_that_the_binder_gives_them()
+    {
+        Random random = new(1);
+        for (int i = 0; i < 40; i++)
+        {
+            string text = string.Join(
+                ':', Enumerable.Range(0, 1 + (i % 4)).Select(at => random.Next(1, at == 0 && i % 4 != 1 ? 49 : 24)));
+            string keys = Shop + $"'Host': {{ 'SessionTimeout': '{text}' }}";
+            TimeSpan expected = Section(keys).GetValue<TimeSpan>("Host:SessionTimeout");
+
+            Assert.Equal((expected, expected), (ByTool(keys).Host.SessionTimeout, ByNode(keys).Host.SessionTimeout));
+        }
+    }
+
+    [Theory]
+    [InlineData("24:00:00", "24 days, not hours")]
+    [InlineData("10:00", "10 h 0 min")]
+    [InlineData("30", "30 days")]
+    [InlineData("23:00:00", "clear")]
+    [InlineData("1.00:00:00", "clear")]
+    [InlineData("0", "clear")]
+    [InlineData("5s", "clear")]
+    public void A_misleading_duration_is_explained(string text, string warning) =>
+        Assert.Contains(warning, DurationWarning.For("Key", text) ?? "clear");
+
+    [Theory]
+    [InlineData("'WriteTimeout': '1s', 'Host': { 'WriteTimeout': '2s' }", "are the same setting")]
+    [InlineData("'WriteTimeout': 5", "has no unit")]
+    [InlineData("'Host': { 'LogBytesMax': '64M' }", "Replication:Host:LogBytesMax")]
+    [InlineData("'Transport': { 'Access': { 'PolicyFlie': 'a' } }", "PolicyFlie")]
+    [InlineData("'DataDirectroy': 'a'", "did you mean DataDirectory?")]
+    [InlineData("'CommitRule': ''", "Replication:CommitRule")]
+    public void Both_reject_a_mistake(string keys, string message)
+    {
+        Assert.Contains(message, Assert.Throws<NodeException>(() => ByTool(Shop + keys)).Message);
+        Assert.Contains(message, Assert.Throws<InvalidOperationException>(() => ByNode(Shop + keys)).Message);
+    }
+
+    [Theory]
+    [InlineData("'Authority': 'a.pem'")]
+    [InlineData("'CertificateFiles': { 'AuthorityPath': 'a.pem' }")]
+    public void Both_read_the_file_of_a_client(string keys)
+    {
+        keys += ", 'Endpoints': ['localhost:7001'], 'CallTimeout': '5s'";
+        var app = ByApplication<ReplicationClientOptions>(services => services.AddReplicationClient(Section(keys)));
+
+        Assert.Equal((5, "https"), (app.CallTimeout.Seconds, app.Endpoints[0].Scheme));
+        Assert.Equal<Uri>(app.Endpoints, ByTool(keys).Change.Endpoints);
+    }
+
+    private static string Describe(ReplicaHostOptions host, GrpcTransportOptions network) =>
+        JsonSerializer.Serialize(new { host, network.Access, network.StopGrace })
+        + string.Join(' ', network.PeerAddresses.Concat(network.AdvertisedAddresses));
+
+    private static T ByApplication<T>(Action<IServiceCollection> register)
+        where T : class
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        register(builder.Services);
+        using IHost application = builder.Build();
+        return application.Services.GetRequiredService<IOptions<T>>().Value;
+    }
+
+    private ReplicationNodeOptions ByNode(string keys) =>
+        ByApplication<ReplicationNodeOptions>(services => services.AddReplicationNode(Section(keys)));
+
+    private NodeSettings ByTool(string keys) =>
+        SettingSources.Read(SettingTests.Parse("--config", Write(keys)), new Hashtable(), _directory.Path);
+
+    private IConfigurationSection Section(string keys) =>
+        new ConfigurationBuilder().AddJsonFile(Write(keys)).Build().GetSection("Replication");
+
+    private string Write(string keys)
+    {
+        string path = Path.Combine(_directory.Path, "appsettings.json");
+        File.WriteAllText(path, $"{{ 'Replication': {{ {keys} }} }}".Replace('\'', '"'));
+        return path;
+    }
+}
