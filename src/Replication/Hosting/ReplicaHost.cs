@@ -63,8 +63,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets whether <see cref="DisposeAsync"/> has been called.</summary>
     public bool IsStopping => _closed.IsValueCreated;
 
-    /// <summary>Gets how long this host has been there, by the clock that its timeouts and leases follow; on Linux and
-    /// Windows the time in which the machine was suspended counts. Callable from any thread.</summary>
+    /// <summary>Gets how long this host has been there, by the clock that its timeouts and leases follow. Sleep
+    /// counts on Windows, macOS and 64-bit Linux. Callable from any thread.</summary>
     public TimeSpan Uptime => _runtime.Uptime;
 
     /// <summary>Gets the jump of this node's clock that awaits confirmation; null if there is none.</summary>

@@ -2,11 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace Replication.Groups.Shell;
 
-/// <summary>The time since the machine was started. The framework's own stopwatch stands still on Linux while the
-/// machine is suspended; on Windows and macOS it doesn't.</summary>
+/// <summary>The time since the machine started, including sleep. The framework's stopwatch counts sleep only on
+/// Windows.</summary>
 internal static unsafe class BootTime
 {
-    private const int BootTimeClock = 7;
+    private const int LinuxBootTime = 7;
+
+    // CLOCK_MONOTONIC_RAW is mach_continuous_time. CLOCK_MONOTONIC is derived from the wall clock there.
+    private const int MacMonotonicRaw = 4;
 
     // It takes some ten nanoseconds and never waits. Found as the program's own calls are, so that a library that was
     // loaded first to have clocks run fast or slow, such as libfaketime, is asked too.
@@ -26,8 +29,10 @@ internal static unsafe class BootTime
         }
     }
 
+    private static int BootTimeClock => OperatingSystem.IsMacOS() ? MacMonotonicRaw : LinuxBootTime;
+
     private static delegate* unmanaged[SuppressGCTransition]<int, TimeSpec*, int> Find() =>
-        OperatingSystem.IsLinux() && Environment.Is64BitProcess
+        (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS()) && Environment.Is64BitProcess
         && NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "clock_gettime", out nint address)
             ? (delegate* unmanaged[SuppressGCTransition]<int, TimeSpec*, int>)address : null;
 
