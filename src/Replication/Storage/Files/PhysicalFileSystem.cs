@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Replication.Errors;
+using Replication.Storage.Files.Shell;
 
 namespace Replication.Storage.Files;
 
@@ -70,7 +71,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         string fullTarget = Full(target);
         Guard("rename", full, () =>
         {
-            File.Move(full, fullTarget, overwrite: true);
+            SharingRetry.Run(() => File.Move(full, fullTarget, overwrite: true));
             return 0;
         });
     }
@@ -81,7 +82,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         string full = Full(path);
         Guard("delete", full, () =>
         {
-            File.Delete(full);
+            SharingRetry.Run(() => File.Delete(full));
             return 0;
         });
     }
@@ -94,7 +95,7 @@ public sealed class PhysicalFileSystem : IFileSystem
         {
             if (Directory.Exists(full))
             {
-                Directory.Delete(full, recursive: true);
+                SharingRetry.Run(() => Directory.Delete(full, recursive: true));
             }
 
             return 0;
