@@ -142,7 +142,7 @@ internal sealed class MainJob(QuickStartOptions options, Display display, string
         cluster[leader].Kill();
         await cluster[leader].WaitForExitAsync(LeaderTimeout);
         load.Outage.Mark(killed);
-        display.Say($"Killed the leader, node {leader}, with SIGKILL");
+        display.Say($"Killed the leader, node {leader}, without warning");
         using CancellationTokenSource limit = new(LeaderTimeout);
         while (load.Outage.Duration is null && !limit.IsCancellationRequested)
         {

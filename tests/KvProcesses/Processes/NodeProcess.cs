@@ -81,8 +81,25 @@ public sealed class NodeProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends it with SIGKILL, without waiting: it does nothing more from now on.</summary>
-    public void Kill() => Signal(PosixSignals.Kill);
+    /// <summary>Ends it with SIGKILL, or TerminateProcess on Windows, without waiting.</summary>
+    public void Kill()
+    {
+        if (!IsRunning)
+        {
+            return;
+        }
+
+        ArgumentOutOfRangeException.ThrowIfLessThan(ProcessId, 2);
+        try
+        {
+            using Process node = Process.GetProcessById(ProcessId);
+            node.Kill();
+        }
+        catch (ArgumentException)
+        {
+            // It has just ended.
+        }
+    }
 
     /// <summary>Stops it in its tracks (SIGSTOP).</summary>
     public void Pause() => Signal(PosixSignals.Stop);
@@ -111,7 +128,7 @@ public sealed class NodeProcess : IAsyncDisposable
         {
             if (_ready.Task.IsCompletedSuccessfully)
             {
-                Signal(PosixSignals.Kill);
+                Kill();
             }
 
             await _process.KillAsync().ConfigureAwait(false);
