@@ -48,6 +48,7 @@ internal static class Tool
 
     private static async Task<int> Main(string[] args)
     {
+        using Utf8Console console = new();
         Command[] commands =
         [
             DevCommand.Create(), KeyCommands.Put(), KeyCommands.Get(), KeyCommands.Delete(), ScanCommand.Create(),

@@ -11,6 +11,16 @@ namespace Replication.ProcessTests.Commands;
 public sealed class ToolTests : ToolTestBase
 {
     [Fact]
+    public async Task Output_is_utf8_under_a_legacy_encoding()
+    {
+        ProcessStartInfo start = KvNodeProgram.Prepare(["日本"], assembly: Assembly);
+        start.Environment["LC_ALL"] = "en_US.ISO-8859-1";
+        using Process process = Process.Start(start)!;
+
+        Assert.Contains("日本", await process.StandardError.ReadToEndAsync(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Dev_serves_keys_and_keeps_them_in_a_data_directory()
     {
         string[] dev = ["--data-directory", PathOf("data")];
