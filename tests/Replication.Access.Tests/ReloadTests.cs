@@ -10,7 +10,7 @@ public sealed class ReloadTests : IDisposable
 
     public void Dispose() => _root.Delete(recursive: true);
 
-    [Fact]
+    [UnixFact("Symbolic links need a privilege on Windows.")]
     public async Task Swapped_links_and_renamed_files_take_effect()
     {
         Directory.CreateSymbolicLink(At("data"), _root.CreateSubdirectory("v1").FullName);

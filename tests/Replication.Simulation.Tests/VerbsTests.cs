@@ -43,7 +43,7 @@ public sealed class VerbsTests
         {
             File.WriteAllText(path, content);
 
-            (int exitCode, string output) = Run($"{verb} {path}");
+            (int exitCode, string output) = Run(verb, path);
 
             Assert.Equal(2, exitCode);
             Assert.StartsWith(answer, output, StringComparison.Ordinal);
@@ -55,7 +55,7 @@ public sealed class VerbsTests
     }
 
     [Fact]
-    public void A_directory_is_no_plan() => Assert.Equal(2, Run($"replay --plan {Path.GetTempPath()}").ExitCode);
+    public void A_directory_is_no_plan() => Assert.Equal(2, Run("replay --plan", Path.GetTempPath()).ExitCode);
 
     [Fact]
     public void What_a_run_throws_is_a_failure_of_its_seed_and_the_others_go_on()
@@ -70,9 +70,9 @@ public sealed class VerbsTests
         Assert.Contains("replay --profile swarm --seed 7", output.ToString(), StringComparison.Ordinal);
     }
 
-    private static (int ExitCode, string Output) Run(string line)
+    private static (int ExitCode, string Output) Run(string line, params string[] paths)
     {
         using StringWriter output = new(CultureInfo.InvariantCulture);
-        return (Verbs.Run(line.Split(' '), output), output.ToString());
+        return (Verbs.Run([.. line.Split(' '), .. paths], output), output.ToString());
     }
 }

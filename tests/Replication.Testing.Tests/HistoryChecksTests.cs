@@ -37,7 +37,7 @@ public sealed class HistoryChecksTests
 
             Assert.Equal(exitCode, new HistoryChecks().CheckFile(path, model, initial, consistency, output));
 
-            string[] printed = output.ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries);
+            string[] printed = output.ToString().Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries);
             Assert.Equal(firstLine, printed[0]);
             Assert.True(printed.Length > 1, "There is no reason.");
         }

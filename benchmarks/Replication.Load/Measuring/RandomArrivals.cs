@@ -19,7 +19,14 @@ internal sealed partial class RandomArrivals(int perSecond, SplitMix64 random)
         while (Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), _due) is { Ticks: > 0 } left)
         {
             // The framework sleeps for whole milliseconds.
-            _ = Sleep((uint)left.TotalMicroseconds + 1);
+            if (OperatingSystem.IsWindows())
+            {
+                Thread.Sleep(left);
+            }
+            else
+            {
+                _ = Sleep((uint)left.TotalMicroseconds + 1);
+            }
         }
 
         return _due;

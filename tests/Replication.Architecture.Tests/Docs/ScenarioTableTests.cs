@@ -108,6 +108,6 @@ public sealed partial class ScenarioTableTests
     [GeneratedRegex(@"\bclass (\w+)")]
     private static partial Regex TypeName();
 
-    [GeneratedRegex(@"\[(?:Fact|Theory)\b[^\]]*\](?:\s*\[[^\]]*\])*\s*public (?:async )?\w+ (\w+)\(")]
+    [GeneratedRegex(@"\[\w*(?:Fact|Theory)\b[^\]]*\](?:\s*\[[^\]]*\])*\s*public (?:async )?\w+ (\w+)\(")]
     private static partial Regex TestMethod();
 }

@@ -27,7 +27,9 @@ public sealed class FailoverTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _one = await FreezableNode.StartAsync(1);
-        _two = await FreezableNode.StartAsync(2, new IPEndPoint(IPAddress.Parse("127.0.0.2"), _one.Address.Port));
+        _two = OperatingSystem.IsLinux()
+            ? await FreezableNode.StartAsync(2, new IPEndPoint(IPAddress.Parse("127.0.0.2"), _one.Address.Port))
+            : await FreezableNode.StartAsync(2);
     }
 
     public async Task DisposeAsync()
@@ -157,7 +159,7 @@ public sealed class FailoverTests : IAsyncLifetime
         Assert.Equal(2, (await store.GetAsync(Key)).Node.Value);
     }
 
-    [Theory]
+    [LinuxTheory("Listens on 127.0.0.2.")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_useless_node_does_not_hide_the_second_address_of_a_name(bool isFrozen)
@@ -170,7 +172,7 @@ public sealed class FailoverTests : IAsyncLifetime
         Assert.Equal(1, _two.Host.Executed);
     }
 
-    [Fact]
+    [LinuxFact("Listens on 127.0.0.2.")]
     public async Task A_changed_name_is_resolved_again_although_the_old_node_stays_connected()
     {
         _dns = [IPAddress.Loopback];

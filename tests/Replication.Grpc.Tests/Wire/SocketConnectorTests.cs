@@ -11,11 +11,7 @@ public sealed class SocketConnectorTests : IDisposable
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly Socket _other = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
 
-    public SocketConnectorTests()
-    {
-        _listener.Start();
-        _other.Bind(new IPEndPoint(Other, Port));
-    }
+    public SocketConnectorTests() => _listener.Start();
 
     private int Port => ((IPEndPoint)_listener.LocalEndpoint).Port;
 
@@ -26,11 +22,12 @@ public sealed class SocketConnectorTests : IDisposable
         _patience.Dispose();
     }
 
-    [Theory]
+    [LinuxTheory("Binds 127.0.0.2 and fills its accept queue.")]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_silent_or_refusing_first_address_does_not_hide_the_second(bool isSilent)
     {
+        _other.Bind(new IPEndPoint(Other, Port));
         using TcpClient filler = new();
         if (isSilent)
         {
@@ -44,11 +41,12 @@ public sealed class SocketConnectorTests : IDisposable
         Assert.Equal(IPAddress.Loopback, ((IPEndPoint)socket.RemoteEndPoint!).Address.MapToIPv4());
     }
 
-    [Theory]
+    [LinuxTheory("Binds 127.0.0.2.")]
     [InlineData(0, SocketError.HostNotFound)]
     [InlineData(2, SocketError.ConnectionRefused)]
     public async Task Without_a_working_address_the_cause_is_reported(int addresses, SocketError expected)
     {
+        _other.Bind(new IPEndPoint(Other, Port));
         SocketException error = await Assert.ThrowsAsync<SocketException>(
             () => ConnectAsync(new(_ => [.. Enumerable.Repeat(Other, addresses)]), _patience.Token));
 

@@ -43,7 +43,16 @@ public sealed class SourceStateTests : IDisposable
         Assert.Equal(new SourceState(before.Commit + "-dirty", true), SourceState.Of(_repository));
     }
 
-    public void Dispose() => Directory.Delete(_repository, recursive: true);
+    public void Dispose()
+    {
+        // Git's objects are read-only, and Windows does not delete such files.
+        foreach (string file in Directory.GetFiles(_repository, "*", SearchOption.AllDirectories))
+        {
+            File.SetAttributes(file, FileAttributes.Normal);
+        }
+
+        Directory.Delete(_repository, recursive: true);
+    }
 
     private void Write(string path)
     {

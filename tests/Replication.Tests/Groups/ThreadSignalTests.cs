@@ -7,34 +7,39 @@ namespace Replication.Tests.Groups;
 public sealed class ThreadSignalTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
-    private readonly ThreadSignal _signal = new();
 
-    [Fact]
-    public void A_signal_given_before_ends_one_wait_at_once_and_no_other()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_signal_given_before_ends_one_wait_at_once_and_no_other(bool usesEvent)
     {
-        _signal.Set();
-        _signal.Set();
+        ThreadSignal signal = new(usesEvent);
+        signal.Set();
+        signal.Set();
         long start = Stopwatch.GetTimestamp();
-        _signal.Wait(Patience);
+        signal.Wait(Patience);
         Assert.True(Stopwatch.GetElapsedTime(start) < Patience / 2);
 
         TimeSpan time = TimeSpan.FromMilliseconds(1_100);
         start = Stopwatch.GetTimestamp();
-        _signal.Wait(time);
+        signal.Wait(time);
         Assert.True(Stopwatch.GetElapsedTime(start) > time / 2);
     }
 
-    [Fact]
-    public void No_signal_of_many_is_lost()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void No_signal_of_many_is_lost(bool usesEvent)
     {
-        const int rounds = 50_000;
-        ThreadSignal back = new();
+        ThreadSignal signal = new(usesEvent);
+        int rounds = usesEvent ? 2_000 : 50_000;
+        ThreadSignal back = new(usesEvent);
         int turn = 0;
         int given = 0;
         int lost = 0;
-        Thread other = new(() => Play(_signal, back, mine: 1));
+        Thread other = new(() => Play(signal, back, mine: 1));
         other.Start();
-        Play(back, _signal, mine: 0);
+        Play(back, signal, mine: 0);
         Assert.True(other.Join(Patience));
         Assert.Equal((2 * rounds, 0), (given, lost));
 

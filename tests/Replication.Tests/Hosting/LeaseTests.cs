@@ -36,14 +36,9 @@ public sealed class LeaseTests
 
     // The kernel's uptime is CLOCK_BOOTTIME, cut to hundredths of a second. SuspendTests runs this where the other
     // clocks are a day behind it.
-    [Fact]
+    [LinuxFact("Reads /proc/uptime.")]
     public async Task A_lease_ends_at_a_moment_of_the_clock_that_counts_suspension()
     {
-        if (!OperatingSystem.IsLinux())
-        {
-            return;
-        }
-
         const decimal LeaseSeconds = 0.9m;
         decimal before = UptimeSeconds();
         await using HostCluster cluster = await StartAsync(

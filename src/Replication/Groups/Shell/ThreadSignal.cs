@@ -8,8 +8,9 @@ namespace Replication.Groups.Shell;
 /// The framework's events signal within a lock that the woken thread needs first: on the waker's processor it wakes,
 /// waits for the lock, and has to be woken again. On Linux the kernel is asked directly (futex).
 /// </remarks>
+/// <param name="usesEvent">Uses the event of other systems on Linux too, so that tests cover it.</param>
 [SuppressMessage("Design", "CA1001", Justification = "Signalled for as long as somebody holds it.")]
-internal sealed unsafe partial class ThreadSignal
+internal sealed unsafe partial class ThreadSignal(bool usesEvent = false)
 {
     private const int None = 0;
     private const int Signalled = 1;
@@ -25,7 +26,7 @@ internal sealed unsafe partial class ThreadSignal
 
     // The kernel knows the state by its address.
     private readonly int[] _memory = GC.AllocateArray<int>(3 * LineLength, pinned: true);
-    private readonly AutoResetEvent? _event = Futex == 0 ? new AutoResetEvent(false) : null;
+    private readonly AutoResetEvent? _event = usesEvent || Futex == 0 ? new AutoResetEvent(false) : null;
 
     private ref int State => ref _memory[LineLength];
 

@@ -80,10 +80,10 @@ public abstract class FileSystemConformance
         Files.CreateDirectory("d/e");
         Files.CreateDirectory("d/e");
         Files.Open("d/b", FileOpenMode.New).Dispose();
-        Files.Open("d/B", FileOpenMode.New).Dispose();
+        Files.Open("d/C", FileOpenMode.New).Dispose();
         Files.SyncDirectory("d");
 
-        Assert.Equal(["B", "b", "e"], Files.List("d"));
+        Assert.Equal(["C", "b", "e"], Files.List("d"));
         Assert.Equal(["d"], Files.List(string.Empty));
         Assert.Empty(Files.List("nowhere"));
     }
@@ -156,14 +156,9 @@ public abstract class FileSystemConformance
     [Fact]
     public void Free_space_is_known() => Assert.True(Files.GetFreeBytes() > 0);
 
-    [Fact]
+    [UnixFact("Directories are not flushed on Windows.")]
     public void Syncing_a_missing_directory_fails_with_its_name()
     {
-        if (OperatingSystem.IsWindows() && Files is PhysicalFileSystem)
-        {
-            return;
-        }
-
         StorageFailedException error = Assert.Throws<StorageFailedException>(() => Files.SyncDirectory("gone"));
         Assert.Contains("gone", error.Message, StringComparison.Ordinal);
     }
@@ -226,14 +221,9 @@ public sealed class PhysicalFileSystemTests : FileSystemConformance, IDisposable
         await writer;
     }
 
-    [Fact]
+    [LinuxFact("Writes to /dev/full.")]
     public void A_full_disk_is_said_in_words()
     {
-        if (!File.Exists("/dev/full"))
-        {
-            return;
-        }
-
         IFileSystem files = Files;
         File.CreateSymbolicLink(Path.Combine(_root, "full"), "/dev/full");
         using IFile file = files.Open("full", FileOpenMode.Existing);

@@ -1,0 +1,22 @@
+namespace Replication;
+
+/// <summary>A test that is reported as skipped except on Linux.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class LinuxFactAttribute : FactAttribute
+{
+    public LinuxFactAttribute(string reason) => Skip = OperatingSystem.IsLinux() ? null : $"Linux only. {reason}";
+}
+
+/// <summary>A theory that is reported as skipped except on Linux.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class LinuxTheoryAttribute : TheoryAttribute
+{
+    public LinuxTheoryAttribute(string reason) => Skip = OperatingSystem.IsLinux() ? null : $"Linux only. {reason}";
+}
+
+/// <summary>A test that is reported as skipped on Windows.</summary>
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class UnixFactAttribute : FactAttribute
+{
+    public UnixFactAttribute(string reason) => Skip = OperatingSystem.IsWindows() ? $"Unix only. {reason}" : null;
+}
