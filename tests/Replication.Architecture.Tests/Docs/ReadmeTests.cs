@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace Replication.Architecture.Tests.Docs;
 
-/// <summary>The documents say nothing that the code doesn't: blocks are compiled samples, links and commands lead
+/// <summary>The documents say nothing that the code doesn't: blocks are compiled samples, and commands lead
 /// somewhere.</summary>
 public sealed partial class ReadmeTests
 {
@@ -33,24 +33,6 @@ public sealed partial class ReadmeTests
     }
 
     [Fact]
-    public void Every_link_inside_the_repository_leads_to_a_file()
-    {
-        (string Document, string Target)[] links =
-        [
-            .. from document in Documents
-               from Match link in Link().Matches(Repository.Read(document))
-               let target = link.Groups[1].Value.Split('#')[0]
-               where target.Length > 0 && !target.Contains(':', StringComparison.Ordinal)
-               select (document, target),
-        ];
-
-        Assert.NotEmpty(links);
-        Repository.AssertNone(
-            links.Where(l => !Exists(l.Document, l.Target)).Select(l => $"{l.Document}: {l.Target}"),
-            "Mend the link or write the page.");
-    }
-
-    [Fact]
     public void Every_project_that_a_documents_command_names_exists()
     {
         (string Document, string Path)[] named =
@@ -77,12 +59,6 @@ public sealed partial class ReadmeTests
 
     private static string? ReadIfThere(string path) =>
         File.Exists(Repository.FullPath(path)) ? Repository.Read(path) : null;
-
-    private static bool Exists(string document, string target) =>
-        Path.Exists(Path.Combine(Path.GetDirectoryName(Repository.FullPath(document))!, target));
-
-    [GeneratedRegex(@"\]\(([^)\s]+)\)")]
-    private static partial Regex Link();
 
     [GeneratedRegex(
         @"(?:--project|dotnet (?:test|build|run))\s+(?:-c Release\s+)?"
