@@ -5,32 +5,6 @@ namespace Recipes;
 
 public static class ConsistencyRecipes
 {
-    public static async Task<string?> ReadAtLevelsAsync(IKeyValueStore store, TextWriter output)
-    {
-        // snippet: levels
-        TransactionResult write = await store.PutAsync("price", "10");
-        string? own = await store.GetStringAsync("price", ReadConsistency.Session(write.SessionToken));
-
-        ReadConsistency recent = ReadConsistency.BoundedStaleness(TimeSpan.FromSeconds(2))
-            .WithFallback(ReadConsistency.ConsistentPrefix);
-        KeyValueReadResult read = await store.GetAsync("price", recent);
-        output.WriteLine($"{read.Level} at revision {read.Revision} on node {read.Node}, bound {read.Staleness}");
-        // end
-        return own;
-    }
-
-    public static async Task<string?> ReadHistoryAsync(IKeyValueStore store)
-    {
-        // snippet: history
-        TransactionResult first = await store.PutAsync("price", "10");
-        TransactionResult second = await store.PutAsync("price", "12");
-
-        string? before = await store.GetStringAsync("price", ReadConsistency.Snapshot(first.Revision)); // "10"
-        await store.CompactAsync(second.Revision); // the same read now fails with Compacted
-        // end
-        return before;
-    }
-
     public static async Task<StorePosition> ReadFeedAsync(
         IKeyValueStore store, StorePosition position, TextWriter output)
     {

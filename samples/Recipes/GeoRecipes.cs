@@ -1,21 +1,9 @@
-using Replication;
 using Replication.Geo;
-using Replication.Kv;
 
 namespace Recipes;
 
 public static class GeoRecipes
 {
-    public static async Task LinkAsync(GroupLinks standbyLinks, IKeyValueStore primaryStore)
-    {
-        // snippet: link
-        ClusterAddress east = new([new("https://east-1:7001"), new("https://east-2:7001"), new("https://east-3:7001")]);
-        await standbyLinks.CreateAsync(new LinkDefinition("dr", east));
-
-        await primaryStore.PutAsync("invoices/1", "paid", durability: WriteDurability.GeoAcked("dr"));
-        // end
-    }
-
     public static async Task UpdateAsync(GroupLinks standbyLinks)
     {
         // snippet: update

@@ -15,30 +15,6 @@ public static class LeaseRecipes
         // end
     }
 
-    public static async Task RegisterAsync(IKeyValueStore store, Func<CancellationToken, Task> serve)
-    {
-        // snippet: lease
-        await store.PutStringAsync("presence/ada", "online", TimeSpan.FromMinutes(5));
-
-        await using var lease = await store.OpenLeaseAsync(TimeSpan.FromSeconds(30));
-        await store.PutAsync("services/web-1", "web-1:8080", leaseId: lease.Id);
-        await serve(lease.Lost);
-        // end
-    }
-
-    public static async Task<bool> LockAsync(IKeyValueStore store, Func<CancellationToken, Task<string>> buildReport)
-    {
-        // snippet: lock
-        await using var held = await store.AcquireLockAsync("daily-report");
-        string report = await buildReport(held.Lost);
-
-        TransactionResult result = await store.CommitAsync(
-            new KeyValueTransaction().If(held.Guard).Then(TxnOperation.Put("report", report)));
-        bool saved = result.EnsureCommitted().Succeeded; // false if the lock was lost
-        // end
-        return saved;
-    }
-
     public static async Task LeadAsync(IKeyValueStore store, Func<CancellationToken, Task> lead, CancellationToken stop)
     {
         // snippet: election

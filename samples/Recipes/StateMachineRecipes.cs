@@ -8,11 +8,9 @@ public static class StateMachineRecipes
 {
     public static async Task<long> UseEmbeddedAsync(ReplicaHost host)
     {
-        // snippet: embedded
         ReplicatedStateMachine<Counter> counter = host.StateMachine<Counter>("counter");
         (await counter.ProposeAsync(BitConverter.GetBytes(5L))).EnsureCommitted();
         long total = await counter.QueryAsync(machine => machine.Total);
-        // end
         return total;
     }
 

@@ -1,23 +1,9 @@
 using Replication;
-using Replication.Kv;
 
 namespace Recipes;
 
 public static class TransactionRecipes
 {
-    public static async Task<string> ReserveAsync(IKeyValueStore store, string user)
-    {
-        // snippet: transaction
-        TransactionResult result = await store.CommitAsync(new KeyValueTransaction()
-            .If(TxnCondition.Absent("seats/12"))
-            .Then(TxnOperation.Put("seats/12", user), TxnOperation.Increment("sold"))
-            .Else(TxnOperation.Get("seats/12")));
-
-        string owner = result.EnsureCommitted().Succeeded ? user : result.Results[0].Items[0].ValueAsString();
-        // end
-        return owner;
-    }
-
     public static async Task<(long Requests, Order? Order)> UpdateAsync(IKeyValueStore store)
     {
         // snippet: update

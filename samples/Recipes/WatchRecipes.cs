@@ -5,16 +5,6 @@ namespace Recipes;
 
 public static class WatchRecipes
 {
-    public static async Task PrintAsync(IKeyValueStore store, TextWriter output, CancellationToken stop)
-    {
-        // snippet: watch
-        await foreach (KeyValueChange change in store.WatchPrefixAsync("orders/", cancellationToken: stop))
-        {
-            output.WriteLine($"{change.Item.KeyAsString()} {(change.IsDelete ? "deleted" : "written")}");
-        }
-        // end
-    }
-
     public static async Task MirrorAsync(
         IKeyValueStore store, Action<IReadOnlyList<KeyValueItem>> load, Action<IReadOnlyList<KeyValueChange>> apply,
         CancellationToken stop)

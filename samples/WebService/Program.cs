@@ -2,11 +2,9 @@ using Replication;
 using WebService;
 
 var builder = WebApplication.CreateBuilder(args);
-// snippet: register
 builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
     .AddKeyValueStore("orders")
     .AddReplicatedLog("events");
-// end
 builder.Services.AddHostedService<LeaderWorker>();
 
 // snippet: sessions

@@ -36,9 +36,7 @@ public sealed class CacheTests(SharedCluster.Nodes cluster)
     {
         IKeyValueStore store = await cluster.ResetAsync(true);
         IServiceCollection services = new ServiceCollection().AddKeyedSingleton("cache", store);
-        // snippet: cache
         services.AddKeyValueCache(storeName: "cache");
-        // end
         await using ServiceProvider provider = services.BuildServiceProvider();
         IDistributedCache cache = provider.GetRequiredService<IDistributedCache>();
         TimeSpan brief = TimeSpan.FromMilliseconds(1);

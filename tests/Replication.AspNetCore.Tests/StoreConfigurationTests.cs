@@ -64,9 +64,7 @@ public sealed class StoreConfigurationTests(SharedCluster.Nodes cluster) : Appli
         {
             HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(
                 new() { EnvironmentName = "Development", ContentRootPath = Root.Path });
-            // snippet: settings
             builder.AddKeyValueConfiguration("config/");
-            // end
             builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
                 .AddKeyValueStore("settings", store => store.EnableRevisions = revisions);
             using IHost app = builder.Build();

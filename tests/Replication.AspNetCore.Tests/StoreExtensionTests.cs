@@ -15,23 +15,14 @@ public sealed class StoreExtensionTests(SharedCluster.Nodes cluster)
     public async Task The_documented_examples_work(bool remote)
     {
         IKeyValueStore store = await cluster.ResetAsync(remote);
-        using StringWriter levels = new(), feed = new();
-        Assert.Equal("10", await ConsistencyRecipes.ReadAtLevelsAsync(store, levels));
-        Assert.StartsWith("BoundedStaleness", levels.ToString());
-        Assert.Equal("10", await ConsistencyRecipes.ReadHistoryAsync(store));
+        using StringWriter feed = new();
         StorePosition start = (await store.GetAsync("price")).Position;
         await ConsistencyRecipes.WriteDurablyAsync(store);
         Assert.True(await ConsistencyRecipes.WriteTentativelyAsync(store, default));
         await ConsistencyRecipes.ReadFeedAsync(store, start, feed);
         Assert.Equal("put orders/1", feed.ToString().Trim());
-        Assert.Equal("ada", await TransactionRecipes.ReserveAsync(store, "ada"));
-        Assert.Equal("ada", await TransactionRecipes.ReserveAsync(store, "bob"));
         Assert.Equal((1, new Order("tea", 1)), await TransactionRecipes.UpdateAsync(store));
         Assert.Equal((2, new Order("tea", 2)), await TransactionRecipes.UpdateAsync(store));
-        Assert.True(await LeaseRecipes.LockAsync(store, _ => Task.FromResult("done")));
-        await LeaseRecipes.RegisterAsync(store, async lost =>
-            Assert.NotNull(await store.GetStringAsync("services/web-1", lost)));
-        Assert.Equal(0, await store.CountAsync("services/"));
         Assert.Equal("tea", await ConsistencyRecipes.UseSessionAsync(store, await cluster.ResetAsync(!remote)));
     }
 

@@ -6,6 +6,7 @@ namespace Replication.Architecture.Tests.Docs;
 /// Every C# block of a document stands below a line &lt;!-- snippet: path --&gt; or &lt;!-- snippet: path#name --&gt;
 /// and equals that
 /// file, or what stands in it between the lines "// snippet: name" and "// end".
+/// A snippet named "program" is a whole top-level program, so it begins with the using directives of its file.
 /// </summary>
 internal static partial class SnippetRule
 {
@@ -55,7 +56,9 @@ internal static partial class SnippetRule
         string[] inner = lines[(start + 1)..end];
         int indent = inner.Where(l => l.Trim().Length > 0)
             .Select(l => l.Length - l.TrimStart().Length).DefaultIfEmpty().Min();
-        return string.Join('\n', inner.Select(l => l.Length >= indent ? l[indent..] : l.Trim()));
+        string[] usings =
+            name == "program" ? [.. lines.TakeWhile(l => l.StartsWith("using ", StringComparison.Ordinal)), ""] : [];
+        return string.Join('\n', usings.Concat(inner.Select(l => l.Length >= indent ? l[indent..] : l.Trim())));
     }
 
     [GeneratedRegex(
