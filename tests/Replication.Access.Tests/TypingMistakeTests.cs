@@ -47,6 +47,9 @@ public sealed class TypingMistakeTests
     [InlineData("pay/", "'a/, b/'", 10, "several items")]
     [InlineData("pay/", "^pay/", 10, "pattern")]
     [InlineData("pay/", "'${TENANT}/'", 10, "placeholder")]
+    [InlineData("pay/", "'users/{subject}/'", 10, "template")]
+    [InlineData("pay/", "users/<name>/", 10, "template")]
+    [InlineData("kv, egress", "KV, egress", 12, "no rule allows read")]
     [InlineData("pay/", "cafe\u0301/", 10, "accent")]
     [InlineData("pay/", "pay\uFF0F", 10, "full-width")]
     [InlineData("[eu]", "[eu.]", 12, "period")]
@@ -72,6 +75,7 @@ public sealed class TypingMistakeTests
 
     [Theory]
     [InlineData("pay/", "'my files/'")]
+    [InlineData("pay/", "'{user7}/'")]
     [InlineData("pay/", "USER#7:café/ # a comment\n\n")]
     [InlineData("[pin]", "['first name']")]
     [InlineData("[kv]", "'*'")]
@@ -82,6 +86,15 @@ public sealed class TypingMistakeTests
 
     [Fact]
     public void The_example_gets_no_warning() => Assert.Empty(AccessPolicy.Parse(Example).Warnings);
+
+    [Fact]
+    public void A_residency_prefix_outside_the_grants_gets_a_warning() => Assert.Contains(
+        "restricts prefix '/orders/eu/'",
+        Assert.Single(AccessPolicy.Parse(Example.Replace("[orders/eu/]", "[/orders/eu/]")).Warnings));
+
+    [Fact]
+    public void The_first_of_two_errors_is_reported() => Assert.Equal(8, Assert.Throws<YamlFileException>(
+        () => AccessPolicy.Parse(Valid.Replace("[kv]", "[kv audit]").Replace("[eu]", "[eu us]"))).Line);
 
     [Fact]
     public void However_two_prefixes_are_separated_both_apply_or_the_author_is_told()

@@ -9,7 +9,7 @@ internal static class PolicyWarnings
     public static void Add(AccessPolicy policy, YamlValue root)
     {
         CheckPrincipals(policy.Document.Rules, root["principals"]);
-        CheckScopes(policy, root.Required("rules"));
+        CheckScopes(policy, root.Required("rules"), root["residency"]);
     }
 
     private static void CheckPrincipals(AccessRule[] rules, YamlValue? principals)
@@ -36,7 +36,7 @@ internal static class PolicyWarnings
     }
 
     // A misspelled store or prefix usually lies outside everything that is granted.
-    private static void CheckScopes(AccessPolicy policy, YamlValue rules)
+    private static void CheckScopes(AccessPolicy policy, YamlValue rules, YamlValue? residency)
     {
         AccessRule[] grants =
             [.. policy.Document.Rules.Where(rule => rule.Allow != 0).Select(rule => rule with { Deny = 0, Mask = [] })];
@@ -45,13 +45,26 @@ internal static class PolicyWarnings
             policy, [.. grants.Select(rule => rule with { Scope = rule.Scope with { Stores = ["*"] } })], []);
         foreach ((AccessRule rule, YamlValue at) in policy.Document.Rules.Zip(rules.Items))
         {
-            foreach (string store in rule.Restricted == 0 ? [] : rule.Scope.Stores)
+            Check(rule.Scope, rule.Restricted, at);
+        }
+
+        // A policy that grants no data access, and only places replicas, has nothing to compare with.
+        AccessRights dataRights = grants.Aggregate(AccessRights.None, (all, rule) => all | rule.Allow)
+            & (AccessRights.Read | AccessRights.Write);
+        foreach ((ResidencyRule rule, YamlValue at) in policy.Document.Residency.Zip(residency?.Items ?? []))
+        {
+            Check(rule.Scope, dataRights, at);
+        }
+
+        void Check(RuleScope scope, AccessRights rights, YamlValue at)
+        {
+            foreach (string store in rights == 0 ? [] : scope.Stores)
             {
                 StoreRights granted = (store == AccessPolicy.AllStores ? anywhere : byStore).In(store);
-                foreach (KeyRange prefix in rule.Scope.Prefixes.Where(p => !granted.AllowsAny(rule.Restricted, p)))
+                foreach (KeyRange prefix in scope.Prefixes.Where(p => !granted.AllowsAny(rights, p)))
                 {
                     at.Warn($"The rule restricts {DisplayText.Of(prefix)} of '{store}', where no rule allows "
-                        + $"{DisplayText.Of(rule.Restricted)}. Check the spelling of the store and the prefix.");
+                        + $"{DisplayText.Of(rights)}. Check the spelling of the store and the prefix.");
                 }
             }
         }

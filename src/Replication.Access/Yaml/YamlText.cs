@@ -20,9 +20,17 @@ internal static partial class YamlText
         }
 
         CheckItem(value, text, FusedPrefixes().IsMatch(text));
+
+        // YAML needs quotes around braces in [a, b], so here they do not show that the text is intended.
+        bool isTemplate = Template().IsMatch(text) && !Placeholder().IsMatch(text);
+        if (isTemplate)
+        {
+            value.Warn($"'{DisplayText.Of(text)}' looks like a template, but prefixes are literal. List each prefix.");
+        }
+
         Report(
             value, text, "looks like a pattern, but prefixes are literal. List each prefix",
-            isClear: WildcardSegment().IsMatch(text), isDoubtful: PatternSyntax().IsMatch(text));
+            isClear: WildcardSegment().IsMatch(text), isDoubtful: !isTemplate && PatternSyntax().IsMatch(text));
         return text;
     }
 
@@ -135,6 +143,10 @@ internal static partial class YamlText
 
     [GeneratedRegex(@"\$\{|\{\{")]
     private static partial Regex Placeholder();
+
+    // "{subject}", "{claims.tenant}" or "<user>", but not an id such as "{user7}".
+    [GeneratedRegex(@"\{[A-Za-z_.: -]+\}|<[A-Za-z_.: -]+>")]
+    private static partial Regex Template();
 
     // The zero-width joiners are left out, because Persian words and emoji need them.
     [GeneratedRegex(@"^\s|\s$|[\u00A0\u00AD\u200B\u200E\u200F\u202A-\u202F\u2060\uFEFF]")]

@@ -60,6 +60,9 @@ internal sealed class ClientContext : IDisposable
     /// <summary>Gets or sets the exit code of a command that ends without an error message.</summary>
     public ExitCode ExitCode { get; set; }
 
+    /// <summary>Gets or sets whether <c>--after</c> was given, so that a lost position has its own exit code.</summary>
+    public bool IsResuming { get; set; }
+
     /// <summary>Adds the shared options and the action to a command.</summary>
     public static Command Define(Command command, Func<ClientContext, Task> action, bool hasStore = true)
     {
@@ -83,7 +86,7 @@ internal sealed class ClientContext : IDisposable
             }
             catch (ReplicationException e) when (e is KeyValueStoreException or WriteFailedException)
             {
-                throw new NodeException(CodeOf(e), e.Message, e);
+                throw new NodeException(context.CodeOf(e), e.Message, e);
             }
             catch (ReplicationException e)
             {
@@ -163,11 +166,13 @@ internal sealed class ClientContext : IDisposable
 
     public void Dispose() => Client.Dispose();
 
-    private static ExitCode CodeOf(ReplicationException error) => error switch
+    private ExitCode CodeOf(ReplicationException error) => error switch
     {
         WriteFailedException { Outcome: WriteOutcome.Indeterminate } => ExitCode.Indeterminate,
         KeyValueStoreException { Error: StoreError.Compacted } => ExitCode.Compacted,
         KeyValueStoreException { Error: StoreError.LeaseNotFound } => ExitCode.KeyNotFound,
+        KeyValueStoreException { Error: StoreError.SessionLost or StoreError.TokenForeign } when IsResuming =>
+            ExitCode.Lost,
         _ => ExitCode.NotDone,
     };
 }

@@ -101,37 +101,58 @@ internal static class LinkCommands
         }
     }
 
-    private static async Task PromoteAsync(ClientContext context, GroupLinks links, Func<Task<Promotion>> promote)
+    private static async Task PromoteAsync(
+        ClientContext context, GroupLinks links, Func<Task<Promotion>> promote, FencingEpoch? fencing = null)
     {
         GeoStatus before = await links.GetStatusAsync();
         (long epoch, long cut, TimeSpan? rpo) = await Terminal.WithProgressAsync("Promoting", promote());
         bool isChanged = before.Role != GeoRole.Primary || before.Epoch != epoch;
+        string state = $"the primary of '{GroupOf(context)}' in link epoch {epoch}, after revision {cut}.";
+        JsonObject json = new()
+        {
+            ["epoch"] = epoch,
+            ["cut"] = cut,
+            ["rpoMs"] = LinkText.Milliseconds(rpo),
+            ["changed"] = isChanged,
+        };
+        if (fencing is not null)
+        {
+            state += $" Its fencing tokens have epoch {fencing.Epoch} or above.";
+            json["fencingEpoch"] = fencing.Epoch;
+            json["fencingEpochRaised"] = fencing.IsRaised;
+        }
+
+        string effect = fencing is { IsRaised: true } ? "Only the fencing epoch was raised" : "Nothing changed";
         context.Print(
             isChanged
-                ? $"This cluster is the primary of '{GroupOf(context)}' in epoch {epoch}, after revision {cut}. "
-                    + $"RPO: {LinkText.Duration(rpo)}."
-                : $"Nothing changed: this cluster is already the primary of '{GroupOf(context)}' in epoch {epoch}, "
-                    + $"after revision {cut}. To promote the standby, give its --endpoints.",
-            new JsonObject
-            {
-                ["epoch"] = epoch,
-                ["cut"] = cut,
-                ["rpoMs"] = LinkText.Milliseconds(rpo),
-                ["changed"] = isChanged,
-            });
+                ? $"This cluster is {state} RPO: {LinkText.Duration(rpo)}."
+                : $"{effect}: this cluster is already {state} To promote the standby, give its --endpoints.",
+            json);
     }
 
     private static async Task FailoverAsync(ClientContext context, GroupLinks links)
     {
+        int? wanted = context.Arguments.GetValue(EpochOption.Option);
+        string onPrimary = wanted is null
+            ? "A failover changes nothing on a primary."
+            : $"On a primary, this only raises a lower fencing epoch to {wanted}, which ends held locks.";
         await ConfirmAsync(context, links, (status, link) => status.Role == GeoRole.Primary
-            ? "A failover changes nothing on a primary. To replace it, give the standby's --endpoints."
+            ? $"{onPrimary} To replace the primary, give the standby's --endpoints."
             : $"A failover makes this cluster the primary. Writes that it has not received from {link.Peer} are lost; "
                 + "a later failback there lists them. "
                 + (link.Arbiter is null ? "That cluster accepts writes until it hears from this one. " : "")
                 + EpochOption.WarningFor(context.Arguments)
                 + "If both clusters are reachable, use 'link switchover', which loses nothing.");
-        await EpochOption.ApplyAsync(context, links);
-        await PromoteAsync(context, links, () => links.FailoverAsync(NameOf(context)));
+        FencingEpoch? fencing = null;
+        if (wanted is int epoch)
+        {
+            // Every group has at least epoch 1, so this only reads it.
+            int current = await links.RaiseEpochAsync(1);
+            await EpochOption.ApplyAsync(context, links);
+            fencing = new(Math.Max(current, epoch), IsRaised: epoch > current);
+        }
+
+        await PromoteAsync(context, links, () => links.FailoverAsync(NameOf(context)), fencing);
     }
 
     private static async Task FailbackAsync(ClientContext context, GroupLinks links)
@@ -179,4 +200,6 @@ internal static class LinkCommands
             $"{LinkText.Summary(GroupOf(context), status)} Current RPO: {LinkText.Duration(link.Rpo)}. "
             + effect(status, link));
     }
+
+    private sealed record FencingEpoch(int Epoch, bool IsRaised);
 }

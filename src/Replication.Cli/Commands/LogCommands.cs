@@ -80,6 +80,7 @@ internal static class LogCommands
             throw new ArgumentException("Give either --from or --after.");
         }
 
+        context.IsResuming = after is not null;
         RemoteReplicatedLog log = await OpenAsync(context);
         IAsyncEnumerable<LogRecord> records = (context.Arguments.GetValue(Follow), after) switch
         {

@@ -43,6 +43,7 @@ internal static class WatchCommand
         RemoteKeyValueStore store = await context.OpenStoreAsync();
         if (context.Arguments.GetValue(After) is { } token)
         {
+            context.IsResuming = true;
             query = query.FromRevision == 0
                 ? query.ContinueAfter(PositionIn(token, store.Name))
                 : throw new ArgumentException("Give either --from-revision or --after.");

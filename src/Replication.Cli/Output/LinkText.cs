@@ -15,7 +15,7 @@ internal static class LinkText
         (Milliseconds(time) / 1000m)?.ToString("0.###'s'", CultureInfo.InvariantCulture) ?? "unknown";
 
     public static string Summary(string group, GeoStatus status) =>
-        $"'{group}' in cluster {status.ClusterId}: {NameOf(status.Role)}, epoch {status.Epoch}, revision "
+        $"'{group}' in cluster {status.ClusterId}: {NameOf(status.Role)}, link epoch {status.Epoch}, revision "
         + $"{status.Revision}{(status.IsSeeding ? ", copying a snapshot" : "")}.";
 
     public static string Summary(DivergenceReport report) =>

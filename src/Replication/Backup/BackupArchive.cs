@@ -33,6 +33,8 @@ public static class BackupArchive
                 }
 
                 List<string> warnings = await ranking.WarningsForAsync(manifest).ConfigureAwait(false);
+                warnings.AddRange(await UnrelatedCopies.ForBackupAsync(location, manifest)
+                    .ToListAsync(cancellationToken).ConfigureAwait(false));
                 string? better = await ranking.FindBetterAsync(manifest).ConfigureAwait(false);
                 verified[manifest.Number] =
                     manifest.ToInfo() with { Warnings = better is null ? warnings : [.. warnings, better] };
@@ -64,15 +66,20 @@ public static class BackupArchive
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
         RestoreChoice choice = await RestoreChoice.MakeAsync(location, options).ConfigureAwait(false);
         RestorePlan[] plans = choice.Plans;
+        List<OtherHistory> others = await OtherHistory.FindAsync(location, choice, options).ConfigureAwait(false);
         EpochFloors floors = await RestoreEpochs.FindAsync(location, options).ConfigureAwait(false);
         List<RestoredGroup> restored = await BlockingStream.RunAsync(
             () => new DirectoryRestore(location, directory, options) { TakenAt = choice.Backup.CreatedAt }
                 .Run(clusterId, node, plans, floors)).ConfigureAwait(false);
+        string[] warnings =
+        [
+            .. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []),
+            .. others.Where(other => restored.Exists(other.AppliesTo)).Select(other => other.Warning),
+        ];
         return restored.ConvertAll(group => group with
         {
             Backup = choice.Backup.Number,
-            Warnings =
-                [.. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []), .. group.Warnings],
+            Warnings = [.. warnings, .. group.Warnings],
         });
     }
 }

@@ -48,8 +48,13 @@ public sealed class CatalogCommandTests : ToolTestBase
         Assert.Equal("2\tsecond\n", await SucceedAsync("log", "read", "a", "--after", cursor));
         Assert.Equal("3\tPUT\tk\t2\n", await SucceedAsync("watch", "--store", "s", "--after", token, "--limit", "1"));
         await Task.WhenAll(
-            FailAsync(9, "current history", "log", "read", "b", "--follow", "--after", cursor),
+            FailAsync(14, "current history", "log", "read", "b", "--follow", "--after", cursor),
             FailAsync(2, "not a log cursor", "log", "read", "a", "--after", "1"),
             FailAsync(2, "one position in store 'kv'", "watch", "--after", token));
+        await SucceedAsync("store", "delete", "s", "--yes");
+        await SucceedAsync("store", "create", "s");
+        await Task.WhenAll(
+            FailAsync(14, "revision 2 is from", "watch", "--store", "s", "--after", token),
+            FailAsync(9, "is from", "get", "k", "--store", "s", "--consistency", "session", "--session", token));
     });
 }

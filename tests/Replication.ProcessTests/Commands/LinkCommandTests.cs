@@ -43,10 +43,21 @@ public sealed class LinkCommandTests : ToolTestBase
     }
 
     [Fact]
-    public Task Two_development_clusters_can_be_linked() => WithDevAsync(["--nodes", "1"], async () =>
+    public Task Two_development_clusters_fail_over_to_an_epoch() => WithDevAsync(["--nodes", "1"], async () =>
     {
         string source = Connection[1];
-        await WithDevAsync(["--nodes", "1"], () => SucceedAsync("link", "create", "dr", "--source", source));
+        await WithDevAsync(["--nodes", "1"], async () =>
+        {
+            await SucceedAsync("link", "create", "dr", "--source", source);
+            string[] failover = ["link", "failover", "dr", "--yes", "--epoch"];
+
+            Assert.Matches("^This .* link epoch 2,.* tokens have epoch 20 ", await SucceedAsync([.. failover, "20"]));
+            Assert.Matches("^Only the fencing epoch .* have epoch 30 ", await SucceedAsync([.. failover, "30"]));
+            JsonNode again = await JsonAsync([.. failover, "25"]);
+            Assert.Equal(
+                "2 false 30 false",
+                $"{again["epoch"]} {again["changed"]} {again["fencingEpoch"]} {again["fencingEpochRaised"]}");
+        });
     });
 
     private string[] Identity(string site, string name) =>

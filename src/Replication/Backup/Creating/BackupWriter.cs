@@ -95,6 +95,8 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
             };
             better = await _ranking.FindBetterAsync(manifest).ConfigureAwait(false);
             warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
+            warnings.AddRange(
+                await UnrelatedCopies.ForBackupAsync(location, manifest).ToListAsync(token).ConfigureAwait(false));
             token.ThrowIfCancellationRequested();
         }
         catch

@@ -18,6 +18,9 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             : await PlanAsync(location, ranking, newest, options).ConfigureAwait(false);
         string? better = await ranking.FindBetterAsync(newest).ConfigureAwait(false);
         List<string> warnings = await ranking.WarningsForAsync(choice.Backup).ConfigureAwait(false);
+        warnings.AddRange(await UnrelatedCopies
+            .ForRestoreAsync(location, choice.Backup.Number, choice.Plans.Select(plan => plan.Last))
+            .ToListAsync().ConfigureAwait(false));
         if (options is { Timestamp: { } time, Groups.Count: 0 }
             && await FindDeletedAsync(location, choice.Backup, time).ConfigureAwait(false) is { } deleted)
         {

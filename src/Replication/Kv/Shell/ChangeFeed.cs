@@ -21,9 +21,11 @@ internal sealed class ChangeFeed(LocalReplica replica)
             await replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
         }
 
+        // A query with a history id continues after a position, so an error is about that position.
+        long named = query.HistoryId == 0 ? query.FromRevision : Math.Max(0, query.FromRevision - 1);
         StoreHead reached = await replica.ReachAsync(
             new StorePosition(0, query.HistoryId, Math.Max(0, query.FromRevision - 1), query.AfterTimestamp),
-            () => $"revision {query.FromRevision}", cancellationToken).ConfigureAwait(false);
+            () => $"revision {named}", cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
         replica.RequireCopied(reached, query.Range);
         long after = query.FromRevision == 0 ? reached.Revision : query.FromRevision - 1;
