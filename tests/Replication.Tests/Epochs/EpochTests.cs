@@ -195,6 +195,24 @@ public sealed class EpochTests
         Assert.Equal(30, (await IssueAsync(await cluster.RestartAllAsync())).Token.Epoch);
     }
 
+    [Fact]
+    public async Task A_held_upgrade_accepts_no_write_below_the_chosen_epoch()
+    {
+        bool holds = true;
+        await using HostCluster cluster = await StoreClusters.StartAsync(1, options => options.HoldUpgrade = holds);
+        await IssueAsync(await cluster.KvAsync());
+        await cluster.StopAllAsync();
+        QuorumRecovery.Execute(cluster.DiskOf(1), ClusterId, "test", epoch: 30, Store);
+        KeyValueStore store = (await cluster.StartNodeAsync(1)).Kv();
+        await UntilAsync(async () => (await store.GetAsync(Bytes("k"))).Position.Epoch == 2);
+
+        Task write = store.PutAsync(Bytes("k"), Bytes("v")).AsTask();
+
+        await Assert.ThrowsAsync<TimeoutException>(() => write.WaitAsync(TimeSpan.FromSeconds(1)));
+        holds = false;
+        Assert.Equal(30, (await IssueAsync(await cluster.RestartAllAsync())).Token.Epoch);
+    }
+
     private static Task<(FencingToken Token, long Lease)> IssueAsync(KeyValueStore store) =>
         CatalogCluster.RetryAsync(async () =>
         {
