@@ -41,6 +41,9 @@ public sealed class DefaultMixTests
         nameof(ReplicaHostOptions.CommitRuleSection), nameof(ReplicaHostOptions.GroupCommitRulesSection),
         nameof(ReplicaHostOptions.StoreDefaults), nameof(ReplicaHostOptions.StoreOverrides),
 
+        // Follows from the seed; see RollingUpgrade.Holds.
+        nameof(ReplicaHostOptions.HoldUpgrade),
+
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
 
