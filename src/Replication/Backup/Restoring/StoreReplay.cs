@@ -3,6 +3,7 @@ using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
+using Replication.Kv.Links;
 using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -25,7 +26,7 @@ internal sealed class StoreReplay
     private readonly LeaseTimers _timers = new();
     private readonly LeaseTable _leases;
     private readonly HistoryWriter _history;
-    private readonly RevisionWriter _writer;
+    private readonly ShippedChangeWriter _shipped;
     private LogId _id;
     private bool _hasIncrements;
 
@@ -39,7 +40,7 @@ internal sealed class StoreReplay
         (_engine, _head, _options, _attachmentAt, _id) = (engine, head, options, attachmentAt, engine.CheckpointId);
         _leases = new LeaseTable(engine, head, _timers);
         _history = new HistoryWriter(engine, head, _leases);
-        _writer = new RevisionWriter(engine, head, _history, _leases);
+        _shipped = new(engine, head, _history, _leases, new RevisionWriter(engine, head, _history, _leases));
     }
 
     public bool IsPastTarget { get; private set; }
@@ -63,8 +64,7 @@ internal sealed class StoreReplay
         // A standby for a prefix skips revisions.
         if (_head.Revision < _options.Revision)
         {
-            _head.Revision = _options.Revision.Value;
-            _history.Append(BeginEntry(default), [], 0);
+            _shipped.SkipTo(BeginEntry(default), _options.Revision.Value);
         }
 
         _head.OldestRevision = Math.Min(_head.OldestRevision, _head.Revision);
@@ -101,8 +101,7 @@ internal sealed class StoreReplay
         through = Math.Min(through, _options.Revision ?? through);
         if (_options.Timestamp is null && _head.Revision < through)
         {
-            _head.Revision = through;
-            _history.Append(BeginEntry(default), [], 0);
+            _shipped.SkipTo(BeginEntry(default), through);
         }
     }
 
@@ -121,7 +120,7 @@ internal sealed class StoreReplay
             bool keepsTime = lease.IsUnrenewed && lease.RenewedBy > _balancesAfter && !mayLackRenewals;
 
             // The change feed does not show whether a lease without keys was revoked.
-            if ((!_hasIncrements || !RemoveIfUnused(lease.Id)) && !keepsTime)
+            if ((!_hasIncrements || !_shipped.RemoveIfUnused(lease.Id)) && !keepsTime)
             {
                 _leases.Renew(lease, _id.Index);
             }
@@ -144,7 +143,9 @@ internal sealed class StoreReplay
         {
             KeyValueItem old = first.Previous.GetValueOrDefault();
             ShippedChange back = new(old.ModRevision, default, first.Item.Key, old.Value, first.Previous is null);
-            PendingChange undo = Prepare(back with { Lease = old.LeaseId, LeaseTerm = old.LeaseTerm });
+            PendingChange undo = _shipped.Prepare(
+                back with { Lease = old.LeaseId, LeaseTerm = old.LeaseTerm },
+                _engine.Find(KeySpace.User, back.Key.Span), _id.Index);
             _leases.Move(undo, _id.Index);
             _engine.Write(
                 KeySpace.User, new KeyValueMutation(undo.Key, undo.Value, undo.IsDelete),
@@ -162,34 +163,12 @@ internal sealed class StoreReplay
 
     private void Commit(ShippedChange[] changes)
     {
-        (long revision, HybridTimestamp timestamp) = (changes[0].Revision, changes[0].Timestamp);
-        ApplyContext context = BeginEntry(timestamp);
-        PendingChange[] pending = Array.ConvertAll(changes, Prepare);
-        _head.Revision = revision > _head.Revision ? revision - 1 : throw new InvalidDataException();
-        _writer.Commit(context with { Timestamp = timestamp }, pending);
-        Array.ForEach(pending, change => RemoveIfUnused(change.Before?.Revisions.Lease ?? 0));
-    }
-
-    private PendingChange Prepare(ShippedChange change)
-    {
-        if (change.Lease != 0 && _leases.Find(change.Lease) is null)
+        if (changes[0].Revision <= _head.Revision)
         {
-            _leases.Grant(change.Lease, Math.Abs(change.LeaseTerm), isKeyTtl: change.LeaseTerm < 0, _id.Index);
+            throw new InvalidDataException();
         }
 
-        PendingChange pending = new(change.Key, _engine.Find(KeySpace.User, change.Key.Span));
-        return pending with { Value = change.Value, IsDelete = change.IsDelete, Lease = change.Lease };
-    }
-
-    private bool RemoveIfUnused(long lease)
-    {
-        bool isUnused = lease != 0 && _leases.Find(lease) is not null && !_leases.HasKeys(lease);
-        if (isUnused)
-        {
-            _leases.Remove(lease);
-        }
-
-        return isUnused;
+        _shipped.Commit(BeginEntry(changes[0].Timestamp), changes);
     }
 
     private void ResumeLeases(Stream frames)

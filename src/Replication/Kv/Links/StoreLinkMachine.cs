@@ -3,7 +3,6 @@ using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
-using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Tree;
@@ -16,42 +15,36 @@ internal sealed class StoreLinkMachine(
     : LinkMachine(engine, head)
 {
     private readonly StoreHead _head = head;
+    private readonly ShippedChangeWriter _shipped = new(engine, head, history, leases, writer);
 
     protected override bool IsEmpty => Select(state => state.Versions(KeySpace.User, default, default).Take(1)) is [];
 
     protected override bool Apply(in ApplyContext context, List<ShippedChange> changes, LinkPosition through)
     {
-        long last = _head.Revision + 1;
-        if (!changes.TrueForAll(
-            change => IsValid(change) && last <= (last = change.Revision) && last <= through.Revision))
+        long earliest = _head.Revision + 1;
+        foreach (ShippedChange change in changes)
         {
-            return false;
+            if (!IsValid(change) || change.Revision < earliest || change.Revision > through.Revision)
+            {
+                return false;
+            }
+
+            earliest = change.Revision;
         }
 
-        List<PendingChange> revision = [];
-        for (int at = 0; at < changes.Count; at++)
+        for (int start = 0, end = 1; end <= changes.Count; end++)
         {
-            ShippedChange change = changes[at];
-            revision.Add(Prepare(change, Engine.Find(KeySpace.User, change.Key.Span), context.Id.Index));
-            if (at + 1 == changes.Count || changes[at + 1].Revision != change.Revision)
+            if (end == changes.Count || changes[end].Revision != changes[start].Revision)
             {
-                // A prefix skips revisions.
-                _head.Revision = change.Revision - 1;
-                writer.Commit(context with { Timestamp = change.Timestamp }, CollectionsMarshal.AsSpan(revision));
-                foreach (PendingChange done in revision)
-                {
-                    RemoveIfUnused(done.Before?.Revisions.Lease ?? 0);
-                }
-
-                revision.Clear();
+                _shipped.Commit(context, CollectionsMarshal.AsSpan(changes)[start..end]);
+                start = end;
             }
         }
 
         if (_head.Revision < through.Revision)
         {
-            _head.Revision = through.Revision;
             long timestamp = Math.Max(through.Closed, changes.LastOrDefault().Timestamp.Value);
-            history.Append(context with { Timestamp = new(timestamp) }, [], 0);
+            _shipped.SkipTo(context with { Timestamp = new(timestamp) }, through.Revision);
         }
 
         return true;
@@ -92,7 +85,7 @@ internal sealed class StoreLinkMachine(
                 Lease = SystemRows.NumberOf(row),
                 LeaseTerm = row.Revisions.Create,
             };
-            leases.Move(Prepare(key, before: null, context.Id.Index), context.Id.Index);
+            leases.Move(_shipped.Prepare(key, before: null, context.Id.Index), context.Id.Index);
         }
 
         DeleteRows(SystemTable.StagedLeases);
@@ -103,7 +96,7 @@ internal sealed class StoreLinkMachine(
         leases.BeginEpoch();
         foreach (LeaseRow lease in keepsLeases ? [] : leases.ReadAll())
         {
-            if (!RemoveIfUnused(lease.Id))
+            if (!_shipped.RemoveIfUnused(lease.Id))
             {
                 leases.Renew(lease, context.Id.Index);
             }
@@ -120,25 +113,4 @@ internal sealed class StoreLinkMachine(
         Key.Length: >= 1 and <= KeyValueFormat.KeyBytesMax, Value.Length: <= KeyValueFormat.ValueBytesMax,
     } and ({ IsDelete: false } or { Value.IsEmpty: true, Lease: 0 }) && (change.Lease == 0) == (change.LeaseTerm == 0)
         && (_head.IsUpgraded || !change.HasDeadline);
-
-    private PendingChange Prepare(in ShippedChange change, KeyVersion? before, LogIndex index)
-    {
-        if (change.Lease != 0 && leases.Find(change.Lease) is null)
-        {
-            leases.Grant(change.Lease, Math.Abs(change.LeaseTerm), isKeyTtl: change.LeaseTerm < 0, index);
-        }
-
-        return new(change.Key, before) { Value = change.Value, IsDelete = change.IsDelete, Lease = change.Lease };
-    }
-
-    private bool RemoveIfUnused(long lease)
-    {
-        bool isUnused = lease != 0 && leases.Find(lease) is { IsKeyTtl: false } && !leases.HasKeys(lease);
-        if (isUnused)
-        {
-            leases.Remove(lease);
-        }
-
-        return isUnused;
-    }
 }

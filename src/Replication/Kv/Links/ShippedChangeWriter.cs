@@ -1,0 +1,69 @@
+using Replication.Geo.State;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
+using Replication.Kv.Machine;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Tree;
+
+namespace Replication.Kv.Links;
+
+/// <summary>Writes the changes of another copy of a store, from a link or a backup, with their own revisions.</summary>
+/// <remarks>The change feed shows no grants or revocations, so a lease exists for as long as a key uses it.</remarks>
+internal sealed class ShippedChangeWriter(
+    IRevisionEngine engine, StoreHead head, HistoryWriter history, LeaseTable leases, RevisionWriter writer)
+{
+    // Most revisions have one change.
+    private readonly PendingChange[] _single = new PendingChange[1];
+
+    /// <summary>Commits all changes of one revision, which must be later than the store's.</summary>
+    public void Commit(in ApplyContext context, ReadOnlySpan<ShippedChange> revision)
+    {
+        Span<PendingChange> pending = revision.Length == 1 ? _single : new PendingChange[revision.Length];
+        for (int at = 0; at < revision.Length; at++)
+        {
+            pending[at] = Prepare(revision[at], engine.Find(KeySpace.User, revision[at].Key.Span), context.Id.Index);
+        }
+
+        // A copy of a prefix skips revisions.
+        head.Revision = revision[^1].Revision - 1;
+        writer.Commit(context with { Timestamp = revision[^1].Timestamp }, pending);
+        foreach (PendingChange done in pending)
+        {
+            RemoveIfUnused(done.Before?.Revisions.Lease ?? 0);
+        }
+
+        pending.Clear();
+    }
+
+    /// <summary>Advances to a later revision that changed no key of this copy.</summary>
+    public void SkipTo(in ApplyContext context, long revision)
+    {
+        head.Revision = revision;
+        history.Append(context, [], 0);
+    }
+
+    /// <summary>Converts a change, and grants its lease if that is new here.</summary>
+    public PendingChange Prepare(in ShippedChange change, KeyVersion? before, LogIndex index)
+    {
+        if (change.Lease != 0 && leases.Find(change.Lease) is null)
+        {
+            leases.Grant(change.Lease, Math.Abs(change.LeaseTerm), isKeyTtl: change.LeaseTerm < 0, index);
+        }
+
+        return new(change.Key, before) { Value = change.Value, IsDelete = change.IsDelete, Lease = change.Lease };
+    }
+
+    /// <summary>Removes a lease without keys. <see cref="LeaseTable.Move"/> removes a key's own lease.</summary>
+    public bool RemoveIfUnused(long lease)
+    {
+        bool isUnused = lease != 0 && leases.Find(lease) is { IsKeyTtl: false } && !leases.HasKeys(lease);
+        if (isUnused)
+        {
+            leases.Remove(lease);
+        }
+
+        return isUnused;
+    }
+}
