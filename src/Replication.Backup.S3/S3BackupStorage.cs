@@ -13,7 +13,7 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
     private const string Scheme = "s3://";
     private const string UploadIdHeader = "x-amz-meta-upload-id";
     private const int MaxRetries = 3;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(250);
+    private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(500), TimeSpan.FromSeconds(8));
     private static readonly TimeSpan CheckTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(4);
 
@@ -163,7 +163,7 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
             catch (Exception error) when (retries < MaxRetries
                 && error is IOException or AmazonS3Exception { StatusCode: HttpStatusCode.Conflict })
             {
-                await Task.Delay(RetryDelay * (1 << retries), token).ConfigureAwait(false);
+                await Task.Delay(Retries.DelayOf(retries), token).ConfigureAwait(false);
             }
         }
     }

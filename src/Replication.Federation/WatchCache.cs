@@ -137,7 +137,8 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
 
     private async Task RunAsync(CancellationToken stop)
     {
-        for (int seconds = 1; !stop.IsCancellationRequested; seconds = Math.Min(seconds * 2, 60))
+        RetrySchedule schedule = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(1));
+        for (long retry = 0; !stop.IsCancellationRequested; retry++)
         {
             try
             {
@@ -151,7 +152,7 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
                     _store.WatchAsync(query.ContinueAfter(copy.Position), stop).ConfigureAwait(false))
                 {
                     _copy = copy = Apply(copy, batch.Changes.Select(c => (c.Item, c.IsDelete)), batch.Position);
-                    seconds = 1;
+                    retry = 0;
                 }
             }
             catch (Exception error)
@@ -165,7 +166,7 @@ public sealed class WatchCache : IFederatedSource, IAsyncDisposable
                 _loaded.TrySetResult();
             }
 
-            await Task.Delay(TimeSpan.FromSeconds(seconds), _time, stop)
+            await Task.Delay(schedule.DelayOf(retry), _time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

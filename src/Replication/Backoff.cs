@@ -4,13 +4,16 @@ using Replication.Primitives;
 
 namespace Replication;
 
-/// <summary>The delays of one retry loop: exponential, with jitter. Not thread-safe.</summary>
+/// <summary>The state of one retry loop, with the delays of a <see cref="RetrySchedule"/>. Not thread-safe.</summary>
 internal sealed class Backoff(int firstMilliseconds = 20, int maxMilliseconds = 500, TimeProvider? time = null)
 {
     // Stopping is brief if it comes from a leader that is being replaced, and final if it comes from this process.
     private const int MaxStoppingRetries = 6;
 
-    private int _attempts;
+    private readonly RetrySchedule _schedule =
+        new(TimeSpan.FromMilliseconds(firstMilliseconds), TimeSpan.FromMilliseconds(maxMilliseconds));
+
+    private long _retries;
     private int _stopping;
 
     /// <summary>Tells whether an idempotent call that failed with an error is worth repeating.</summary>
@@ -25,13 +28,8 @@ internal sealed class Backoff(int firstMilliseconds = 20, int maxMilliseconds = 
             or KeyValueStoreException { Error: StoreError.Compacted },
     };
 
-    public Task DelayAsync(CancellationToken cancellationToken)
-    {
-        int limit = Math.Min(maxMilliseconds, firstMilliseconds << _attempts);
-        _attempts += limit < maxMilliseconds ? 1 : 0;
-        TimeSpan delay = TimeSpan.FromMilliseconds(Random.Shared.Next(limit / 2, limit + 1));
-        return Task.Delay(delay, time ?? TimeProvider.System, cancellationToken);
-    }
+    public Task DelayAsync(CancellationToken cancellationToken) =>
+        Task.Delay(_schedule.DelayOf(_retries++), time ?? TimeProvider.System, cancellationToken);
 
     /// <summary>Repeats an idempotent call after transient errors. Once <paramref name="giveUp"/> is canceled, the next
     /// error is thrown.</summary>

@@ -12,7 +12,7 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
     public const int Capacity = 4096;
 
     private const int WarningAttempt = 5;
-    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
+    private static readonly RetrySchedule Retries = new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5));
     private static readonly TimeSpan DrainTime = TimeSpan.FromSeconds(1);
 
     private readonly Channel<AuditEvent> _queue = Channel.CreateBounded<AuditEvent>(Capacity);
@@ -96,8 +96,7 @@ internal sealed class AuditLogWriter(ILogger logger, TimeProvider time, Action<l
             }
 
             // A denied attempt is itself audited, so a long failure slows down.
-            await Task.Delay(RetryDelay * Math.Clamp(attempt - WarningAttempt, 1, 10), time, _stop.Token)
-                .ConfigureAwait(false);
+            await Task.Delay(Retries.DelayOf(attempt - WarningAttempt - 1), time, _stop.Token).ConfigureAwait(false);
         }
 
         return 0;

@@ -14,8 +14,7 @@ namespace Replication.Grpc.Remote;
 internal sealed class RemoteCaller(
     EndpointSet endpoints, EndpointSelector selector, TimeSpan callTimeout, TimeSpan attemptTimeout, TimeProvider time)
 {
-    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(200);
+    private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(200));
 
     // Readiness covers all groups of a node. A call that fails for this long follows a hint to an unready leader too.
     private static readonly TimeSpan TrustHintsAfter = TimeSpan.FromSeconds(1);
@@ -240,11 +239,9 @@ internal sealed class RemoteCaller(
             return;
         }
 
-        TimeSpan pause = PauseMin * Math.Pow(2, Math.Min(round, 10));
-        pause = (pause < PauseMax ? pause : PauseMax) * (0.5 + (Random.Shared.NextDouble() / 2));
         try
         {
-            await Task.Delay(pause, time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Retries.DelayOf(round), time, cancellationToken).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {

@@ -4,24 +4,17 @@ namespace Replication.Grpc.Peers;
 /// The pause between attempts: doubles up to a limit, drawn from its upper half, so that nodes don't dial in step; can
 /// be cut short.
 /// </summary>
-internal sealed class ReconnectDelay : IDisposable
+internal sealed class ReconnectDelay(TimeSpan minimum, TimeSpan maximum, TimeProvider time) : IDisposable
 {
-    private readonly TimeSpan _minimum;
-    private readonly TimeSpan _maximum;
-    private readonly TimeProvider _time;
+    private readonly RetrySchedule _schedule = new(minimum, maximum);
     private readonly SemaphoreSlim _woken = new(0, 1);
-
-    public ReconnectDelay(TimeSpan minimum, TimeSpan maximum, TimeProvider time)
-    {
-        (_minimum, _maximum, _time) = (minimum, maximum, time);
-        Next = minimum;
-    }
+    private long _retries;
 
     /// <summary>Gets the upper bound of the next pause.</summary>
-    public TimeSpan Next { get; private set; }
+    public TimeSpan Next => _schedule.LimitOf(_retries);
 
     /// <summary>Starts over with the shortest pause.</summary>
-    public void Reset() => Next = _minimum;
+    public void Reset() => _retries = 0;
 
     /// <summary>Ends the pause under way, or skips the next.</summary>
     public void Wake()
@@ -41,10 +34,7 @@ internal sealed class ReconnectDelay : IDisposable
     /// <summary>Pauses; ends quietly when the token fires.</summary>
     public async Task WaitAsync(CancellationToken cancellationToken)
     {
-        // Jitter protects a network, no simulation runs here: the shared generator will do.
-        TimeSpan pause = Next * (0.5 + (Random.Shared.NextDouble() / 2));
-        Next = Next + Next < _maximum ? Next + Next : _maximum;
-        using CancellationTokenSource timer = new(pause, _time);
+        using CancellationTokenSource timer = new(_schedule.DelayOf(_retries++), time);
         using CancellationTokenSource either =
             CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellationToken);
         try
