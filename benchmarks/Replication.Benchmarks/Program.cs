@@ -1,3 +1,10 @@
 using BenchmarkDotNet.Running;
+using Replication.Benchmarks;
 
-BenchmarkSwitcher.FromAssembly(typeof(Replication.Benchmarks.MessagePackBenchmarks).Assembly).Run(args);
+if (args is ["allocations"])
+{
+    return AllocationReport.Write(Console.Out) ? 0 : 1;
+}
+
+BenchmarkSwitcher.FromAssembly(typeof(MessagePackBenchmarks).Assembly).Run(args);
+return 0;
