@@ -28,41 +28,50 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
             throw call.Deny(group, e.Message);
         }
 
-        call = call with { Operation = $"Link/{message.Call} {string.Concat(message.Link.Take(64))}".TrimEnd() };
-        if (isStream != (message.Call is LinkCall.StreamChanges or LinkCall.StreamSnapshot or LinkCall.Pull))
+        call = Describe(call, message.Call, message.Link);
+        LinkCallTraits traits = LinkCallTraits.Of(message.Call);
+        if (isStream != traits.IsStream)
         {
             throw call.Deny(group, "The message does not belong on this route.");
         }
 
-        if (message is { From: null, Call: >= LinkCall.Pause })
+        if (message.From is null && traits.IsAdministration)
         {
-            DemandOperator(call, group, message);
+            DemandOperator(call, group, message.Call, message.Link, CopiedBy(message));
         }
-        else if (message.Call != LinkCall.Status)
+        else if (traits.Sender != LinkSender.Anyone)
         {
             DemandPeer(call, group, message);
         }
     }
 
-    private static IEnumerable<KeyRange> RangesOf(IEnumerable<MergeRule?>? rules) =>
-        (rules ?? []).Select(rule => KeyRange.Prefix(rule?.Prefix ?? ""));
-
-    private static void DemandOperator(RouteCall call, string group, LinkMessage message)
+    /// <summary>Authorizes an operator's call, which may start copying some ranges into this cluster.</summary>
+    public static void DemandOperator(
+        RouteCall call, string group, LinkCall kind, string link, params IEnumerable<KeyRange> copied)
     {
-        IEnumerable<KeyRange> copied = message.Call switch
-        {
-            LinkCall.Create => [KeyRange.Prefix(message.Definition?.Prefix ?? default)],
-            LinkCall.CreateMesh => RangesOf(message.ActiveActive?.Rules).DefaultIfEmpty(),
-            _ => [],
-        };
+        call = Describe(call, kind, link);
+        call.DemandVisible(group);
         foreach (KeyRange range in copied)
         {
             call.DemandPlacement(group, call.Caller.Access.Region, range);
         }
 
         // Reports and conflicts contain keys and values.
-        call.Demand(message.Call is LinkCall.ReadReport or LinkCall.ReadConflicts ? Read | Admin : Admin, group);
+        call.Demand(kind is LinkCall.ReadReport or LinkCall.ReadConflicts ? Read | Admin : Admin, group);
     }
+
+    private static RouteCall Describe(RouteCall call, LinkCall kind, string link) =>
+        call with { Operation = $"Link/{kind} {string.Concat(link.Take(64))}".TrimEnd() };
+
+    private static IEnumerable<KeyRange> RangesOf(IEnumerable<MergeRule?>? rules) =>
+        (rules ?? []).Select(rule => KeyRange.Prefix(rule?.Prefix ?? ""));
+
+    private static IEnumerable<KeyRange> CopiedBy(LinkMessage message) => message.Call switch
+    {
+        LinkCall.Create => [KeyRange.Prefix(message.Definition?.Prefix ?? default)],
+        LinkCall.CreateMesh => RangesOf(message.ActiveActive?.Rules).DefaultIfEmpty(),
+        _ => [],
+    };
 
     private static void DemandCopy(RouteCall call, string group, LinkCall kind, AccessRights rights, KeyRange range)
     {

@@ -55,7 +55,7 @@ public sealed class GroupLinks
     public async IAsyncEnumerable<MergeConflict> ReadConflictsAsync(
         long afterId = 0, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        while (await CallAsync(new(LinkCall.ReadConflicts, "") { Number = afterId }, cancellationToken)
+        while (await CallAsync(new(LinkCall.ReadConflicts, "") { AfterConflictId = afterId }, cancellationToken)
             .ConfigureAwait(false) is { Conflicts: [_, ..] page })
         {
             foreach (MergeConflict conflict in page)
@@ -95,8 +95,8 @@ public sealed class GroupLinks
     /// <param name="cancellationToken">Ends the wait.</param>
     /// <returns>The lowest epoch of later tokens, which is higher if the cluster knows of a higher one.</returns>
     public async Task<int> RaiseEpochAsync(int epoch, CancellationToken cancellationToken = default) =>
-        (int)(await CallAsync(new(LinkCall.RaiseEpoch, "") { Number = epoch, NeedsUpgrade = true }, cancellationToken)
-            .ConfigureAwait(false)).Number;
+        (int)(await CallAsync(new(LinkCall.RaiseEpoch, "") { Epoch = epoch, NeedsUpgrade = true }, cancellationToken)
+            .ConfigureAwait(false)).Epoch;
 
     /// <summary>Makes this former primary a standby, and waits until it is one. Its lost writes are saved in a report
     /// and then discarded. The failback continues if the wait is canceled.</summary>
@@ -116,7 +116,7 @@ public sealed class GroupLinks
     public async IAsyncEnumerable<DivergentChange> ReadDivergenceAsync(
         long reportId, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
-        LinkMessage request = new(LinkCall.ReadReport, "") { Number = reportId };
+        LinkMessage request = new(LinkCall.ReadReport, "") { ReportId = reportId };
         while (await CallAsync(request, cancellationToken).ConfigureAwait(false) is { IsDone: false } page)
         {
             foreach (ShippedChange change in ShippedChange.Decode(page.Payload)!)
@@ -130,7 +130,7 @@ public sealed class GroupLinks
 
     /// <summary>Permanently deletes a divergence report.</summary>
     public Task DeleteDivergenceAsync(long reportId, CancellationToken cancellationToken = default) =>
-        CallAsync(new(LinkCall.DeleteReport, "") { Number = reportId }, cancellationToken);
+        CallAsync(new(LinkCall.DeleteReport, "") { ReportId = reportId }, cancellationToken);
 
     /// <summary>Removes a link from this cluster. A standby keeps its data and becomes an independent, writable group,
     /// and also removes the link from the primary if it can reach it.</summary>

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text.Json.Serialization;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Kv.Machine;
@@ -10,7 +11,11 @@ namespace Replication.Geo.Merging;
 /// <param name="Origin">Its origin. States that came from it are left out.</param>
 /// <param name="After">Its cursor.</param>
 /// <param name="MaxBytes">The size of the batch, unless one key is larger; 0 asks only for the position.</param>
-internal readonly record struct MergePull(long Member, long Origin, MergeCursor After, int MaxBytes);
+internal readonly record struct MergePull(
+    [property: JsonPropertyName("Member")] long Member,
+    [property: JsonPropertyName("Origin")] long Origin,
+    [property: JsonPropertyName("After")] MergeCursor After,
+    [property: JsonPropertyName("MaxBytes")] int MaxBytes);
 
 /// <summary>The header of a batch of <see cref="ShippedState"/>s, all read from one state of the sender.</summary>
 /// <param name="Member">The sender.</param>
@@ -20,7 +25,12 @@ internal readonly record struct MergePull(long Member, long Origin, MergeCursor 
 /// <param name="Merged">The sender's cursor in the receiver's changes.</param>
 /// <param name="IsPaused">Whether the sender has paused the link.</param>
 internal sealed record MergeBatch(
-    long Member, MergePull Pull, long Through, MergeCursor End, MergeCursor Merged, bool IsPaused)
+    [property: JsonPropertyName("Member")] long Member,
+    [property: JsonPropertyName("Pull")] MergePull Pull,
+    [property: JsonPropertyName("Through")] long Through,
+    [property: JsonPropertyName("End")] MergeCursor End,
+    [property: JsonPropertyName("Merged")] MergeCursor Merged,
+    [property: JsonPropertyName("IsPaused")] bool IsPaused)
 {
     /// <summary>Gets the receiver's progress after it has merged the batch through a sequence number.</summary>
     public PeerProgress Advance(PeerProgress peer, long through)

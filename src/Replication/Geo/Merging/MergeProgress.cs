@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization;
 using Replication.Geo.State;
 
 namespace Replication.Geo.Merging;
@@ -6,23 +7,32 @@ namespace Replication.Geo.Merging;
 /// <param name="Origin">Identifies this cluster as a writer. It changes whenever the cluster may have forgotten its
 /// own writes: when it joins again, and in each new epoch.</param>
 /// <param name="Peers">One entry for each peer.</param>
-internal sealed record MergeProgress(long Origin, PeerProgress[] Peers)
+internal sealed record MergeProgress(
+    [property: JsonPropertyName("Origin")] long Origin,
+    [property: JsonPropertyName("Peers")] PeerProgress[] Peers)
 {
     /// <summary>Gets the number of the last change to a key's state, whether written or merged here.</summary>
+    [JsonPropertyName("Sequence")]
     public long Sequence { get; init; }
 
     /// <summary>Gets the highest timestamp written or merged here. Local writes are stamped above it.</summary>
+    [JsonPropertyName("Clock")]
     public long Clock { get; init; }
 
+    [JsonPropertyName("Tombstones")]
     public long Tombstones { get; init; }
 
+    [JsonPropertyName("Conflicts")]
     public long Conflicts { get; init; }
 
+    [JsonPropertyName("DiscardedConflicts")]
     public long DiscardedConflicts { get; init; }
 
+    [JsonPropertyName("ConflictBytes")]
     public long ConflictBytes { get; init; }
 
     /// <summary>Gets the memory that the rows count against the quota.</summary>
+    [JsonPropertyName("IndexBytes")]
     public long IndexBytes { get; init; }
 
     /// <summary>Gets the progress of a store that has a mesh.</summary>
@@ -57,26 +67,35 @@ internal sealed record MergeProgress(long Origin, PeerProgress[] Peers)
 /// <summary>What a cluster has exchanged with one peer.</summary>
 /// <param name="Member">The peer's id.</param>
 /// <param name="JoinedAt">The log time at which it joined, in Unix milliseconds.</param>
-internal sealed record PeerProgress(long Member, long JoinedAt)
+internal sealed record PeerProgress(
+    [property: JsonPropertyName("Member")] long Member,
+    [property: JsonPropertyName("JoinedAt")] long JoinedAt)
 {
     /// <summary>Gets how far the peer's changes are merged here.</summary>
+    [JsonPropertyName("Cursor")]
     public MergeCursor Cursor { get; init; }
 
     /// <summary>Gets the local sequence number through which the peer has merged, counted only once everything that
     /// it had at that moment is merged here.</summary>
+    [JsonPropertyName("Acknowledged")]
     public long Acknowledged { get; init; }
 
     /// <summary>Gets the sequence number of the last tombstone collected since the peer joined.</summary>
+    [JsonPropertyName("Collected")]
     public long Collected { get; init; }
 
+    [JsonPropertyName("IsExpired")]
     public bool IsExpired { get; init; }
 
     /// <summary>Gets by how many milliseconds a refused timestamp was ahead; 0 without an alarm.</summary>
+    [JsonPropertyName("AlarmSkew")]
     public long AlarmSkew { get; init; }
 }
 
 /// <summary>A position in the changes of one origin.</summary>
-internal readonly record struct MergeCursor(long Origin, long Sequence)
+internal readonly record struct MergeCursor(
+    [property: JsonPropertyName("Origin")] long Origin,
+    [property: JsonPropertyName("Sequence")] long Sequence)
 {
     /// <summary>Gets the sequence number for an origin. Another origin starts over, which resynchronizes.</summary>
     public long In(long origin) => origin == Origin ? Sequence : 0;

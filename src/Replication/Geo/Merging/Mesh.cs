@@ -10,12 +10,18 @@ namespace Replication.Geo.Merging;
 /// <param name="MaxAbsence">How long a peer may leave a tombstone unacknowledged.</param>
 /// <param name="Self">This cluster.</param>
 /// <param name="Peers">The other clusters.</param>
-internal sealed record Mesh(string Name, MergeRule[] Rules, TimeSpan MaxAbsence, MeshMember Self, MeshMember[] Peers)
+internal sealed record Mesh(
+    [property: JsonPropertyName("Name")] string Name,
+    [property: JsonPropertyName("Rules")] MergeRule[] Rules,
+    [property: JsonPropertyName("MaxAbsence")] TimeSpan MaxAbsence,
+    [property: JsonPropertyName("Self")] MeshMember Self,
+    [property: JsonPropertyName("Peers")] MeshMember[] Peers)
 {
     public const int MaxPeers = 2;
 
     private KeyRange[]? _ranges;
 
+    [JsonPropertyName("IsPaused")]
     public bool IsPaused { get; init; }
 
     [JsonIgnore]
@@ -50,4 +56,6 @@ internal sealed record Mesh(string Name, MergeRule[] Rules, TimeSpan MaxAbsence,
 }
 
 /// <summary>A cluster of a mesh. It gets a new id each time it joins.</summary>
-internal sealed record MeshMember(long Id, ClusterAddress Address);
+internal sealed record MeshMember(
+    [property: JsonPropertyName("Id")] long Id,
+    [property: JsonPropertyName("Address")] ClusterAddress Address);

@@ -40,7 +40,7 @@ internal static class EpochChanges
             await replica.CatchUpAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        return LinkMessage.Reply with { Number = replica.Head!.WriteEpoch };
+        return LinkMessage.Reply with { Epoch = replica.Head!.WriteEpoch };
     }
 
     public static void RequireUnusedEpoch(this LinkedReplica replica)

@@ -71,7 +71,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
     }
 
     public async ValueTask<PeerState> ProbeAsync(Link link, CancellationToken cancellationToken, long timestamp = 0) =>
-        (await CallAsync(link, new(LinkCall.Probe, link.Name) { Number = timestamp }, cancellationToken)
+        (await CallAsync(link, new(LinkCall.Probe, link.Name) { Timestamp = timestamp }, cancellationToken)
             .ConfigureAwait(false)).Sender!;
 
     public async Task<GroupProfile> DescribeAsync(
@@ -111,7 +111,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
     {
         try
         {
-            LinkMessage request = new(LinkCall.Unregister, link.Name) { LinkId = link.Id, Number = movedInEpoch };
+            LinkMessage request = new(LinkCall.Unregister, link.Name) { LinkId = link.Id, Epoch = movedInEpoch };
             await CallAsync(link.Peer, replica.Group.Name, request, cancellationToken).ConfigureAwait(false);
             return null;
         }

@@ -68,9 +68,9 @@ internal sealed class LinkServer(
         replica.Group.ThrowIfUnreadable();
         LinkMessage request = LinkMessage.Decode(bytes);
         Guid own = replica.Environment.ClusterId;
-        bool isAllowed = caller.IsOperator || request.Call == LinkCall.Status
-            || (request.Call is < LinkCall.Create or LinkCall.ReadLeases
-                && request.From is not null && request.From == caller.Cluster);
+        LinkCallTraits traits = LinkCallTraits.Of(request.Call);
+        bool isAllowed = caller.IsOperator || traits.Sender == LinkSender.Anyone
+            || (traits.AllowsPeer && request.From is not null && request.From == caller.Cluster);
         return (request.To ?? own) != own
             ? throw new LinkException(
                 LinkError.WrongCluster, $"The endpoints belong to cluster {own}, not {request.To}. Check them.")
@@ -130,8 +130,8 @@ internal sealed class LinkServer(
             },
             LinkCall.Failback => await roles.FailbackAsync(request.Link, cancellationToken).ConfigureAwait(false),
             LinkCall.RaiseEpoch =>
-                await replica.RaiseEpochAsync(request.Number, cancellationToken).ConfigureAwait(false),
-            LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.Number) : ReadReport(request),
+                await replica.RaiseEpochAsync(request.Epoch, cancellationToken).ConfigureAwait(false),
+            LinkCall.ReadReport => replica.Head is null ? throw NoReport(request.ReportId) : ReadReport(request),
             LinkCall.Delete => LinkMessage.Reply with
             {
                 Warning = await setup.DeleteAsync(request.Link, cancellationToken).ConfigureAwait(false),
@@ -140,7 +140,7 @@ internal sealed class LinkServer(
             {
                 { Call: LinkCall.Create, Definition: { } link } => setup.CreateAsync(link, cancellationToken),
                 { Call: LinkCall.Pause or LinkCall.Resume } => setup.PauseAsync(request, cancellationToken),
-                { Call: LinkCall.DeleteReport } => DeleteReportAsync(request.Number, cancellationToken),
+                { Call: LinkCall.DeleteReport } => DeleteReportAsync(request.ReportId, cancellationToken),
                 _ => throw Unknown(request),
             }).ConfigureAwait(false),
         };
@@ -156,9 +156,9 @@ internal sealed class LinkServer(
                     await _shipper.AdvanceHoldAsync(link, revision, cancellationToken).ConfigureAwait(false);
                 }
 
-                if (request.Number > replica.LogTime.Value)
+                if (request.Timestamp > replica.LogTime.Value)
                 {
-                    await replica.Data.TickAsync(new(request.Number), cancellationToken).ConfigureAwait(false);
+                    await replica.Data.TickAsync(new(request.Timestamp), cancellationToken).ConfigureAwait(false);
                 }
 
                 break;
@@ -172,7 +172,7 @@ internal sealed class LinkServer(
                 break;
             case LinkCall.ReadLeases:
                 return LeaseHandover.Serve(replica, link, request) with { Sender = contacts.OwnState(link) };
-            case LinkCall.Unregister when request.Number > 0 && request.Number < replica.State.Epoch:
+            case LinkCall.Unregister when request.Epoch > 0 && request.Epoch < replica.State.Epoch:
                 // The request is late, and the link may have moved back here.
                 break;
             case LinkCall.Unregister:
@@ -235,8 +235,8 @@ internal sealed class LinkServer(
     }
 
     private LinkMessage ReadReport(LinkMessage request) => replica.Read((state, head) =>
-        !head.Geo.Reports.Any(report => report.Id == request.Number) ? throw NoReport(request.Number)
-        : state.Row(SystemTable.Divergence, LinkMachine.ReportRowOf(request.Number, request.Row)) is { } row
+        !head.Geo.Reports.Any(report => report.Id == request.ReportId) ? throw NoReport(request.ReportId)
+        : state.Row(SystemTable.Divergence, LinkMachine.ReportRowOf(request.ReportId, request.Row)) is { } row
             ? LinkMessage.Reply with { Payload = state.RecordOf(row).Value }
             : LinkMessage.Reply with { IsDone = true });
 

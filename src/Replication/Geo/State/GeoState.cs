@@ -11,21 +11,31 @@ namespace Replication.Geo.State;
 /// <param name="Epoch">The highest epoch known. A primary that learns of a higher one is fenced.</param>
 /// <param name="Links">The links.</param>
 /// <param name="Reports">The finished divergence reports.</param>
-internal sealed record GeoState(long Version, GeoRole Role, long Epoch, Link[] Links, DivergenceReport[] Reports)
+internal sealed record GeoState(
+    [property: JsonPropertyName("Version")] long Version,
+    [property: JsonPropertyName("Role")] GeoRole Role,
+    [property: JsonPropertyName("Epoch")] long Epoch,
+    [property: JsonPropertyName("Links")] Link[] Links,
+    [property: JsonPropertyName("Reports")] DivergenceReport[] Reports)
 {
     public static GeoState None { get; } = new(0, GeoRole.Primary, 1, [], []);
 
     /// <summary>Gets the name of the link that leads to the primary; null on a primary.</summary>
+    [JsonPropertyName("SourceName")]
     public string? SourceName { get; init; }
 
     /// <summary>Gets the active-active link. A group that has one has no other links.</summary>
+    [JsonPropertyName("Mesh")]
     public Mesh? Mesh { get; init; }
 
+    [JsonPropertyName("IsFailingBack")]
     public bool IsFailingBack { get; init; }
 
+    [JsonPropertyName("LastReportId")]
     public long LastReportId { get; init; }
 
     /// <summary>Gets the report of the last failback; 0 if it lost nothing.</summary>
+    [JsonPropertyName("FailbackReportId")]
     public long FailbackReportId { get; init; }
 
     [JsonIgnore]
@@ -47,14 +57,22 @@ internal sealed record GeoState(long Version, GeoRole Role, long Epoch, Link[] L
 /// <param name="Self">This cluster.</param>
 /// <param name="Peer">The other cluster.</param>
 /// <param name="Prefix">The keys that it copies.</param>
-internal sealed record Link(string Name, long Id, ClusterAddress Self, ClusterAddress Peer, byte[] Prefix)
+internal sealed record Link(
+    [property: JsonPropertyName("Name")] string Name,
+    [property: JsonPropertyName("Id")] long Id,
+    [property: JsonPropertyName("Self")] ClusterAddress Self,
+    [property: JsonPropertyName("Peer")] ClusterAddress Peer,
+    [property: JsonPropertyName("Prefix")] byte[] Prefix)
 {
+    [JsonPropertyName("Arbiter")]
     public LinkArbiter? Arbiter { get; init; }
 
+    [JsonPropertyName("IsPaused")]
     public bool IsPaused { get; init; }
 
     /// <summary>Gets whether both ends are known to have format 4.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsPeerUpgraded")]
     public bool IsPeerUpgraded { get; init; }
 
     [JsonIgnore]
@@ -70,20 +88,31 @@ internal sealed record Link(string Name, long Id, ClusterAddress Self, ClusterAd
 /// <param name="Closed">The source's timestamp through which every change is here.</param>
 /// <param name="IsSeeded">Whether the group holds a whole state.</param>
 /// <param name="Seed">The snapshot that it is staging; null if none.</param>
-internal sealed record CopyProgress(long Stamp, long Closed, bool IsSeeded, SeedProgress? Seed = null)
+internal sealed record CopyProgress(
+    [property: JsonPropertyName("Stamp")] long Stamp,
+    [property: JsonPropertyName("Closed")] long Closed,
+    [property: JsonPropertyName("IsSeeded")] bool IsSeeded,
+    [property: JsonPropertyName("Seed")] SeedProgress? Seed = null)
 {
     public static CopyProgress None { get; } = new(0, 0, false);
 
+    [JsonPropertyName("Merge")]
     public MergeProgress? Merge { get; init; }
 }
 
 /// <summary>A snapshot of the source, and where its next page starts; null after the last page.</summary>
-internal sealed record SeedProgress(LinkPosition At, byte[]? Next = null);
+internal sealed record SeedProgress(
+    [property: JsonPropertyName("At")] LinkPosition At,
+    [property: JsonPropertyName("Next")] byte[]? Next = null);
 
 /// <summary>A revision, the history that leads to it, and a timestamp through which it has every change.</summary>
-internal sealed record LinkPosition(HistoryEpoch[] Epochs, long Revision, long Closed)
+internal sealed record LinkPosition(
+    [property: JsonPropertyName("Epochs")] HistoryEpoch[] Epochs,
+    [property: JsonPropertyName("Revision")] long Revision,
+    [property: JsonPropertyName("Closed")] long Closed)
 {
     /// <summary>Gets the first position that a log keeps; null for a store. Trims take no revision.</summary>
+    [JsonPropertyName("FirstKept")]
     public long? FirstKept { get; init; }
 
     [JsonIgnore]

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
@@ -158,7 +159,10 @@ internal abstract record GroupHead : IEngineMetadata
 }
 
 /// <summary>A history, and the point at which it branched from the one before.</summary>
-internal readonly record struct HistoryEpoch(long HistoryId, long AfterRevision, HybridTimestamp AfterTimestamp)
+internal readonly record struct HistoryEpoch(
+    [property: JsonPropertyName("HistoryId")] long HistoryId,
+    [property: JsonPropertyName("AfterRevision")] long AfterRevision,
+    [property: JsonPropertyName("AfterTimestamp")] HybridTimestamp AfterTimestamp)
 {
     /// <summary>Gets the branch time that marks a history which began with only an edge's keys. It follows every real
     /// timestamp. As part of the history, the mark reaches all standbys and backups.</summary>

@@ -54,44 +54,56 @@ internal enum LinkStep : byte
 /// record as <see cref="LinkJson"/> frames it. The proposer decides; the state machine compares and sets.</summary>
 /// <param name="Step">What it does.</param>
 /// <param name="Version">The <see cref="GeoState.Version"/> that it requires.</param>
-internal sealed record LinkCommand(LinkStep Step, long Version)
+internal sealed record LinkCommand(
+    [property: JsonPropertyName("Step")] LinkStep Step,
+    [property: JsonPropertyName("Version")] long Version)
 {
     public const byte Format = 3;
 
     private const int PrefixBytes = 2 + sizeof(long);
 
     /// <summary>Gets the <see cref="CopyProgress.Stamp"/> that it requires; null for any.</summary>
+    [JsonPropertyName("Stamp")]
     public long? Stamp { get; init; }
 
+    [JsonPropertyName("State")]
     public GeoState? State { get; init; }
 
+    [JsonPropertyName("Progress")]
     public CopyProgress? Progress { get; init; }
 
+    [JsonPropertyName("Position")]
     public LinkPosition? Position { get; init; }
 
+    [JsonPropertyName("Batch")]
     public MergeBatch? Batch { get; init; }
 
+    [JsonPropertyName("Number")]
     public long Number { get; init; }
 
     /// <summary>Gets whether a promotion follows a complete handover of the source's leases.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("KeepsLeases")]
     public bool KeepsLeases { get; init; }
 
     /// <summary>Gets an epoch that later histories must exceed. Needs format 4.</summary>
+    [JsonPropertyName("KnownEpoch")]
     public int? KnownEpoch { get; init; }
 
     /// <summary>Gets whether a primary exceeds that epoch at once, with the random bits in the number.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("RaisesEpoch")]
     public bool RaisesEpoch { get; init; }
 
     /// <summary>Gets how many stored parts come before the payload.</summary>
+    [JsonPropertyName("Parts")]
     public int Parts { get; init; }
 
     [JsonIgnore]
     public ReadOnlyMemory<byte> Payload { get; set; }
 
     public static bool IsOne(ReadOnlySpan<byte> command) =>
-        command.Length > PrefixBytes && command is [Format, <= (byte)LinkStep.Collect, ..];
+        command.Length > PrefixBytes && command[0] == Format && Enum.IsDefined((LinkStep)command[1]);
 
     public static bool AddsData(ReadOnlySpan<byte> command) =>
         (LinkStep)command[1] is LinkStep.Apply or LinkStep.Stage or LinkStep.Part or LinkStep.AddReportRow

@@ -5,8 +5,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Replication.Geo.State;
 
-/// <summary>Link state, commands and messages are JSON, followed by a binary payload. Property names are therefore
-/// part of format 3.</summary>
+/// <summary>Link state, commands and messages are JSON, followed by a binary payload. The JSON names and the
+/// enum numbers are part of the format, and <c>StoredNameTests</c> pins them. Internal types declare their names.
+/// Public types cannot be renamed, and an attribute there would override the naming policy of a user's serializer.
+/// </summary>
 [JsonSourceGenerationOptions(
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, RespectNullableAnnotations = true)]
 [JsonSerializable(typeof(LinkCommand))]

@@ -5,7 +5,8 @@ using Replication.Primitives;
 
 namespace Replication.Geo.State;
 
-/// <summary>What a <see cref="LinkMessage"/> asks for. The numbers are part of the wire format.</summary>
+/// <summary>What a <see cref="LinkMessage"/> asks for. The numbers are part of the wire format. Their order
+/// means nothing: <see cref="LinkCallTraits"/> decides who may call.</summary>
 internal enum LinkCall
 {
     Reply = 0,
@@ -56,7 +57,9 @@ internal enum LinkCall
 
 /// <summary>A request or reply of the link protocol: the version byte, then this record as <see cref="LinkJson"/>
 /// frames it. Each call uses a few of the fields.</summary>
-internal sealed record LinkMessage(LinkCall Call, string Link)
+internal sealed record LinkMessage(
+    [property: JsonPropertyName("Call")] LinkCall Call,
+    [property: JsonPropertyName("Link")] string Link)
 {
     private const byte Version = 1;
     private const byte UpgradedVersion = 2;
@@ -64,64 +67,93 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
     public static LinkMessage Reply { get; } = new(LinkCall.Reply, "");
 
     /// <summary>Gets the sending cluster; null for a client.</summary>
+    [JsonPropertyName("From")]
     public Guid? From { get; init; }
 
     /// <summary>Gets the cluster that the sender expects to reach; null for any.</summary>
+    [JsonPropertyName("To")]
     public Guid? To { get; init; }
 
+    [JsonPropertyName("LinkId")]
     public long LinkId { get; init; }
 
     /// <summary>Gets the sender's state. Every contact can therefore fence a replaced primary.</summary>
+    [JsonPropertyName("Sender")]
     public PeerState? Sender { get; init; }
 
+    [JsonPropertyName("Profile")]
     public GroupProfile? Profile { get; init; }
 
+    [JsonPropertyName("Definition")]
     public LinkDefinition? Definition { get; init; }
 
+    [JsonPropertyName("Update")]
     public LinkUpdate? Update { get; init; }
 
+    [JsonPropertyName("End")]
     public Link? End { get; init; }
 
+    [JsonPropertyName("Position")]
     public LinkPosition? Position { get; init; }
 
+    [JsonPropertyName("Awaited")]
     public StorePosition? Awaited { get; init; }
 
+    [JsonPropertyName("Seed")]
     public SeedProgress? Seed { get; init; }
 
+    [JsonPropertyName("Claim")]
     public ArbiterClaim? Claim { get; init; }
 
+    [JsonPropertyName("Status")]
     public GeoStatus? Status { get; init; }
 
+    [JsonPropertyName("Promotion")]
     public Promotion? Promotion { get; init; }
 
+    [JsonPropertyName("Report")]
     public DivergenceReport? Report { get; init; }
 
+    [JsonPropertyName("ActiveActive")]
     public ActiveActiveLink? ActiveActive { get; init; }
 
+    [JsonPropertyName("Mesh")]
     public Mesh? Mesh { get; init; }
 
+    [JsonPropertyName("Pull")]
     public MergePull? Pull { get; init; }
 
+    [JsonPropertyName("Batch")]
     public MergeBatch? Batch { get; init; }
 
+    [JsonPropertyName("Conflicts")]
     public MergeConflict[]? Conflicts { get; init; }
 
+    [JsonPropertyName("Peer")]
     public Guid? Peer { get; init; }
 
+    [JsonPropertyName("Leases")]
     public LeasePage? Leases { get; init; }
 
-    /// <summary>Gets a report's id, an epoch, or the timestamp that a probe asks the source to reach.</summary>
+    /// <summary>Gets the wire field behind <see cref="ReportId"/> and the properties after it, of which a message has
+    /// at most one. Only the serializer uses it directly. Give a new value its own field.</summary>
+    [JsonPropertyName("Number")]
     public long Number { get; init; }
 
+    [JsonPropertyName("Row")]
     public long Row { get; init; }
 
+    [JsonPropertyName("IsDone")]
     public bool IsDone { get; init; }
 
     /// <summary>Gets what a successful command has left for the operator to do in another cluster.</summary>
+    [JsonPropertyName("Warning")]
     public string? Warning { get; init; }
 
+    [JsonPropertyName("Error")]
     public LinkError? Error { get; init; }
 
+    [JsonPropertyName("ErrorText")]
     public string? ErrorText { get; init; }
 
     [JsonIgnore]
@@ -130,6 +162,21 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
     /// <summary>Gets or sets whether release 0.2 would misread it. It then has version 2, which 0.2 refuses.</summary>
     [JsonIgnore]
     public bool NeedsUpgrade { get; set; }
+
+    /// <summary>Gets the divergence report to read or delete.</summary>
+    internal long ReportId { get => Number; init => Number = value; }
+
+    /// <summary>Gets the epoch to raise to, the resulting one, or the one in which a link moved away.</summary>
+    internal long Epoch { get => Number; init => Number = value; }
+
+    /// <summary>Gets the log time that a probe asks the source to reach.</summary>
+    internal long Timestamp { get => Number; init => Number = value; }
+
+    /// <summary>Gets the conflict after which a page starts.</summary>
+    internal long AfterConflictId { get => Number; init => Number = value; }
+
+    /// <summary>Gets the <see cref="GeoState.Version"/> at which a join was checked.</summary>
+    internal long StateVersion { get => Number; init => Number = value; }
 
     public static LinkMessage Of(LinkException error) => Reply with { Error = error.Error, ErrorText = error.Message };
 
@@ -166,42 +213,64 @@ internal sealed record LinkMessage(LinkCall Call, string Link)
 /// <param name="Role">Its role.</param>
 /// <param name="Epoch">Its epoch.</param>
 /// <param name="Position">Its position.</param>
-internal sealed record PeerState(GeoRole Role, long Epoch, LinkPosition Position)
+internal sealed record PeerState(
+    [property: JsonPropertyName("Role")] GeoRole Role,
+    [property: JsonPropertyName("Epoch")] long Epoch,
+    [property: JsonPropertyName("Position")] LinkPosition Position)
 {
     /// <summary>Gets whether it ships changes over this link.</summary>
+    [JsonPropertyName("Ships")]
     public bool Ships { get; init; }
 
     /// <summary>Gets whether its position includes every acknowledged write.</summary>
+    [JsonPropertyName("IsCurrent")]
     public bool IsCurrent { get; init; }
 
     /// <summary>Gets the revision after which it needs the source's history; null if none yet.</summary>
+    [JsonPropertyName("Needs")]
     public long? Needs { get; init; }
 
+    [JsonPropertyName("Primary")]
     public ClusterAddress? Primary { get; init; }
 
+    [JsonPropertyName("Rpo")]
     public TimeSpan? Rpo { get; init; }
 
+    [JsonPropertyName("IsPaused")]
     public bool IsPaused { get; init; }
 
     /// <inheritdoc cref="GroupHead.IsUpgraded"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
 }
 
-internal sealed record GroupProfile(Guid ClusterId, GroupKind Kind, KeyValueLimits Limits)
+internal sealed record GroupProfile(
+    [property: JsonPropertyName("ClusterId")] Guid ClusterId,
+    [property: JsonPropertyName("Kind")] GroupKind Kind,
+    [property: JsonPropertyName("Limits")] KeyValueLimits Limits)
 {
     /// <inheritdoc cref="GroupHead.IsUpgraded"/>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsUpgraded")]
     public bool IsUpgraded { get; init; }
 }
 
 /// <summary>The balances of the leases in a range of ids. A request gives only the start.</summary>
-internal sealed record LeasePage(long From, long Before = long.MaxValue, long[]? Balances = null);
+internal sealed record LeasePage(
+    [property: JsonPropertyName("From")] long From,
+    [property: JsonPropertyName("Before")] long Before = long.MaxValue,
+    [property: JsonPropertyName("Balances")] long[]? Balances = null);
 
 /// <summary>A request about the primary's lease at the arbiter, or in a reply the current owner.</summary>
-internal sealed record ArbiterClaim(ArbiterStep Step, Guid Cluster, long Epoch, TimeSpan Duration)
+internal sealed record ArbiterClaim(
+    [property: JsonPropertyName("Step")] ArbiterStep Step,
+    [property: JsonPropertyName("Cluster")] Guid Cluster,
+    [property: JsonPropertyName("Epoch")] long Epoch,
+    [property: JsonPropertyName("Duration")] TimeSpan Duration)
 {
     /// <summary>Gets whether the owner's lease has ended; null if the arbiter does not say.</summary>
+    [JsonPropertyName("IsExpired")]
     public bool? IsExpired { get; init; }
 }
 

@@ -36,7 +36,7 @@ internal enum StoreCommandKind : byte
     /// limit of the next step.</summary>
     AdvanceLeaseClock = 8,
 
-    /// <summary>The lease. This kind and the later ones may take long to apply.</summary>
+    /// <summary>The lease.</summary>
     Revoke = 9,
 
     /// <summary>Pairs of a lease and the renewal whose time has elapsed.</summary>
@@ -77,15 +77,13 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
 
     public bool IsKnown => !NeedsUpgrade || Enum.IsDefined(Kind);
 
-    public bool NeedsUpgrade => Kind > StoreCommandKind.Retain;
+    public bool NeedsUpgrade => StoreCommandTraits.Of(Kind).NeedsUpgrade;
 
-    public bool MayTakeLong => HasRanges || Kind is >= StoreCommandKind.Revoke and not StoreCommandKind.Upgrade;
+    public bool MayTakeLong => HasRanges || StoreCommandTraits.Of(Kind).MayTakeLong;
 
     /// <summary>Tells whether a command of any format changes keys or leases on behalf of this cluster.</summary>
     public static bool NeedsPrimary(ReadOnlyMemory<byte> command) => command.Span is [KeyValueFormat.Version, ..]
-        || (TryRead(command, out StoreCommand header) && header.Kind is StoreCommandKind.Batch
-            or StoreCommandKind.MergedPuts or StoreCommandKind.Transaction or StoreCommandKind.Grant
-            or StoreCommandKind.KeepAlive or StoreCommandKind.Revoke or StoreCommandKind.Expire);
+        || (TryRead(command, out StoreCommand header) && StoreCommandTraits.Of(header.Kind).IsWrite);
 
     public static StoreCommand Of(StoreCommandKind kind, params ReadOnlySpan<long> numbers)
     {

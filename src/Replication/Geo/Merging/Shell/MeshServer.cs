@@ -9,8 +9,7 @@ internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
     private static readonly TimeSpan PollTime = TimeSpan.FromMilliseconds(500);
 
     public bool Handles(LinkMessage request) =>
-        request.Call is (>= LinkCall.DescribeMesh and <= LinkCall.Pull)
-            or (>= LinkCall.CreateMesh and <= LinkCall.ReadConflicts)
+        LinkCallTraits.Of(request.Call).IsMesh
         || (request is { From: null, Call: not LinkCall.Create } && request.Link == replica.State.Mesh?.Name);
 
     public async Task<LinkMessage> ServeAsync(LinkMessage request, CancellationToken cancellationToken)
@@ -30,7 +29,7 @@ internal sealed class MeshServer(LinkedReplica replica, MeshSetup setup)
             case { Call: LinkCall.ReadConflicts }:
                 RequireMesh(name: null);
                 MergeConflict[] page = replica.Read(
-                    (state, head) => head.Geo.Mesh is null ? [] : ConflictLog.Read(state, request.Number));
+                    (state, head) => head.Geo.Mesh is null ? [] : ConflictLog.Read(state, request.AfterConflictId));
                 return LinkMessage.Reply with { Conflicts = page };
             case { Call: LinkCall.CreateMesh, ActiveActive: { } link }:
                 await setup.CreateAsync(link, cancellationToken).ConfigureAwait(false);

@@ -30,7 +30,7 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
             LinkMessage check = new(LinkCall.CheckJoin, link.Name) { Mesh = theirs };
             LinkMessage reply = await CallAsync(peer.Address, check, cancellationToken).ConfigureAwait(false);
             MeshChecks.RequireCompatible(reply.Profile!, replica.Profile, replica.Group.Name);
-            joins.Add((peer, check with { Call = LinkCall.Join, Number = reply.Number }));
+            joins.Add((peer, check with { Call = LinkCall.Join, StateVersion = reply.StateVersion }));
         }
 
         try
@@ -70,10 +70,11 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
             GeoState state = replica.State;
             Admit(state, wanted, state.Version);
             await CallAsync(joining, new(LinkCall.Describe, ""), cancellationToken).ConfigureAwait(false);
-            return LinkMessage.Reply with { Profile = replica.Profile, Number = state.Version };
+            return LinkMessage.Reply with { Profile = replica.Profile, StateVersion = state.Version };
         }
 
-        await replica.ChangeAsync(state => Admit(state, wanted, request.Number), cancellationToken, LinkStep.SetMesh)
+        await replica.ChangeAsync(
+            state => Admit(state, wanted, request.StateVersion), cancellationToken, LinkStep.SetMesh)
             .ConfigureAwait(false);
         return LinkMessage.Reply;
     }
