@@ -48,6 +48,7 @@ public sealed class RollingRestart : IAsyncDisposable
     public async Task<NodeRestart> RestartAsync(int node, TimeSpan settleTime)
     {
         await TakeSlowestAsync().ConfigureAwait(false);
+        int failedBefore = _failures.Count;
         bool wasLeader = await _observer.WaitForLeaderAsync(Patience).ConfigureAwait(false) == node;
         _cluster[node].Terminate();
         int exitCode = await _cluster[node].WaitForExitAsync(Patience).ConfigureAwait(false);
@@ -62,7 +63,10 @@ public sealed class RollingRestart : IAsyncDisposable
         _isNodeDown = false;
         await CatchUpAsync(node).ConfigureAwait(false);
         await Task.Delay(settleTime).ConfigureAwait(false);
-        return new NodeRestart(node, wasLeader, stopping, await TakeSlowestAsync().ConfigureAwait(false));
+        return new NodeRestart(node, wasLeader, stopping, await TakeSlowestAsync().ConfigureAwait(false))
+        {
+            FailedWrites = _failures.Count - failedBefore,
+        };
     }
 
     /// <summary>Waits until each writer has completed another write, so that a stalled one counts.</summary>
@@ -139,4 +143,8 @@ public sealed class RollingRestart : IAsyncDisposable
 /// <param name="WasLeader">Whether it led when it got the signal.</param>
 /// <param name="WhileStopping">The slowest write until its process had exited.</param>
 /// <param name="WhileStarting">The slowest write from then on.</param>
-public sealed record NodeRestart(int Node, bool WasLeader, TimeSpan WhileStopping, TimeSpan WhileStarting);
+public sealed record NodeRestart(int Node, bool WasLeader, TimeSpan WhileStopping, TimeSpan WhileStarting)
+{
+    /// <summary>Gets how many writes did not commit meanwhile.</summary>
+    public int FailedWrites { get; init; }
+}

@@ -5,10 +5,18 @@ using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Clusters;
 
-public sealed class RollingRestartTests
+public sealed class RollingRestartTests : IDisposable
 {
     // Above the size that the client pipelines, so that each write is a call of its own.
     private const int LargeValueBytes = 65 << 10;
+    private const int MaxAttempts = 5;
+
+    // A stopping leader forwards writes for this long. The election timeout is longer.
+    private static readonly TimeSpan ToleratedStall = TimeSpan.FromMilliseconds(200);
+
+    private readonly List<ReplicationClient> _clients = [];
+
+    public void Dispose() => _clients.ForEach(client => client.Dispose());
 
     [Fact]
     public async Task A_rolling_restart_fails_no_write()
@@ -16,20 +24,7 @@ public sealed class RollingRestartTests
         // On a busy machine the default timeouts would cause elections and cut slow clients off, which may fail writes.
         await using TestCluster cluster = await TestCluster.StartAsync(
             "--election-timeout-min", "2s", "--election-timeout-max", "3s", "--stop-grace", "10s");
-        using ReplicationClient roaming = Connect(cluster, discovers: true, 1, 2, 3);
-
-        // One of these clients cannot reach the leader, so a follower forwards its writes.
-        using ReplicationClient first = Connect(cluster, discovers: false, 1, 2);
-        using ReplicationClient second = Connect(cluster, discovers: false, 2, 3);
-        using ReplicationClient third = Connect(cluster, discovers: false, 3, 1);
-        IEnumerable<RemoteKeyValueStore> stores =
-            new[] { roaming, first, second, third }.Select(client => client.KeyValueStore(ClusterClient.Group));
-        await using RollingRestart load = new(
-            cluster.Nodes,
-            [.. stores.SelectMany(store => new[] { (store, 16), (store, 16), (store, LargeValueBytes) })])
-        {
-            DowntimePause = TimeSpan.FromMilliseconds(100),
-        };
+        await using RollingRestart load = StartWriters(cluster);
 
         List<NodeRestart> restarts = [];
         foreach (int node in cluster.Nodes.NodeIds)
@@ -38,11 +33,79 @@ public sealed class RollingRestartTests
         }
 
         Assert.Contains(restarts, restart => restart.WasLeader);
-        if (load.Failures.Count > 0)
+        Require(load.Failures.Count == 0, cluster, load);
+    }
+
+    [Fact]
+    public async Task At_default_timeouts_writes_fail_in_a_stall_but_not_in_a_restart()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync();
+        await using RollingRestart load = StartWriters(cluster);
+        await RestartWithoutFailureAsync(cluster, load, isLeader: false);
+        await RestartWithoutFailureAsync(cluster, load, isLeader: true);
+
+        // This is what an overloaded machine does: the leader gets no CPU time until the others have given up on it.
+        int before = load.Failures.Count;
+        int leader = await cluster.LeaderAsync();
+        cluster.Nodes[leader].Pause();
+        try
+        {
+            using CancellationTokenSource patience = new(TestCluster.Patience);
+            while (load.Failures.Count == before)
+            {
+                await Task.Delay(20, patience.Token);
+            }
+        }
+        finally
+        {
+            cluster.Nodes[leader].Resume();
+        }
+
+        await load.TakeSlowestAsync();
+        Assert.All(load.Failures, failure => Assert.Contains("Indeterminate", failure, StringComparison.Ordinal));
+    }
+
+    // A restart is repeated only if the cluster stalled during it. A defect in stopping would fail every attempt.
+    private static async Task RestartWithoutFailureAsync(TestCluster cluster, RollingRestart load, bool isLeader)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            NodeRestart restart = await load.RestartAsync(
+                await (isLeader ? cluster.LeaderAsync() : cluster.FollowerAsync()), settleTime: TimeSpan.Zero);
+            if (restart.FailedWrites == 0 && restart.WasLeader == isLeader)
+            {
+                return;
+            }
+
+            bool hasStalled = restart.WhileStopping >= ToleratedStall || restart.WhileStarting >= ToleratedStall;
+            Require(attempt < MaxAttempts && (hasStalled || restart.FailedWrites == 0), cluster, load);
+        }
+    }
+
+    private static void Require(bool condition, TestCluster cluster, RollingRestart load)
+    {
+        if (!condition)
         {
             Assert.Fail(string.Join('\n', load.Failures.Concat(
                 cluster.Nodes.NodeIds.SelectMany(node => File.ReadLines(cluster.Nodes.LogFile(node))))));
         }
+    }
+
+    private RollingRestart StartWriters(TestCluster cluster)
+    {
+        _clients.Add(Connect(cluster, discovers: true, 1, 2, 3));
+
+        // One of these clients cannot reach the leader, so a follower forwards its writes.
+        _clients.Add(Connect(cluster, discovers: false, 1, 2));
+        _clients.Add(Connect(cluster, discovers: false, 2, 3));
+        _clients.Add(Connect(cluster, discovers: false, 3, 1));
+        IEnumerable<RemoteKeyValueStore> stores = _clients.Select(client => client.KeyValueStore(ClusterClient.Group));
+        return new(
+            cluster.Nodes,
+            [.. stores.SelectMany(store => new[] { (store, 16), (store, 16), (store, LargeValueBytes) })])
+        {
+            DowntimePause = TimeSpan.FromMilliseconds(100),
+        };
     }
 
     private static ReplicationClient Connect(TestCluster cluster, bool discovers, params int[] nodes)
