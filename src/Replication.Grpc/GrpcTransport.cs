@@ -227,6 +227,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             .Add(new KeyValueService(_keyValue, _time, _logger))
             .Add(new HistoryService(_keyValue, _time, _logger))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
+            .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new CatalogService(() => _host?.Catalog, _errors, AuthorizeChange, _membership.Placement))
             .Add(new LeaseService(_keyValue))
             .Add(new LogService(_keyValue.Calls, _time))

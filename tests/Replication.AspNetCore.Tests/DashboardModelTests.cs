@@ -115,6 +115,16 @@ public sealed class DashboardModelTests : IDisposable
         Assert.Equal((status, leader, 20_000 - match), (view.Status, view.Leader, view.Replicas[1].Lag));
     }
 
+    [Fact]
+    public void A_group_has_a_size_only_if_its_node_reports_one()
+    {
+        GroupReport group = Group();
+        Assert.True(ViewOf(group).Groups is [{ KeyCount: null, DataBytes: null }]);
+
+        (group.KeyCount, group.DataBytes) = (2, 30);
+        Assert.True(ViewOf(group).Groups is [{ KeyCount: 2, DataBytes: 30 }]);
+    }
+
     [Theory]
     [InlineData(false, 250, 100, "", "out Replicating")]
     [InlineData(true, 40_000, 100, "", "in Behind")]

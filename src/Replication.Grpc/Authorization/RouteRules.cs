@@ -1,5 +1,6 @@
 using System.Security.Cryptography.X509Certificates;
 using Replication.Access;
+using Replication.Geo.State;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
 using static Replication.Access.AccessRights;
@@ -41,6 +42,7 @@ internal sealed class RouteRules
             call.DemandPlacement(request.Group, call.Caller.Principal.Region);
             call.Demand(Read | Admin, request.Group);
         });
+        AddLinkAdmin();
         AddDiagnostics();
         _rules["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] =
             _rules["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
@@ -113,6 +115,31 @@ internal sealed class RouteRules
         Whole<ProposeRequest>("StateMachine/Propose", Read | Write, r => r.Group);
         Whole<OpenSessionRequest>("StateMachine/OpenSession", Write, r => r.Group);
         Whole<CloseSessionRequest>("StateMachine/CloseSession", Write, r => r.Group);
+    }
+
+    private void AddLinkAdmin()
+    {
+        Visible<LinkStatusRequest>("LinkAdmin/GetStatus", r => r.Group);
+        Add<CreateLinkRequest>("LinkAdmin/Create", (call, r) => LinkAuthorization.DemandOperator(
+            call, r.Group, LinkCall.Create, r.Link, Kv.KeyRange.Prefix(r.Prefix.Memory)));
+        Add<CreateActiveActiveRequest>("LinkAdmin/CreateActiveActive", (call, r) => LinkAuthorization.DemandOperator(
+            call, r.Group, LinkCall.CreateMesh, r.Link, r.Prefixes.Select(rule => Kv.KeyRange.Prefix(rule.Prefix))));
+        Operator<UpdateLinkRequest>("Update", LinkCall.Update, r => (r.Group, r.Link));
+        Operator<NamedLinkRequest>("Pause", LinkCall.Pause, r => (r.Group, r.Link));
+        Operator<NamedLinkRequest>("Resume", LinkCall.Resume, r => (r.Group, r.Link));
+        Operator<NamedLinkRequest>("Delete", LinkCall.Delete, r => (r.Group, r.Link));
+        Operator<NamedLinkRequest>("Switchover", LinkCall.Switchover, r => (r.Group, r.Link));
+        Operator<NamedLinkRequest>("Failover", LinkCall.Failover, r => (r.Group, r.Link));
+        Operator<NamedLinkRequest>("Failback", LinkCall.Failback, r => (r.Group, r.Link));
+        Operator<RemoveLinkPeerRequest>("RemovePeer", LinkCall.RemovePeer, r => (r.Group, r.Link));
+        Operator<RaiseEpochRequest>("RaiseEpoch", LinkCall.RaiseEpoch, r => (r.Group, ""));
+        Operator<DivergenceRequest>("ReadDivergence", LinkCall.ReadReport, r => (r.Group, ""));
+        Operator<DivergenceRequest>("DeleteDivergence", LinkCall.DeleteReport, r => (r.Group, ""));
+        Operator<ReadConflictsRequest>("ReadConflicts", LinkCall.ReadConflicts, r => (r.Group, ""));
+
+        void Operator<T>(string method, LinkCall kind, Func<T, (string Group, string Link)> targetOf) =>
+            Add<T>("LinkAdmin/" + method, (call, request) =>
+                LinkAuthorization.DemandOperator(call, targetOf(request).Group, kind, targetOf(request).Link));
     }
 
     private void AddDiagnostics()

@@ -65,6 +65,10 @@ internal sealed record GroupView(string Name, Condition Health, string Status, I
     public long Term { get; init; }
 
     public long CommitIndex { get; init; }
+
+    public long? KeyCount { get; init; }
+
+    public long? DataBytes { get; init; }
 }
 
 /// <summary>A member of a group. Its lag counts the committed entries that it lacks.</summary>

@@ -90,6 +90,8 @@ internal static class SurveyView
             Leader = leader,
             Term = group.Status.Term,
             CommitIndex = group.Status.CommitIndex,
+            KeyCount = group.HasKeyCount ? group.KeyCount : null,
+            DataBytes = group.HasDataBytes ? group.DataBytes : null,
         };
     }
 

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -47,6 +48,14 @@ internal sealed class LinkService(GroupCalls calls, Func<ServerCallContext, (str
                 throw new RpcException(new Status(StatusCode.Unavailable, "The stream was closed."));
             }
         });
+
+    /// <summary>Gets a group's link operations, with the rights of a call's client.</summary>
+    public GroupLinks LinksOf(string group, ServerCallContext context)
+    {
+        LinkRequest request = new() { Group = group };
+        return new((message, token) =>
+            new(RunAsync(request, server => server.CallAsync(message, CallerOf(request, context), token))));
+    }
 
     private static async Task SendAsync(
         ReadOnlyMemory<byte> message, IServerStreamWriter<LinkFragment> stream, CancellationToken token)

@@ -92,15 +92,6 @@ internal sealed class NodeReporter(
         return report;
     }
 
-    private static LinkRole RoleOf(GeoRole? role) => role switch
-    {
-        GeoRole.Primary => LinkRole.Primary,
-        GeoRole.Standby => LinkRole.Standby,
-        GeoRole.Draining => LinkRole.Draining,
-        GeoRole.Fenced => LinkRole.Fenced,
-        _ => LinkRole.Unspecified,
-    };
-
     private static PeerReport Describe(PeerStatus peer) => new()
     {
         NodeId = peer.Peer.Value,
@@ -108,35 +99,6 @@ internal sealed class NodeReporter(
         IsActive = peer.IsActive,
         NeedsSnapshot = peer.Mode == ProgressMode.Snapshot,
     };
-
-    private static LinkReport Describe(LinkStatus link)
-    {
-        LinkReport report = new()
-        {
-            Name = link.Name,
-            PeerClusterId = link.Peer.ClusterId.ToString(),
-            PeerEndpoints = { link.Peer.Endpoints.Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)) },
-            PeerRole = RoleOf(link.PeerRole),
-            IsPaused = link.IsPaused,
-            Error = link.Error ?? "",
-        };
-        if (link.Lag is { } lag)
-        {
-            report.Lag = lag;
-        }
-
-        if (link.Rpo is { } rpo)
-        {
-            report.RpoMs = (long)rpo.TotalMilliseconds;
-        }
-
-        if (link.SinceContact is { } silence)
-        {
-            report.SinceContactMs = (long)silence.TotalMilliseconds;
-        }
-
-        return report;
-    }
 
     private MemberReport Describe(ClusterMember member) => new()
     {
@@ -151,7 +113,7 @@ internal sealed class NodeReporter(
         NodeHint? leader = addresses.Find(status.Raft.Leader);
         GeoStatus? geo = group.Links?.Status;
         (long indexBytes, long grownBytes) = (group.Engine as CopyOnWriteEngine)?.RecentSize ?? default;
-        return new()
+        GroupReport report = new()
         {
             Status = status.ToApi(leader),
             Kind = group.Store is not null ? GroupReport.Types.Kind.Store
@@ -161,16 +123,22 @@ internal sealed class NodeReporter(
             CommitRule = status.CommitRule.ToString(),
             Revision = geo?.Revision ?? 0,
             Peers = { status.Peers.Select(Describe) },
-            GeoRole = RoleOf(geo?.Role),
+            GeoRole = LinkResponses.RoleOf(geo?.Role),
             Epoch = geo?.Epoch ?? 0,
             IsSeeding = geo?.IsSeeding ?? false,
             IsActiveActive = geo?.ActiveActive is not null,
-            Links = { geo?.Links.Select(Describe) ?? [] },
+            Links = { geo?.Links.Select(LinkResponses.Of) ?? [] },
             IndexBytes = indexBytes,
             GrownBytes = grownBytes,
             UpgradeWaitsFor = group is { Engine: CopyOnWriteEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
                 ? gate.NameMissing(status.Raft.Leader)
                 : "",
         };
+        if (group is { Store: not null, Engine: CopyOnWriteEngine engine, Client.IsWitness: false })
+        {
+            (report.KeyCount, report.DataBytes) = (engine.Keys, engine.DataBytes);
+        }
+
+        return report;
     }
 }

@@ -21,6 +21,12 @@ export function duration(seconds) {
   return `${value >= 10 ? Math.round(value) : Number(value.toPrecision(2))} ${unit}`;
 }
 
+export function bytes(value) {
+  if (value == null) return none;
+  const [size, unit] = [[2 ** 30, 'GiB'], [2 ** 20, 'MiB'], [2 ** 10, 'KiB']].find(([s]) => value >= s) ?? [1, 'B'];
+  return `${Number((value / size).toFixed(1))} ${unit}`;
+}
+
 /** The largest value; null if there is none. */
 export const highest = values => values.reduce((max, v) => v != null && (max == null || v > max) ? v : max, null);
 

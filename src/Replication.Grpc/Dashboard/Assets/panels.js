@@ -1,6 +1,6 @@
 // The summary, the tables and the events.
 import { html } from './dom.js';
-import { capitalize, clock, count, duration, exact, highest, host, plural, rank } from './format.js';
+import { bytes, capitalize, clock, count, duration, exact, highest, host, plural, rank } from './format.js';
 
 export const pageSize = 12;
 
@@ -49,7 +49,8 @@ export function summary(state, { health, status }) {
 }
 
 export function groupTable(groups, selected, limit) {
-  return table('groups', ['Name', 'Status', '~Leader', 'Replicas', '#Lag', '#~Term', '#~Commit index'], groups, limit,
+  const columns = ['Name', 'Status', '~Leader', 'Replicas', '#Lag', '#~Keys', '#~Size', '#~Term', '#~Commit index'];
+  return table('groups', columns, groups, limit,
     group => [
       [
         html('button', { type: 'button', class: 'name', 'data-group': group.name,
@@ -63,6 +64,8 @@ export function groupTable(groups, selected, limit) {
         title: `Node ${replica.node}: ${replica.role}, lag ${exact(replica.lag)}`,
       }, replica.node)),
       count(lagOf(group)),
+      count(group.keyCount),
+      bytes(group.dataBytes),
       exact(group.term),
       exact(group.commitIndex),
     ]);

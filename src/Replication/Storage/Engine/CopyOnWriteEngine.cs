@@ -143,6 +143,9 @@ internal sealed class CopyOnWriteEngine : IRevisionEngine
     /// <summary>Gets how many keys there are, applied or published.</summary>
     internal long Keys => _writes.LiveKeys;
 
+    /// <summary>Gets the size of the current keys and values, on any thread; slightly out of date.</summary>
+    internal long DataBytes => _writes.DataBytes;
+
     /// <summary>Gets the size of the index and the growth of the data, on any thread; slightly out of date.</summary>
     internal (long IndexBytes, long GrownBytes) RecentSize => (BytesOf(_writes), _writes.GrownBytes);
 

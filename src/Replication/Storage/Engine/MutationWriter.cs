@@ -38,6 +38,12 @@ internal sealed class MutationWriter(
     /// <summary>Gets the total length of those keys.</summary>
     public long LiveKeyBytes { get; private set; } = liveKeyBytes;
 
+    /// <summary>Gets the size of all keys and values when this writer was created.</summary>
+    public long InitialBytes { get; init; }
+
+    /// <summary>Gets the size of all keys and values.</summary>
+    public long DataBytes => InitialBytes + GrownBytes;
+
     /// <summary>Gets the net change in the size of all keys and values since this writer was created.</summary>
     public long GrownBytes { get; private set; }
 

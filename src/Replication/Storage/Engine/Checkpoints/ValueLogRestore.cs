@@ -26,8 +26,8 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
     /// <summary>Gets the tree of each key space.</summary>
     public VersionTree[] Trees => field ??= [Tree, new() { Nodes = Tree.Nodes }, new() { Nodes = Tree.Nodes }];
 
-    /// <summary>Gets the number and total length of the keys in each key space.</summary>
-    public (long Keys, long Bytes)[] Sizes { get; } = new (long, long)[3];
+    /// <summary>Gets the number of keys in each key space, their total length and that of their values.</summary>
+    public (long Keys, long Bytes, long ValueBytes)[] Sizes { get; } = new (long, long, long)[3];
 
     public int LargestValueBytes { get; private set; }
 
@@ -110,6 +110,7 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
         .. Sizes.Select((size, at) => new MutationWriter(Trees[at], ledger, window, size.Keys, size.Bytes)
         {
             Space = (KeySpace)at,
+            InitialBytes = size.Bytes + size.ValueBytes,
             LargestValueBytes = LargestValueBytes,
         }),
     ];
@@ -194,6 +195,7 @@ internal sealed class ValueLogRestore(Checkpoint checkpoint, string directory, F
         LiveBytes += change * ValueRecord.SizeOf(version);
         Sizes[(int)version.Space].Keys += change;
         Sizes[(int)version.Space].Bytes += change * version.KeyBytes;
+        Sizes[(int)version.Space].ValueBytes += change * version.ValueBytes;
     }
 
     private void Remove(KeySpace space, ReadOnlySpan<byte> key)

@@ -1,0 +1,158 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+
+namespace Replication.Grpc.Tests.Linking;
+
+/// <summary>Operates links with generated stubs only, as a program in another language would.</summary>
+public sealed class LinkAdminTests : TwoSiteTest, IDisposable
+{
+    private static readonly NamedLinkRequest Dr = new() { Group = "kv", Link = "dr" };
+    private static readonly LinkStatusRequest Store = new() { Group = "kv" };
+
+    private readonly List<GrpcChannel> _channels = [];
+
+    public void Dispose() => _channels.ForEach(channel => channel.Dispose());
+
+    [Fact]
+    public async Task A_link_is_created_fails_over_fails_back_and_switches_over()
+    {
+        var (east, west) = (Connect(East), Connect(West));
+        long kept = (await East.Store.PutAsync("kept", "1")).Revision;
+        await RetryAsync(() => west.CreateAsync(
+            new() { Group = "kv", Link = "dr", Source = EndpointsOf(East), Target = EndpointsOf(West) }));
+        await West.ReachAsync(kept);
+        await RetryAsync(() => west.UpdateAsync(new() { Group = "kv", Link = "dr", Source = EndpointsOf(East) }));
+        await west.PauseAsync(Dr);
+        Assert.True(await west.GetStatusAsync(Store) is { Role: LinkRole.Standby, Links: [{ IsPaused: true }] });
+        long lost = (await East.Store.PutAsync("lost", "2")).Revision;
+
+        PromotionResponse promotion = await west.FailoverAsync(Dr);
+        Assert.Equal((2, kept), (promotion.Epoch, promotion.Cut));
+        Assert.Equal(2, (await west.FailoverAsync(Dr)).Epoch);
+        DivergenceSummary report = (await RetryAsync(() => east.FailbackAsync(Dr))).Report;
+        Assert.Equal(report, Assert.Single((await east.GetStatusAsync(Store)).Reports));
+
+        DivergenceRequest byId = new() { Group = "kv", ReportId = report.Id };
+        using var writes = east.ReadDivergence(byId);
+        LostWrite write = await writes.ResponseStream.ReadAllAsync().SingleAsync();
+        Assert.Equal((lost, "lost", "2"), (write.Revision, write.Key.ToStringUtf8(), write.Value.ToStringUtf8()));
+        await east.DeleteDivergenceAsync(byId);
+        await FailsAsync(StatusCode.NotFound, LinkErrorCode.NotFound, east.DeleteDivergenceAsync(byId));
+
+        Assert.True(await RetryAsync(() => east.SwitchoverAsync(Dr)) is { Epoch: 3, HasRpoMs: true, RpoMs: 0 });
+        Assert.Equal(50, (await east.RaiseEpochAsync(new() { Group = "kv", Epoch = 50 })).Epoch);
+        await RetryAsync(() => west.DeleteAsync(Dr));
+        Assert.Empty((await west.GetStatusAsync(Store)).Links);
+    }
+
+    [Fact]
+    public async Task An_active_active_link_lists_its_conflicts_and_loses_a_peer()
+    {
+        var (east, west) = (Connect(East), Connect(West));
+        MergedPrefix rule = new() { Prefix = "r", Type = MergedPrefix.Types.Type.Register };
+        await RetryAsync(() => west.CreateActiveActiveAsync(
+            new() { Group = "kv", Link = "dr", Source = EndpointsOf(East), Prefixes = { rule } }));
+        Assert.Equal(rule, Assert.Single((await west.GetStatusAsync(Store)).MergedPrefixes));
+        await east.PauseAsync(Dr);
+        await west.PauseAsync(Dr);
+        await East.Store.PutAsync("r", $"{East.Id}");
+        await West.Store.PutAsync("r", $"{West.Id}");
+        await west.ResumeAsync(Dr);
+        await east.ResumeAsync(Dr);
+
+        // Only the cluster that merges first is sure to see the conflict.
+        LinkConflict? conflict = null;
+        await LoopbackCluster.UntilAsync(async () =>
+        {
+            conflict = await FirstConflictAsync(east) ?? await FirstConflictAsync(west);
+            return conflict is not null
+                && await West.Store.GetStringAsync("r", Kv.ReadConsistency.Eventual) == conflict.Winner.ClusterId;
+        });
+        Assert.NotEqual(conflict!.Winner.ClusterId, conflict.Loser.ClusterId);
+        Assert.Equal(conflict.Loser.ClusterId, conflict.Loser.Value.ToStringUtf8());
+        await FailsAsync(StatusCode.FailedPrecondition, LinkErrorCode.WrongState, west.FailoverAsync(Dr));
+        await west.RemovePeerAsync(new() { Group = "kv", Link = "dr", ClusterId = $"{East.Id}" });
+        Assert.Empty((await west.GetStatusAsync(Store)).Links);
+    }
+
+    [Fact]
+    public async Task Bad_requests_and_callers_that_are_not_operators_change_nothing()
+    {
+        await West.FollowAsync(East);
+        var (west, application) = (Connect(West), Connect(West, Authority.Issue([])));
+        await FailsAsync(StatusCode.PermissionDenied, LinkErrorCode.Denied, application.FailoverAsync(Dr));
+        await FailsAsync(
+            StatusCode.PermissionDenied, LinkErrorCode.Denied,
+            Connect(West, Authority.IssueNode(East.Id, 1)).PauseAsync(Dr));
+        await FailsAsync(StatusCode.NotFound, default, west.FailoverAsync(new() { Group = "other", Link = "dr" }));
+        await FailsAsync(
+            StatusCode.NotFound, LinkErrorCode.NotFound,
+            west.FailoverAsync(new() { Group = "kv", Link = new('é', 100_000) }));
+        CreateLinkRequest[] invalid =
+        [
+            new(),
+            new() { Source = new() { Endpoints = { "localhost:7001" } } },
+            new() { Source = new(EndpointsOf(East)) { ClusterId = "east" } },
+            new() { Source = EndpointsOf(East), Arbiter = new() },
+            new() { Source = EndpointsOf(East), Arbiter = new() { LeaseMs = long.MaxValue } },
+        ];
+        foreach (CreateLinkRequest request in invalid)
+        {
+            (request.Group, request.Link) = ("log", "dr");
+            await FailsAsync(StatusCode.InvalidArgument, LinkErrorCode.Invalid, west.CreateAsync(request));
+        }
+
+        Assert.True(
+            await application.GetStatusAsync(Store) is { Role: LinkRole.Standby, Links: [{ IsPaused: false }] });
+    }
+
+    private static ClusterEndpoints EndpointsOf(Site site) =>
+        new() { Endpoints = { site.Address.ToString() }, ClusterId = $"{site.Id}" };
+
+    private static async Task<LinkConflict?> FirstConflictAsync(LinkAdmin.LinkAdminClient links)
+    {
+        using var conflicts = links.ReadConflicts(new() { Group = "kv" });
+        return await conflicts.ResponseStream.ReadAllAsync().SingleOrDefaultAsync();
+    }
+
+    private static async Task FailsAsync<T>(StatusCode status, LinkErrorCode code, AsyncUnaryCall<T> call)
+    {
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() => call.ResponseAsync);
+        Assert.Equal((status, code), (error.StatusCode, ErrorDetails.Find(error)!.LinkError));
+    }
+
+    private static async Task<T> RetryAsync<T>(Func<AsyncUnaryCall<T>> call)
+    {
+        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        while (true)
+        {
+            try
+            {
+                return await call().ResponseAsync.WaitAsync(LoopbackCluster.Patience);
+            }
+            catch (RpcException e) when (e.StatusCode == StatusCode.Unavailable && !patience.IsCancellationRequested)
+            {
+                await Task.Delay(100);
+            }
+        }
+    }
+
+    private LinkAdmin.LinkAdminClient Connect(Site site, X509Certificate2? certificate = null)
+    {
+        SslClientAuthenticationOptions tls = new()
+        {
+            ClientCertificates = [certificate ?? Authority.Issue([$"replication://{site.Id}/operator"])],
+            RemoteCertificateValidationCallback = (_, server, _, _) => server?.Issuer == Authority.Certificate.Subject,
+        };
+        _channels.Add(GrpcChannel.ForAddress(site.Address.Endpoints[0], new()
+        {
+            HttpHandler = new SocketsHttpHandler { SslOptions = tls, UseProxy = false },
+            DisposeHttpClient = true,
+        }));
+        return new(_channels[^1]);
+    }
+}
