@@ -115,7 +115,7 @@ internal sealed class ClientContext : IDisposable
         ? settings.Change.Endpoints
         : DevCluster.Addresses(DevCluster.DefaultPort, DevCluster.DefaultNodes, settings.DefaultScheme);
 
-    public static ReplicationClientOptions OptionsOf(NodeSettings settings, TimeSpan timeout, Uri? only = null)
+    public static ReplicationClientOptions OptionsOf(NodeSettings settings, TimeSpan timeout)
     {
         ReplicationClientOptions options = new()
         {
@@ -126,7 +126,7 @@ internal sealed class ClientContext : IDisposable
             ClusterId = settings.Host.ClusterId == Guid.Empty ? null : settings.Host.ClusterId,
             AllowPlaintextBeyondLoopback = settings.Network.AllowPlaintextBeyondLoopback,
         };
-        foreach (Uri endpoint in only is null ? EndpointsOf(settings) : [only])
+        foreach (Uri endpoint in EndpointsOf(settings))
         {
             options.Endpoints.Add(endpoint);
         }

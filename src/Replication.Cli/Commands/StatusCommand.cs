@@ -5,21 +5,28 @@ using Replication.Cli.Output;
 using Replication.Errors;
 using Replication.Groups;
 using Replication.Grpc;
+using Replication.Grpc.Doctor;
+using Replication.Grpc.Remote;
+using Replication.Grpc.Surveys;
 using Replication.Raft.Primitives;
+using GroupReport = Replication.Grpc.Api.V1.GroupReport;
+using MemberRole = Replication.Grpc.Api.V1.Member.Types.Role;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>Asks every member for its own state.</summary>
+/// <summary>Shows every member's own view of its groups.</summary>
 internal static class StatusCommand
 {
     public static Command Create() =>
-        ClientContext.Define(new Command("status", "Show each node's role and progress."), ExecuteAsync);
+        ClientContext.Define(new Command("status", "Show each node's role, progress and size."), ExecuteAsync);
 
     private static async Task ExecuteAsync(ClientContext context)
     {
-        Response[] nodes = await Terminal.WithProgressAsync("Querying nodes", QueryAllAsync(context));
-        IEnumerable<RemoteGroupStatus> GroupsOf(Response node) =>
-            node.Status?.Groups.Where(group => context.StoreName is null || group.Group == context.StoreName) ?? [];
+        SurveyedNode[] nodes = await Terminal.WithProgressAsync("Querying nodes", SurveyAsync(context));
+        IEnumerable<Replica> GroupsOf(SurveyedNode node) => (node.Report?.Groups ?? [])
+            .Where(group => context.StoreName is null || group.Status.Group == context.StoreName)
+            .Select(group => new Replica(node.Id, group));
+        RemoteGroupStatus[] views = [.. nodes.SelectMany(GroupsOf).Select(replica => replica.Status)];
         if (context.StoreName is { } name && nodes.All(node => node.Error is null && !GroupsOf(node).Any()))
         {
             throw new NodeException(ExitCode.BadSetting, $"There is no store '{name}'. Omit --store to list all.");
@@ -32,18 +39,18 @@ internal static class StatusCommand
         else
         {
             Terminal.WriteTable(
-                ["Node", "Address", "Store", "Role", "Term", "Commit", "Applied"],
+                ["Node", "Address", "Store", "Role", "Term", "Commit", "Applied", "Keys", "Size"],
                 nodes.SelectMany(node => GroupsOf(node).DefaultIfEmpty().Select(group => Row(node, group))));
-            WriteRegionLosses(nodes.SelectMany(GroupsOf));
+            WriteRegionLosses(views);
         }
 
         string[] problems =
         [
             .. nodes.Where(node => node.Error is not null).Select(node => $"Node {node.Id}: {node.Error}"),
-            .. nodes.SelectMany(GroupsOf).GroupBy(group => group.Group)
+            .. views.GroupBy(group => group.Group)
                 .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader))
                 .Select(replicas => $"No leader of '{replicas.Key}' responded."),
-            .. nodes.Where(node => node.Status is { Groups.Count: > 0 } own && own.Groups.All(g => g.Leader.IsNone))
+            .. nodes.Where(node => node.Report is { Groups: [_, ..] all } && !all.Any(g => g.Status.Leader?.NodeId > 0))
                 .Select(node => $"Node {node.Id} knows no leader: it is isolated, refused or not added; see its log."),
         ];
         if (problems.Length > 0)
@@ -52,54 +59,40 @@ internal static class StatusCommand
         }
     }
 
-    private static async Task<Response[]> QueryAllAsync(ClientContext context)
-    {
-        Response[] seeds = await Task.WhenAll(
-            ClientContext.EndpointsOf(context.Settings).Select(address => QueryAsync(context, NodeId.None, address)));
-        Response[] reached = [.. seeds.Where(seed => seed.Status is not null).DistinctBy(seed => seed.Id)];
-        if (reached.Length == 0)
-        {
-            throw new ReplicationException(
-                $"Cannot reach {string.Join(", ", seeds.Select(seed => seed.Address))}. {seeds[0].Error}");
-        }
-
-        Response[] others = await Task.WhenAll(reached.SelectMany(seed => seed.Status!.Members)
-            .ExceptBy(reached.Select(seed => seed.Id), member => member.Key)
-            .Select(member => seeds.FirstOrDefault(s => s.Status is null && s.Address == member.Value) is { } failed
-                ? Task.FromResult(failed with { Id = member.Key })
-                : QueryAsync(context, member.Key, member.Value)));
-        return [.. reached.Concat(others).OrderBy(node => node.Id)];
-    }
-
-    private static async Task<Response> QueryAsync(ClientContext context, NodeId id, Uri address)
+    private static async Task<SurveyedNode[]> SurveyAsync(ClientContext context)
     {
         // There is one attempt, so it gets the whole timeout.
-        ReplicationClientOptions options = ClientContext.OptionsOf(context.Settings, context.Timeout, address);
-        options.AttemptTimeout = context.Timeout;
+        ReplicationClientOptions options = ClientContext.OptionsOf(context.Settings, context.Timeout);
         options.ConnectTimeout = TimeSpan.FromTicks(Math.Min(context.Timeout.Ticks, TimeSpan.TicksPerMinute));
-        try
+        using ReplicationClient client = new(options);
+        IReadOnlyList<SurveyedNode> nodes = (await client.CreateSurvey().RunAsync(context.Timeout, default)).Nodes;
+        if (nodes.Any(node => node.Report is not null))
         {
-            using ReplicationClient client = new(options);
-            RemoteNodeStatus status = await client.GetStatusAsync(address);
-            return id.IsNone || id == status.Node
-                ? new Response(status.Node, address, status, status.Fault)
-                : new Response(id, address, null, $"Its address leads to node {status.Node}.");
+            return [.. nodes.Select(node =>
+                node.Report is { Fault: not "" and var fault } ? node with { Error = fault } : node)];
         }
-        catch (AccessDeniedException) when (id.IsNone)
+
+        if (nodes.FirstOrDefault(node => node.State == NodeState.Denied) is { } denied)
         {
-            throw;
+            throw new AccessDeniedException(denied.Error!);
         }
-        catch (Exception e) when (e is ReplicationException or ArgumentException)
-        {
-            return new Response(id, address, null, e.Message);
-        }
+
+        // A gateway appears as node 0, without groups.
+        return nodes.FirstOrDefault(node => node.GatewayUptimeMs is not null) is { GatewayUptimeMs: { } uptime } gateway
+            ? [gateway with { Error = null, Report = new() { UptimeMs = uptime } }]
+            : throw new ReplicationException(
+                $"Cannot reach {string.Join(", ", nodes.Select(node => node.Address))}. {nodes[0].Error}");
     }
 
-    private static string[] Row(Response node, RemoteGroupStatus? group) =>
+    private static string AddressOf(SurveyedNode node) =>
+        Uri.TryCreate(node.Address, UriKind.Absolute, out Uri? address) ? ReportLine.Plain(address) : node.Address;
+
+    private static string[] Row(SurveyedNode node, Replica? group) =>
     [
-        $"{node.Id}", ReportLine.Plain(node.Address), group?.Group ?? "-",
-        node.Status is null ? "unreachable" : node.Error is null ? $"{group?.Role}".ToLowerInvariant() : "faulted",
-        $"{group?.Term}", $"{group?.CommitIndex}", $"{group?.AppliedIndex}",
+        $"{node.Id}", AddressOf(node), group?.Status.Group ?? "-",
+        node.Report is null ? "unreachable" : node.Error is null ? group?.Role ?? "" : "faulted",
+        $"{group?.Status.Term}", $"{group?.Status.CommitIndex}", $"{group?.Status.AppliedIndex}",
+        $"{group?.KeyCount}", group?.DataBytes is { } bytes ? Amounts.Bytes(bytes) : "",
     ];
 
     private static void WriteRegionLosses(IEnumerable<RemoteGroupStatus> groups)
@@ -133,22 +126,24 @@ internal static class StatusCommand
             : loss.Outcome == RegionLossOutcome.SurvivesIfCaughtUp ? "kept, if caught up" : "may be lost",
     ];
 
-    private static void WriteJson(Response node, IEnumerable<RemoteGroupStatus> groups) => ReportLine.Write(new
+    private static void WriteJson(SurveyedNode node, IEnumerable<Replica> groups) => ReportLine.Write(new
     {
-        node = node.Id.Value,
-        address = ReportLine.Plain(node.Address),
+        node = node.Id,
+        address = AddressOf(node),
         error = node.Error,
-        uptimeSeconds = node.Status?.Uptime.TotalSeconds,
+        uptimeSeconds = node.Report?.UptimeMs / 1000.0,
         groups = groups.Select(group => new
         {
-            group = group.Group,
-            role = $"{group.Role}".ToLowerInvariant(),
-            term = group.Term,
-            leader = group.Leader.Value,
-            commitIndex = group.CommitIndex,
-            appliedIndex = group.AppliedIndex,
-            logBytes = group.LogBytes,
-            regionLosses = group.RegionLosses.Select(loss => new
+            group = group.Status.Group,
+            role = group.Role,
+            term = group.Status.Term,
+            leader = group.Status.Leader.Value,
+            commitIndex = group.Status.CommitIndex,
+            appliedIndex = group.Status.AppliedIndex,
+            logBytes = group.Status.LogBytes,
+            keyCount = group.KeyCount,
+            dataBytes = group.DataBytes,
+            regionLosses = group.Status.RegionLosses.Select(loss => new
             {
                 region = loss.Region,
                 outcome = JsonNamingPolicy.CamelCase.ConvertName($"{loss.Outcome}"),
@@ -157,5 +152,17 @@ internal static class StatusCommand
         }),
     });
 
-    private sealed record Response(NodeId Id, Uri Address, RemoteNodeStatus? Status, string? Error);
+    private sealed class Replica(int node, GroupReport report)
+    {
+        public RemoteGroupStatus Status { get; } = RemoteStatus.Read(report.Status);
+
+        public string Role => Status.Role == RaftRole.Follower
+            && report.Members.Members.Any(member => member.NodeId == node && member.Role == MemberRole.Learner)
+                ? "learner"
+                : $"{Status.Role}".ToLowerInvariant();
+
+        public long? KeyCount => report.HasKeyCount ? report.KeyCount : null;
+
+        public long? DataBytes => report.HasDataBytes ? report.DataBytes : null;
+    }
 }

@@ -32,7 +32,7 @@ internal static class RemoteStatus
         }
     }
 
-    private static RemoteGroupStatus Read(GroupStatus group) => new()
+    public static RemoteGroupStatus Read(GroupStatus group) => new()
     {
         Group = group.Group,
         Role = group.Role switch

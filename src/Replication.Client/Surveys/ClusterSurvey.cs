@@ -126,7 +126,16 @@ internal sealed class ClusterSurvey(
             DateTimeOffset sentAt = Now;
             (NodeReport report, NodeState state) = await ReadAsync(channel, limits).ConfigureAwait(false);
             DateTimeOffset now = Now;
-            return report.NodeId == 0 ? node with { Error = "It is a gateway. Give the address of a node." } : node with
+            if (report.NodeId == 0)
+            {
+                return node with
+                {
+                    Error = "It is a gateway. Give the address of a node.",
+                    GatewayUptimeMs = report.UptimeMs,
+                };
+            }
+
+            return node with
             {
                 Id = target.NodeId == 0 ? report.NodeId : target.NodeId,
                 State = state,
@@ -165,7 +174,7 @@ internal sealed class ClusterSurvey(
         StatusResponse status = await channel.UnaryAsync(KeyValueMethods.Status, new(), limits).ConfigureAwait(false);
         if (status.NodeId == 0)
         {
-            return new();
+            return new() { UptimeMs = status.UptimeMs };
         }
 
         GetMembersResponse members =

@@ -43,6 +43,9 @@ internal sealed record SurveyedNode(int Id, string Address, NodeState State)
     /// <summary>Gets its report; null if it did not respond.</summary>
     public NodeReport? Report { get; init; }
 
+    /// <summary>Gets its uptime if it is a gateway, which has no report.</summary>
+    public long? GatewayUptimeMs { get; init; }
+
     /// <summary>Gets why there is no report.</summary>
     public string? Error { get; init; }
 

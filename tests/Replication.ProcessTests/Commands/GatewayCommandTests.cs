@@ -43,6 +43,7 @@ public sealed class GatewayCommandTests : ToolTestBase
         Connection = ["--endpoints", new Uri($"{JsonNode.Parse(await NextLineAsync(gateway))!["address"]}").Authority];
 
         Assert.Equal("paid", await SucceedAsync("get", "o/eu/1"));
+        Assert.Equal(0, (int)(await JsonAsync("status"))["node"]!);
         string[] rows = ["o/eu/1\tpaid", "o/eu/2\topen", "o/old/x\tarchived"];
         Assert.Equal(rows, Lines(await SucceedAsync("scan", "--prefix", "o/")));
         await FailAsync(9, "Mount 'z/' cannot be read", "scan");
