@@ -83,7 +83,7 @@ public static class KeyValueJsonExtensions
         this IKeyValueReader reader, string prefix = "", ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
         reader.EnumerateAsync(prefix, consistency, cancellationToken)
-            .Where(item => !LibraryKeys.IsHidden(item.Key, prefix))
+            .Where(item => !LibraryKeys.IsHidden(item, prefix))
             .Select(item => KeyValuePair.Create(Decode(item.Key), Parse(Decode(item.Key), item.Value, Json<T>())));
 
     /// <summary>Streams the JSON changes of the keys that start with a prefix.</summary>
@@ -100,7 +100,9 @@ public static class KeyValueJsonExtensions
         this IKeyValueHistory store, string prefix, JsonTypeInfo<T> typeInfo,
         long fromRevision = 0, CancellationToken cancellationToken = default) =>
         store.WatchPrefixAsync(prefix, fromRevision, cancellationToken)
-            .Where(change => !LibraryKeys.IsHidden(change.Item.Key, prefix)).Select(change => Parse(change, typeInfo));
+            // A deletion has no value, so a watch goes by the key alone.
+            .Where(change => !LibraryKeys.IsHidden(change.Item with { Value = default }, prefix))
+            .Select(change => Parse(change, typeInfo));
 
     /// <summary>Streams the JSON changes of a key.</summary>
     /// <inheritdoc cref="KeyValueRangeExtensions.WatchKeyAsync"/>

@@ -1,4 +1,5 @@
 using System.Text;
+using Replication.Kv;
 
 namespace Replication;
 
@@ -14,6 +15,9 @@ internal static class LibraryKeys
 
     /// <summary>Tells whether a key found under a prefix is the library's, and the prefix did not ask for such keys.
     /// </summary>
-    public static bool IsHidden(ReadOnlyMemory<byte> key, string prefix) =>
-        Array.Exists(Prefixes, own => prefix.Length < own.Length && key.Span.StartsWith(own));
+    /// <remarks>An application may keep its own JSON under the cache's prefix. A cache entry starts with a version
+    /// byte, which is below every character of JSON.</remarks>
+    public static bool IsHidden(KeyValueItem item, string prefix) =>
+        Array.Exists(Prefixes, own => prefix.Length < own.Length && item.Key.Span.StartsWith(own))
+        && !(item.Key.Span.StartsWith(Prefixes[^1]) && item.Value.Span is [>= (byte)'\t', ..]);
 }

@@ -28,12 +28,14 @@ public sealed class JsonHelperTests
     public async Task The_keys_of_the_library_are_skipped_unless_they_are_asked_for()
     {
         await using LocalStore store = await LocalStore.CreateInMemoryAsync();
-        long first = (await store.PutAsync("_cache/a", "not JSON")).Revision;
+        long first = (await store.PutJsonAsync("_cache/own", 2)).Revision;
+        await new KeyValueCache(store).SetAsync("a", "3"u8.ToArray(), new());
         await using var held = await store.AcquireLockAsync("job");
         await using var led = await store.CampaignAsync("job", "7");
         await store.PutJsonAsync("_locksmith", 1);
 
-        Assert.Equal("_locksmith", (await store.EnumerateJsonAsync<int>().SingleAsync()).Key);
+        Assert.Equal(
+            ["_cache/own", "_locksmith"], await store.EnumerateJsonAsync<int>().Select(at => at.Key).ToListAsync());
         Assert.Equal("_locksmith", (await store.WatchPrefixJsonAsync<int>("_", first).FirstAsync()).Key);
         await Assert.ThrowsAsync<System.Text.Json.JsonException>(
             () => store.EnumerateJsonAsync<int>("_cache/").CountAsync().AsTask());

@@ -38,7 +38,12 @@ internal sealed class SectionRewriter(IConfiguration section)
             if (key.Flat != key.Nested && section.GetSection(key.Flat) is { Value: not null } flat)
             {
                 Values.Remove(flat.Path);
-                Set(key.Nested, Normalize(key, flat, isNested: false), flat);
+
+                // An unset variable in a template leaves an empty value, which must not turn on a feature such as TLS.
+                if (flat.Value.Length > 0)
+                {
+                    Set(key.Nested, Normalize(key, flat, isNested: false), flat);
+                }
             }
         }
     }

@@ -56,6 +56,10 @@ public sealed class SharedSectionTests : IDisposable
     }
 
     [Fact]
+    public void An_empty_certificate_does_not_turn_on_tls() =>
+        Assert.Null(ByNode(Shop + "'Certificate': ''").Transport.CertificateFiles);
+
+    [Fact]
     public void An_application_knows_every_setting_of_a_running_node() => Assert.All(
         SettingTable.All.Select(setting => setting.Name).Except(["Add", "Learner", "Remove", "AcceptDataLoss"]),
         name => Assert.DoesNotContain("is unknown", Record.Exception(() => ByNode($"'{name}': '1'"))?.Message ?? ""));

@@ -1,0 +1,44 @@
+extern alias Simulator;
+
+using Simulator::Replication.Simulation.Bugs;
+
+namespace Replication.ProcessTests.Programs;
+
+/// <summary>Plants a few bugs into a copy of the sources, builds it, and lets the simulator search. The simulator's
+/// command "bugs" does so for all of them.</summary>
+public sealed class SimulatorSearchTests(SimulatorSearchTests.Copy copy) : IClassFixture<SimulatorSearchTests.Copy>
+{
+    private static readonly string Repository = SourceCopy.FindRepository(AppContext.BaseDirectory);
+
+    [Theory]
+    [InlineData("follower-acknowledges-its-whole-log")]
+    [InlineData("commit-past-the-verified-prefix")]
+    [InlineData("unconfirmed-read-answered")]
+    public void A_planted_bug_is_found(string name)
+    {
+        IReadOnlyList<PlantedBug> bugs = PlantedBug.ReadAll(Path.Combine(Repository, BugVerbs.Folder));
+        copy.Sources.Plant(bugs.Single(bug => bug.Name == name));
+
+        Assert.NotNull(Search(copy.Sources.ToolPath));
+    }
+
+    [Fact]
+    public void The_sound_code_passes_the_same_seeds() => Assert.Null(Search(typeof(SourceCopy).Assembly.Location));
+
+    private static FoundFailure? Search(string tool)
+    {
+        (_, IReadOnlyList<string> lines) =
+            Command.Run(Repository, TimeSpan.FromMinutes(5), "dotnet", tool, "find", "--seeds", "12");
+        SearchReport? report = SearchReport.Parse(lines);
+        Assert.True(report is not null, string.Join('\n', lines));
+        return report.Failure;
+    }
+
+    /// <summary>The copy that the bugs are planted into.</summary>
+    public sealed class Copy : IDisposable
+    {
+        internal SourceCopy Sources { get; } = SourceCopy.Create(Repository, AppContext.BaseDirectory);
+
+        public void Dispose() => Sources.Dispose();
+    }
+}
