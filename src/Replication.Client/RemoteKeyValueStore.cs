@@ -260,8 +260,11 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
         ArgumentNullException.ThrowIfNull(batch);
         BatchRequest message = new()
         {
-            Group = Name, Request = request.ToApi(), Acknowledgement = _acknowledgement.ToApi(),
-            Operations = { batch }, TrimResults = true,
+            Group = Name,
+            Request = request.ToApi(),
+            Acknowledgement = _acknowledgement.ToApi(),
+            Operations = { batch },
+            TrimResults = true,
         };
         return WriteAsync(StoreMethods.Batch, message, request, cancellationToken);
     }

@@ -28,7 +28,7 @@ public sealed class JsonHelperTests
     public async Task The_keys_of_the_library_are_skipped_unless_they_are_asked_for()
     {
         await using LocalStore store = await LocalStore.CreateInMemoryAsync();
-        long first = (await store.PutJsonAsync("_cache/own", 2)).Revision;
+        long first = (await store.PutAsync("_cache/own", "2")).Revision;
         await new KeyValueCache(store).SetAsync("a", "3"u8.ToArray(), new());
         await using var held = await store.AcquireLockAsync("job");
         await using var led = await store.CampaignAsync("job", "7");

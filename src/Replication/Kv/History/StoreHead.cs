@@ -3,7 +3,6 @@ using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv.Leases;
-using Replication.Primitives;
 
 namespace Replication.Kv.History;
 

@@ -1,5 +1,6 @@
 extern alias Simulator;
 
+using Simulator::Replication.Simulation;
 using Simulator::Replication.Simulation.Bugs;
 
 namespace Replication.ProcessTests.Programs;
