@@ -141,7 +141,9 @@ public sealed class MembershipApiTests
             () => client.ChangeMembershipAsync(MemoryHost.Group, new MembershipChange()));
 
         Assert.Equal(RejectReason.MajorityNotActive, error.Reason);
-        Assert.Contains("refused: FailedPrecondition: Nobody answers.", error.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            $"refused: FailedPrecondition: Nobody answers (at {_members[0].Address.Authority}).", error.Message,
+            StringComparison.Ordinal);
         Assert.Equal(1, asked);
     }
 
