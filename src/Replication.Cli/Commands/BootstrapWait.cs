@@ -14,6 +14,12 @@ internal static partial class BootstrapWait
     public static async Task<bool> RunAsync(NodeSettings settings, ILoggerFactory loggers, StopSignals signals)
     {
         IReadOnlyList<ClusterMember> members = RequiredSettings.Members(settings, "--wait-for-bootstrap");
+        if (ReplicaHostOptionsValidator.Check(settings.Host) is [_, ..] failures)
+        {
+            // The host checks them too, but only after the cluster has been founded.
+            throw new ArgumentException($"The host's settings are invalid: {string.Join(' ', failures)}");
+        }
+
         NodeIdentity identity = new(settings.Host.ClusterId, settings.Host.NodeId, Guid.NewGuid());
         string path = Path.GetFullPath(settings.DataDirectory);
         using FoundingDirectory? directory = FoundingDirectory.Open(new PhysicalFileSystem(path), identity, members);

@@ -36,10 +36,11 @@ public sealed class BootstrapCommandTests : ToolTestBase
     }
 
     [Fact]
-    public async Task Waiting_needs_a_member_list_that_includes_the_node()
+    public async Task Waiting_needs_valid_settings_and_a_member_list_that_includes_the_node()
     {
         await FailAsync(2, "--wait-for-bootstrap needs every member", Run(1)[..^2]);
         await FailAsync(2, "--member has no entry for node 3", Run(3));
+        await FailAsync(2, "it must be at least", [.. Run(1), "--pending-bytes-max", "4MB"]);
         Assert.False(Directory.Exists(PathOf("node1")));
     }
 
