@@ -22,7 +22,8 @@ internal static class GuardedProcess
 
     /// <summary>Returns the program's exit code, once its orphans have ended too. Kills it and its descendants when
     /// the lock is lost.</summary>
-    public static async Task<int> RunAsync(ProcessStartInfo start, Orphans? orphans, CancellationToken lost)
+    public static async Task<int> RunAsync(
+        ProcessStartInfo start, Orphans? orphans, CancellationToken signaled, CancellationToken lost)
     {
         using Process process = Start(start);
         int stops = 0;
@@ -41,6 +42,13 @@ internal static class GuardedProcess
             }));
         try
         {
+            // A signal that came while the program was starting has not been forwarded.
+            if (signaled.IsCancellationRequested && Interlocked.Increment(ref stops) == 1
+                && !OperatingSystem.IsWindows() && !process.HasExited)
+            {
+                _ = SendSignal(process.Id, SigTerm);
+            }
+
             Task exit = process.WaitForExitAsync(lost);
             while (await Task.WhenAny(exit, Task.Delay(ReapInterval, CancellationToken.None)) != exit)
             {

@@ -104,7 +104,7 @@ internal static class LockCommands
             start.Environment["REPLICATION_LOCK_KEY"] = held.Key;
             start.Environment["REPLICATION_LEASE"] = $"{held.LeaseId}";
             Orphans? orphans = context.Arguments.GetValue(IgnoreChildren) ? null : Orphans.TryAdopt();
-            context.ExitCode = (ExitCode)await GuardedProcess.RunAsync(start, orphans, held.Lost);
+            context.ExitCode = (ExitCode)await GuardedProcess.RunAsync(start, orphans, stop, held.Lost);
             return;
         }
 

@@ -40,6 +40,10 @@ public sealed class LockCommandTests : ToolTestBase
     });
 
     [Fact]
+    public async Task A_signal_during_the_start_reaches_the_program() =>
+        Assert.Equal(143, await GuardedProcess.RunAsync(new("sleep", ["30"]), null, new(canceled: true), default));
+
+    [Fact]
     public async Task Keep_alive_retries_past_the_time_to_live_until_the_lease_is_gone()
     {
         using ReplicationClient unused = new(new() { Endpoints = { new("http://127.0.0.1:1") } });
