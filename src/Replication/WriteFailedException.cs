@@ -30,8 +30,8 @@ public sealed class WriteFailedException(WriteOutcome outcome, RejectReason reas
     {
         (WriteOutcome.ConditionFailed, _) => "The write had no effect: a condition or a size limit was not met.",
         (WriteOutcome.Rejected, RejectReason.NoQuorum or RejectReason.NotLeader) =>
-            $"The write was rejected ({reason}) and had no effect. Check that a majority of the nodes is running and "
-            + "reachable, then retry.",
+            $"The write was rejected ({reason}) and had no effect. Check the addresses, and that a majority of the "
+            + "nodes is running and reachable, then retry.",
         (WriteOutcome.Rejected, RejectReason.CopyRuleUnmet) =>
             $"The write was rejected ({reason}) and had no effect. The members cannot provide the requested "
             + "durability: check their regions, or choose a lower level.",
