@@ -77,9 +77,9 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
 
     /// <summary>Promotes this cluster unless its state has changed. Returns false if the arbiter refuses.</summary>
     public async Task<bool> TryPromoteAsync(
-        GeoState state, Link link, ArbiterStep step, CancellationToken cancellationToken)
+        GeoState state, Link link, ArbiterStep step, CancellationToken cancellationToken, long? claimed = null)
     {
-        long epoch = LinkRules.NextEpoch(state);
+        long epoch = claimed ?? LinkRules.NextEpoch(state);
         bool keepsLeases = step == ArbiterStep.Inherit
             && await LeaseHandover.TryCopyAsync(replica, contacts, state, link, cancellationToken)
                 .ConfigureAwait(false);
@@ -87,6 +87,12 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
             && await arbiter.ClaimAsync(link, step, epoch, cancellationToken).ConfigureAwait(false) is var owner
             && !arbiter.IsOwn(owner, epoch))
         {
+            if (owner?.Epoch > epoch && owner.Cluster == replica.Environment.ClusterId)
+            {
+                // A claim that this cluster made in an earlier role has succeeded, and no lower one ever will.
+                return await TryPromoteAsync(state, link, step, cancellationToken, owner.Epoch).ConfigureAwait(false);
+            }
+
             if (owner?.Epoch >= epoch && owner.Cluster == link.Peer.ClusterId && state.Role != GeoRole.Draining)
             {
                 // The other cluster took an epoch that it may never announce, and the next claim must exceed it.
