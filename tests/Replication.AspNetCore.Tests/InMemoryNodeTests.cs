@@ -61,14 +61,16 @@ public sealed class InMemoryNodeTests : Applications
     public async Task One_jump_expires_thousands_of_keys_and_wakes_a_watcher()
     {
         IKeyValueStore store = Store(await StartInMemoryAsync());
-        TimeSpan hour = TimeSpan.FromHours(1);
-        await Task.WhenAll(Enumerable.Range(0, 3000).Select(i => store.PutStringAsync($"{i}", "", hour)));
-        TransactionResult last = await store.PutAsync("last", "", 2 * hour);
 
-        _time.Advance(hour);
+        // Both jumps stay within MaxHistoryAge, or the trim would race with the watcher that reads the deletes.
+        TimeSpan ttl = TimeSpan.FromMinutes(10);
+        await Task.WhenAll(Enumerable.Range(0, 3000).Select(i => store.PutStringAsync($"{i}", "", ttl)));
+        TransactionResult last = await store.PutAsync("last", "", 2 * ttl);
+
+        _time.Advance(ttl);
         Assert.Equal(1, await store.CountAsync());
         Task<KeyValueChange> change = store.WatchKeyAsync("last", last.Revision + 1).FirstAsync().AsTask();
-        _time.Advance(hour);
+        _time.Advance(ttl);
         Assert.True((await change).IsDelete);
     }
 
