@@ -24,7 +24,7 @@ public class EngineBenchmarks
     [GlobalSetup]
     public void Fill()
     {
-        _engine = new CopyOnWriteEngineFactory().Open(
+        _engine = new LsmEngineFactory().Open(
             new InMemoryFileSystem(), new SegmentRecordLogFactory(), "engine", new KeyValueEngineOptions());
         for (int i = 0; i < Keys; i++)
         {

@@ -45,7 +45,7 @@ internal sealed class PutNode : ITransport
             Logger = NullLogger.Instance,
         };
         _executor = new GroupExecutor(turn, _logInbox, log, files, reserveBytes: 256 << 20);
-        IKeyValueEngine engine = new CopyOnWriteEngineFactory().Open(
+        IKeyValueEngine engine = new LsmEngineFactory().Open(
             files, records, "kv", new KeyValueEngineOptions { VersionWindow = TimeSpan.FromMilliseconds(100) });
         GroupOrigin origin = new()
         {

@@ -33,7 +33,7 @@ internal static class LeaseCheck
         foreach (long lease in leases.Where(id => !hasAllKeys && id is > 0 and < long.MaxValue))
         {
             if (replica.Read(lease, (state, id) => ((EngineSnapshot)state).Rows(SystemTable.LeasedKeys, id, id + 1)
-                .Any(row => (check.Rights.At(row.Key.AsSpan(SystemRows.PrefixBytes)).Rights & rights) == 0)))
+                .Any(row => (check.Rights.At(row.Key.Span[SystemRows.PrefixBytes..]).Rights & rights) == 0)))
             {
                 throw check.Deny($"lease {lease}", "the lease has keys outside the caller's rights");
             }

@@ -112,7 +112,7 @@ internal sealed class NodeReporter(
     {
         NodeHint? leader = addresses.Find(status.Raft.Leader);
         GeoStatus? geo = group.Links?.Status;
-        (long indexBytes, long grownBytes) = (group.Engine as CopyOnWriteEngine)?.RecentSize ?? default;
+        (long indexBytes, long grownBytes) = (group.Engine as LsmEngine)?.RecentSize ?? default;
         GroupReport report = new()
         {
             Status = status.ToApi(leader),
@@ -130,11 +130,11 @@ internal sealed class NodeReporter(
             Links = { geo?.Links.Select(LinkResponses.Of) ?? [] },
             IndexBytes = indexBytes,
             GrownBytes = grownBytes,
-            UpgradeWaitsFor = group is { Engine: CopyOnWriteEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
+            UpgradeWaitsFor = group is { Engine: LsmEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
                 ? gate.NameMissing(status.Raft.Leader)
                 : "",
         };
-        if (group is { Store: not null, Engine: CopyOnWriteEngine engine, Client.IsWitness: false })
+        if (group is { Store: not null, Engine: LsmEngine engine, Client.IsWitness: false })
         {
             (report.KeyCount, report.DataBytes) = (engine.Keys, engine.DataBytes);
         }

@@ -7,10 +7,9 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Checkpoints;
-using Replication.Storage.Engine.Values;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Migration;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
 using Replication.Storage.Wal;
@@ -47,7 +46,7 @@ internal sealed class GroupKindEvidence
         IReadOnlyList<string> names = Files.List(directory);
         SortedSet<GroupKind> kinds = [.. _commands.Of(group)];
         KeyShapes keys = new();
-        if (_definition.Engines is not CopyOnWriteEngineFactory)
+        if (_definition.Engines is not LsmEngineFactory)
         {
             if (!names.All(name => SnapshotFileFormat.IsSnapshot(name) || SnapshotFileFormat.IsUnfinished(name)))
             {
@@ -67,7 +66,6 @@ internal sealed class GroupKindEvidence
         else if (kinds.Count > 0)
         {
             // The built-in engine writes a checkpoint before its first command, so it has not run here.
-            CopyOnWriteEngineFactory.RequireNoValues(Files, directory, ValuesOf(directory));
             kinds = [GroupKind.StateMachine];
         }
 

@@ -53,7 +53,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
     public IStateMachine? Own { get; init; }
 
     /// <summary>Gets whether the application supplied the state machine or the engine.</summary>
-    public bool IsUserCode => Engine is not CopyOnWriteEngine;
+    public bool IsUserCode => Engine is not LsmEngine;
 
     /// <summary>Gets or sets the host's upgraded nodes. It is set before callers can find the group.</summary>
     public UpgradedNodes? Upgraded { get; set; }

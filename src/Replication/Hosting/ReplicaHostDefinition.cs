@@ -27,8 +27,7 @@ public sealed class ReplicaHostDefinition
     /// log. A data directory keeps the kind that it began with.</summary>
     public IKeyValueEngineFactory Engines { get; init; } = DefaultEngines;
 
-    internal static IKeyValueEngineFactory DefaultEngines { get; } =
-        new CopyOnWriteEngineFactory(beside: DiskWork.Begin);
+    internal static IKeyValueEngineFactory DefaultEngines { get; } = new LsmEngineFactory();
 
     /// <summary>Gets the network; the host disposes it, also when the start fails.</summary>
     public required ITransport Transport { get; init; }

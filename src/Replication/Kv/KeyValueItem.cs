@@ -1,6 +1,5 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv;
 
@@ -34,7 +33,7 @@ public readonly record struct KeyValueItem
     internal static KeyValueItem Of(in KeyValueRecord record) =>
         Of(record.Key, record.Value, record.Version, record.Revisions);
 
-    internal static KeyValueItem Of(KeyVersion version, ReadOnlyMemory<byte> value) =>
+    internal static KeyValueItem Of(Row version, ReadOnlyMemory<byte> value) =>
         Of(version.Key, value, version.Index, version.Revisions);
 
     internal static KeyValueItem Of(

@@ -1,4 +1,4 @@
-using Replication.Storage.Engine.Tree;
+using Replication.Kv.History;
 
 namespace Replication.Kv;
 
@@ -36,7 +36,7 @@ public sealed class KeyValueStoreOptions
     public int MaxWatchers { get; set; } = 10_000;
 
     /// <summary>Gets or sets the size of history chunks. Simulations use small ones.</summary>
-    internal int ChunkBytes { get; set; } = VersionPool.ChunkBytes;
+    internal int ChunkBytes { get; set; } = StoreHead.MaxChunkBytes;
 
     /// <summary>Lists the invalid settings.</summary>
     internal IEnumerable<string> Problems(string path)

@@ -1,6 +1,5 @@
 using Replication.Kv.History;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Leases;
 
@@ -35,7 +34,7 @@ internal readonly record struct LeaseRow(long Id, long Ttl, long ExpiresAt, long
     public KeyRevisions Fields =>
         new(Ttl, ExpiresAt, RenewedBy, (IsKeyTtl ? KeyTtlFlag : 0) | (IsUnrenewed ? UnrenewedFlag : 0));
 
-    public static LeaseRow Of(KeyVersion row)
+    public static LeaseRow Of(Row row)
     {
         (long ttl, long expiresAt, long renewedBy, long flags) = row.Revisions;
         return new LeaseRow(SystemRows.NumberOf(row), ttl, expiresAt, renewedBy, (flags & KeyTtlFlag) != 0)

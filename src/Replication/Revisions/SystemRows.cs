@@ -3,7 +3,6 @@ using Replication.Errors;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.History;
 
@@ -48,7 +47,7 @@ internal enum SystemTable : byte
 }
 
 /// <summary>A row's key is its table, a big-endian number, and an optional suffix. Its fields take the place of the
-/// <see cref="KeyRevisions"/>, so reading them never touches the disk.</summary>
+/// <see cref="KeyRevisions"/>, so reading them does not read a large value.</summary>
 internal static class SystemRows
 {
     public const int PrefixBytes = 1 + sizeof(long);
@@ -62,29 +61,29 @@ internal static class SystemRows
         return key;
     }
 
-    public static long NumberOf(KeyVersion row) => BinaryPrimitives.ReadInt64BigEndian(row.Key.AsSpan(1));
+    public static long NumberOf(Row row) => BinaryPrimitives.ReadInt64BigEndian(row.Key.Span[1..]);
 
-    public static HistoryMark MarkOf(KeyVersion? chunk)
+    public static HistoryMark MarkOf(Row? chunk)
     {
         Invariant.Check(chunk is not null, "the history has no gaps");
-        (long revision, long timestamp, long offset, _) = chunk!.Revisions;
+        (long revision, long timestamp, long offset, _) = chunk.Value.Revisions;
         return new HistoryMark(revision, new HybridTimestamp(timestamp), offset);
     }
 
-    public static KeyVersion? Row(this IRevisionEngine engine, SystemTable table, long number) =>
+    public static Row? Row(this IRevisionEngine engine, SystemTable table, long number) =>
         engine.Find(KeySpace.System, KeyOf(table, number));
 
-    public static KeyVersion? Row(this EngineSnapshot state, SystemTable table, long number) =>
+    public static Row? Row(this EngineSnapshot state, SystemTable table, long number) =>
         state.Find(KeySpace.System, KeyOf(table, number));
 
-    public static IEnumerable<KeyVersion> Rows(
+    public static IEnumerable<Row> Rows(
         this EngineSnapshot state, SystemTable table, long from = 0, long before = long.MaxValue) =>
-        state.Versions(KeySpace.System, KeyOf(table, from), KeyOf(table, before));
+        state.Rows(KeySpace.System, KeyOf(table, from), KeyOf(table, before));
 
     public static void PutRow(
         this IRevisionEngine engine, byte[] key, in KeyRevisions fields, ReadOnlyMemory<byte> value = default) =>
         engine.Write(KeySpace.System, new KeyValueMutation(key, value, IsDelete: false), fields);
 
-    public static void DeleteRow(this IRevisionEngine engine, byte[] key) =>
+    public static void DeleteRow(this IRevisionEngine engine, ReadOnlyMemory<byte> key) =>
         engine.Write(KeySpace.System, new KeyValueMutation(key, default, IsDelete: true), default);
 }

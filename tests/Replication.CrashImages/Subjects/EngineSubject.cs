@@ -5,6 +5,7 @@ using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Records;
+using Replication.Storage.Tables;
 using Replication.Testing.Disks;
 
 namespace Replication.CrashImages.Subjects;
@@ -13,14 +14,7 @@ namespace Replication.CrashImages.Subjects;
 /// install a state from another node (I), delete the newest key (D).</summary>
 internal sealed class EngineSubject : ISubject
 {
-    private readonly CopyOnWriteEngineFactory _factory = new(directory => new RecordLogOptions
-    {
-        Directory = directory,
-        PageSizeBits = 10,
-        MemorySizeBits = 12,
-        SegmentSizeBits = 11,
-        SectorBytes = 512,
-    });
+    private readonly LsmEngineFactory _factory = new(TableSizes.Tiny);
 
     public string Name => "engine";
 
@@ -42,7 +36,7 @@ internal sealed class EngineSubject : ISubject
         private int _acknowledged;
         private long _applied;
 
-        public OpenEngine(CopyOnWriteEngineFactory factory, SimulatedDisk disk)
+        public OpenEngine(LsmEngineFactory factory, SimulatedDisk disk)
         {
             _engine = factory.Open(disk, new SegmentRecordLogFactory(), "groups/1/engine", new KeyValueEngineOptions
             {

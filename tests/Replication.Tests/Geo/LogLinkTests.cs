@@ -4,8 +4,9 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
-using Replication.Storage.Engine.Checkpoints;
+using Replication.Storage.Engine;
 using Replication.Storage.Identity;
+using Replication.Storage.Manifests;
 using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Geo;
@@ -141,6 +142,6 @@ public sealed class LogLinkTests
     private static Task<int> CountAsync(Site site, ReadConsistency level) =>
         site.Log().ReadAsync(1, level).CountAsync().AsTask();
 
-    private static int FormatOf(Site site) => new CheckpointFiles(
-        site.Cluster.DiskOf(1), DirectoryLayout.StateOf(GroupId.FromName(LogSites.Name))).ReadNewest()!.Format;
+    private static int FormatOf(Site site) => ManifestStore.Read(new LsmEngineFactory().FolderOf(
+        site.Cluster.DiskOf(1), DirectoryLayout.StateOf(GroupId.FromName(LogSites.Name)), new()))!.Format;
 }

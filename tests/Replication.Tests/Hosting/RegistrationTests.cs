@@ -123,7 +123,7 @@ public sealed class RegistrationTests
 
     private sealed class CountingEngines : IKeyValueEngineFactory
     {
-        private readonly CopyOnWriteEngineFactory _inner = new();
+        private readonly LsmEngineFactory _inner = new();
 
         public int Opened { get; private set; }
 

@@ -193,7 +193,7 @@ internal sealed class TestReplica : IDisposable
 
     private void Open()
     {
-        Engine = new CopyOnWriteEngineFactory()
+        Engine = new LsmEngineFactory()
             .Open(_files, new SegmentRecordLogFactory(), "group", new KeyValueEngineOptions());
         Log = _isLog ? new LogStateMachine(Engine, _files) : null;
         Machine = new SessionedStateMachine((ICheckpointedStateMachine?)Log ?? new KvStateMachine(Engine, _files),

@@ -82,7 +82,8 @@ internal sealed class MeshClients(GeoWorld world)
     private static Dictionary<string, string> StateOf(SiteNode node)
     {
         using var state = (EngineSnapshot)node.Machine.RevisionEngine!.CaptureSnapshot();
-        return state.Versions(KeySpace.User, default, default).ToDictionary(
-            row => Encoding.UTF8.GetString(row.Key), row => Encoding.UTF8.GetString(state.RecordOf(row).Value.Span));
+        return state.Rows(KeySpace.User, default, default).ToDictionary(
+            row => Encoding.UTF8.GetString(row.Key.Span),
+            row => Encoding.UTF8.GetString(state.RecordOf(row).Value.Span));
     }
 }

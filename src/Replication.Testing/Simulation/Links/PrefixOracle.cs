@@ -1,7 +1,6 @@
 using Replication.Geo.State;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Testing.Simulation.Links;
 
@@ -19,12 +18,12 @@ internal sealed class PrefixOracle
         StateHash hash = default;
         Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];
         using var state = (EngineSnapshot)node.Machine.RevisionEngine!.CaptureSnapshot();
-        foreach (KeyVersion row in state.Versions(KeySpace.User, default, default)
-            .TakeWhile(row => row.Key[0] == Prefix))
+        foreach (Row row in state.Rows(KeySpace.User, default, default)
+            .TakeWhile(row => row.Key.Span[0] == Prefix))
         {
             row.Revisions.Write(revisions);
             hash.Add(StateHash.Of(revisions));
-            hash.Add(StateHash.Of(row.Key));
+            hash.Add(StateHash.Of(row.Key.Span));
             hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
         }
 

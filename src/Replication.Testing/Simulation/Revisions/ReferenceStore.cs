@@ -36,7 +36,7 @@ internal sealed class ReferenceStore
     {
         SimulatedDisk disk = new(cluster.Config.Seed);
         _cluster = cluster;
-        _engine = new CopyOnWriteEngineFactory(place => NodeProcess.Options(cluster.Config, place))
+        _engine = new LsmEngineFactory()
             .Open(disk, new SegmentRecordLogFactory(), "reference", new KeyValueEngineOptions());
         _machine = new SessionedStateMachine(new KvStateMachine(_engine, disk));
     }

@@ -7,9 +7,9 @@ using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Storage.Tables;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
@@ -52,7 +52,7 @@ internal sealed class KeyValueSubject : SimulationSubject
     /// <summary>Recovers the engine of a replica.</summary>
     public static IKeyValueEngine OpenEngine(
         GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records) =>
-        new CopyOnWriteEngineFactory(place => NodeProcess.Options(config, place))
+        new LsmEngineFactory(TableSizes.Tiny) { MaxRecordBytes = NodeProcess.Options(config, "log").RecordBytesMax }
             .Open(files, records, replica.Of.Directory, OptionsOf(config));
 
     /// <summary>Computes a digest of all keys, values and versions, and of history, leases and metadata.</summary>
@@ -98,13 +98,13 @@ internal sealed class KeyValueSubject : SimulationSubject
     {
         StateHash hash = default;
         Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];
-        foreach (KeyVersion row in state.Versions(space, default, default))
+        foreach (Row row in state.Rows(space, default, default))
         {
             row.Revisions.Write(revisions);
             hash.Add(StateHash.Of(revisions));
             if (space == KeySpace.System)
             {
-                hash.Add(StateHash.Of(row.Key));
+                hash.Add(StateHash.Of(row.Key.Span));
                 hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
                 hash.Add(row.Timestamp.Value);
             }

@@ -46,7 +46,7 @@ internal sealed class GroupRestore(
             return state.Position;
         }
 
-        using IKeyValueEngine engine = (options.Engines ?? new CopyOnWriteEngineFactory())
+        using IKeyValueEngine engine = (options.Engines ?? new LsmEngineFactory())
             .Open(files, new SegmentRecordLogFactory(), folder, new() { ValueCacheBytesMax = 16 << 20 });
         if (Install(engine, plan.Full, data, last, out bool isEdge) is not { } head)
         {
@@ -105,6 +105,7 @@ internal sealed class GroupRestore(
         RestoreEpochs.Prepare(head, copy.State.Name, _floors);
         if (!isStore && installation is StateInstallation log)
         {
+            log.IsLog = true;
             log.Metadata = RestoreEpochs.BranchLog(reader.Metadata, copy.State.Name, incarnation, _floors);
         }
 

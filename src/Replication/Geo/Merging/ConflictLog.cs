@@ -2,7 +2,6 @@ using Replication.Codecs;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Geo.Merging;
 
@@ -26,7 +25,7 @@ internal static class ConflictLog
         long bytes = progress.ConflictBytes + Put(engine, 2 * id, key, winner) + Put(engine, (2 * id) + 1, [], loser);
         for (; id - discarded > MaxConflicts || bytes > MaxBytes; discarded++)
         {
-            KeyVersion[] oldest;
+            Row[] oldest;
             using (EngineSnapshot state = engine.CaptureApplied())
             {
                 oldest = After(state, discarded).First();
@@ -53,10 +52,10 @@ internal static class ConflictLog
         ];
     }
 
-    private static IEnumerable<KeyVersion[]> After(EngineSnapshot state, long id) =>
+    private static IEnumerable<Row[]> After(EngineSnapshot state, long id) =>
         state.Rows(SystemTable.MergeConflicts, 2 * (id + 1)).Chunk(2);
 
-    private static int BytesOf(KeyVersion row) => MergeRows.UserKeyOf(row).Length + row.ValueBytes;
+    private static int BytesOf(Row row) => MergeRows.UserKeyOf(row).Length + row.ValueBytes;
 
     private static int Put(IRevisionEngine engine, long row, ReadOnlySpan<byte> key, ConflictingWrite write)
     {
@@ -69,7 +68,7 @@ internal static class ConflictLog
         return key.Length + value.Length;
     }
 
-    private static ConflictingWrite WriteOf(EngineSnapshot state, KeyVersion row)
+    private static ConflictingWrite WriteOf(EngineSnapshot state, Row row)
     {
         Span<byte> fields = stackalloc byte[KeyRevisions.Bytes];
         row.Revisions.Write(fields);

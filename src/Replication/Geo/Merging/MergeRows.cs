@@ -3,7 +3,6 @@ using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Geo.Merging;
 
@@ -18,10 +17,10 @@ internal sealed class MergeRows(IRevisionEngine engine)
 
     public static byte[] StateKeyOf(ReadOnlySpan<byte> key) => SystemRows.KeyOf(SystemTable.MergeStates, 0, key);
 
-    public static ReadOnlyMemory<byte> UserKeyOf(KeyVersion row) => row.Key.AsMemory(SystemRows.PrefixBytes);
+    public static ReadOnlyMemory<byte> UserKeyOf(Row row) => row.Key[SystemRows.PrefixBytes..];
 
     /// <summary>Lists the rows of all merge tables.</summary>
-    public static IEnumerable<KeyVersion> All(EngineSnapshot state) => state.Versions(
+    public static IEnumerable<Row> All(EngineSnapshot state) => state.Rows(
         KeySpace.System, StateKeyOf([]), SystemRows.KeyOf(SystemTable.MergeConflicts, long.MaxValue));
 
     /// <summary>Tells whether a batch has an unknown key. A full store must still accept the others, because their
@@ -52,19 +51,19 @@ internal sealed class MergeRows(IRevisionEngine engine)
 
         ArrayBufferWriter<byte> payload = new();
         int visited = 0;
-        foreach (KeyVersion change in state.Rows(SystemTable.MergeChanges, batch.Through + 1))
+        foreach (Row change in state.Rows(SystemTable.MergeChanges, batch.Through + 1))
         {
             (long sequence, int before) = (SystemRows.NumberOf(change), payload.WrittenCount);
             (long author, long sender, _, _) = change.Revisions;
             if (author != pull.Origin && sender != pull.Origin)
             {
                 ReadOnlyMemory<byte> key = UserKeyOf(change);
-                KeyVersion row = state.Find(KeySpace.System, StateKeyOf(key.Span))!;
-                KeyVersion? value =
+                Row row = state.Find(KeySpace.System, StateKeyOf(key.Span))!.Value;
+                Row? value =
                     mesh.TypeOf(key.Span) == MergeType.Register ? state.Find(KeySpace.User, key.Span) : null;
                 new ShippedState(
                     sequence, author, key, KeyState.Decode(state.RecordOf(row).Value.Span)!,
-                    value is null ? default : state.RecordOf(value).Value).WriteTo(payload);
+                    value is null ? default : state.RecordOf(value.Value).Value).WriteTo(payload);
             }
 
             if (++visited > MaxKeysPerEntry || (before > 0 && payload.WrittenCount > pull.MaxBytes))
@@ -114,7 +113,7 @@ internal sealed class MergeRows(IRevisionEngine engine)
     public MergeProgress Delete(MergeProgress progress, ReadOnlySpan<byte> key)
     {
         byte[] stateKey = StateKeyOf(key);
-        progress = Unlist(progress, key, engine.Find(KeySpace.System, stateKey)!.Revisions);
+        progress = Unlist(progress, key, engine.Find(KeySpace.System, stateKey)!.Value.Revisions);
         engine.DeleteRow(stateKey);
         return progress;
     }

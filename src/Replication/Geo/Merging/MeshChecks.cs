@@ -68,7 +68,7 @@ internal static class MeshChecks
     }
 
     public static MergeRule? FirstUsed(EngineSnapshot data, Mesh mesh) => Array.Find(mesh.Rules, rule =>
-        KeyRange.Prefix(rule.Prefix) is var range && data.Versions(KeySpace.User, range.From, range.To).Any());
+        KeyRange.Prefix(rule.Prefix) is var range && data.Rows(KeySpace.User, range.From, range.To).Any());
 
     /// <summary>Refuses a peer that may have missed a delete, given its cursor in this cluster's changes.</summary>
     public static void RequireCurrent(GroupHead head, long member, MergeCursor cursor)

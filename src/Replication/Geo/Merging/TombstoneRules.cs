@@ -1,7 +1,7 @@
 using Replication.Geo.State;
 using Replication.Kv.History;
+using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Geo.Merging;
 
@@ -13,7 +13,7 @@ internal static class TombstoneRules
 
     /// <summary>Lists the oldest tombstones that each peer has acknowledged or has ignored for too long. Once the link
     /// is deleted, lists all its rows.</summary>
-    public static IEnumerable<KeyVersion> Garbage(EngineSnapshot state, GroupHead head, long now)
+    public static IEnumerable<Row> Garbage(EngineSnapshot state, GroupHead head, long now)
     {
         if (head.Geo.Mesh is not { } mesh)
         {

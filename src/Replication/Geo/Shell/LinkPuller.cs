@@ -10,7 +10,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
     /// <summary>Gets whether a round would do anything.</summary>
     public bool HasWork => replica.IsLeader && (Copies(replica.State) || HasLeftovers);
 
-    private bool HasStaged => replica.Read((state, _) => state.Versions(KeySpace.Staging, default, default).Any());
+    private bool HasStaged => replica.Read((state, _) => state.Rows(KeySpace.Staging, default, default).Any());
 
     private bool HasLeftovers => replica.Head!.Progress.Seed is null && HasStaged;
 

@@ -4,7 +4,6 @@ using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Geo.State;
 
@@ -68,7 +67,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
         Delete(KeySpace.System, state => state.Rows(table, from, before));
 
     /// <summary>Lists keys of the applied state, so that the caller can write while it goes through them.</summary>
-    protected KeyVersion[] Select(Func<EngineSnapshot, IEnumerable<KeyVersion>> query)
+    protected Row[] Select(Func<EngineSnapshot, IEnumerable<Row>> query)
     {
         using EngineSnapshot state = engine.CaptureApplied();
         return [.. query(state)];
@@ -96,7 +95,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return Merge(context, command);
             case { Step: LinkStep.ClearStaged }:
                 Delete(
-                    KeySpace.Staging, state => state.Versions(KeySpace.Staging, default, default).Take(KeysPerClear));
+                    KeySpace.Staging, state => state.Rows(KeySpace.Staging, default, default).Take(KeysPerClear));
                 DeleteRows(SystemTable.StagedLeases);
                 return true;
             case { Step: LinkStep.DeleteReport, Number: long report }:
@@ -138,7 +137,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
             return command.Payload;
         }
 
-        KeyVersion[] parts = Select(state => state.Rows(SystemTable.Parts, 0, command.Parts));
+        Row[] parts = Select(state => state.Rows(SystemTable.Parts, 0, command.Parts));
         ArrayBufferWriter<byte> whole = new(parts.Sum(part => part.ValueBytes) + command.Payload.Length + 1);
         Array.ForEach(parts, part => whole.Write(engine.BorrowValue(part).Span));
         whole.Write(command.Payload.Span);
@@ -146,9 +145,9 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
         return whole.WrittenMemory;
     }
 
-    private void Delete(KeySpace space, Func<EngineSnapshot, IEnumerable<KeyVersion>> query)
+    private void Delete(KeySpace space, Func<EngineSnapshot, IEnumerable<Row>> query)
     {
-        foreach (KeyVersion version in Select(query))
+        foreach (Row version in Select(query))
         {
             engine.Write(space, new KeyValueMutation(version.Key, default, IsDelete: true), default);
         }

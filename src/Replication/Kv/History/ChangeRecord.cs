@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using Replication.Codecs;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.History;
 
@@ -42,7 +41,7 @@ internal readonly struct ChangeRecord
 
     public int Length => PreviousAt + PreviousBytes;
 
-    public static int SizeOf(int keyBytes, int valueBytes, KeyVersion? previous) =>
+    public static int SizeOf(int keyBytes, int valueBytes, Row? previous) =>
         HeaderBytes + keyBytes + valueBytes + SizeOf(previous);
 
     public static void WriteHeader(Span<byte> header, in PendingChange change, long leaseTerm)
@@ -54,7 +53,7 @@ internal readonly struct ChangeRecord
         BinaryPrimitives.WriteInt64LittleEndian(header[20..], leaseTerm);
     }
 
-    public static void WritePreviousHeader(Span<byte> header, KeyVersion previous, long leaseTerm)
+    public static void WritePreviousHeader(Span<byte> header, Row previous, long leaseTerm)
     {
         previous.Revisions.Write(header);
         header = header[KeyRevisions.Bytes..];
@@ -84,5 +83,5 @@ internal readonly struct ChangeRecord
         };
     }
 
-    private static int SizeOf(KeyVersion? previous) => previous is null ? 0 : PreviousHeaderBytes + previous.ValueBytes;
+    private static int SizeOf(Row? previous) => PreviousHeaderBytes + previous?.ValueBytes ?? 0;
 }

@@ -1,7 +1,6 @@
 using Replication.Codecs;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.History;
 
@@ -125,7 +124,7 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         mark = ReadHeader(offset, out index);
         offset += ChangeRecord.RevisionHeaderBytes;
         int length = (int)(mark.Offset - offset);
-        return length <= VersionPool.ChunkBytes
+        return length <= StoreHead.MaxChunkBytes
             ? Read(offset, length)
             : cache.FindLarge(offset) ?? cache.AddLarge(offset, Read(offset, length));
     }
@@ -141,5 +140,6 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
 
     private ReadOnlyMemory<byte> ReadChunk(long chunk) => chunk == head.TailChunk
         ? head.Tail
-        : cache.FindChunk(chunk) ?? cache.AddChunk(chunk, state.RecordOf(state.Row(SystemTable.History, chunk)!).Value);
+        : cache.FindChunk(chunk)
+            ?? cache.AddChunk(chunk, state.RecordOf(state.Row(SystemTable.History, chunk)!.Value).Value);
 }

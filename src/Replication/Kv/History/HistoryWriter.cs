@@ -81,14 +81,11 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
     public void Truncate(in HistoryMark last)
     {
         long tailChunk = last.Offset / head.ChunkBytes;
-        ReadOnlyMemory<byte> tail =
-            tailChunk == head.TailChunk ? head.Tail : engine.BorrowValue(engine.Row(SystemTable.History, tailChunk)!);
+        ReadOnlyMemory<byte> tail = tailChunk == head.TailChunk
+            ? head.Tail
+            : engine.BorrowValue(engine.Row(SystemTable.History, tailChunk)!.Value);
         head.Tail = tail.ToArray();
-        for (long chunk = tailChunk; chunk < head.TailChunk; chunk++)
-        {
-            engine.DeleteRow(SystemRows.KeyOf(SystemTable.History, chunk));
-        }
-
+        engine.Trim(KeySpace.System, 0, tailChunk);
         (head.Revision, head.EndOffset) = (last.Revision, last.Offset);
         _tailBytes = head.TailBytes;
     }
@@ -166,11 +163,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
 
     private void Discard(in HistoryMark through)
     {
-        for (long chunk = head.Start.Offset / head.ChunkBytes; chunk < through.Offset / head.ChunkBytes; chunk++)
-        {
-            engine.DeleteRow(SystemRows.KeyOf(SystemTable.History, chunk));
-        }
-
+        engine.Trim(KeySpace.System, through.Offset / head.ChunkBytes);
         head.Start = through;
         head.OldestRevision = Math.Max(head.OldestRevision, through.Revision);
     }
@@ -195,7 +188,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
             if (_tailBytes == head.ChunkBytes)
             {
                 KeyRevisions mark = new(_writing.Revision, _writing.Timestamp.Value, _writing.Offset, 0);
-                engine.PutRow(SystemRows.KeyOf(SystemTable.History, head.TailChunk - 1), mark, head.Tail);
+                engine.Append(KeySpace.System, head.TailChunk - 1, head.Tail, mark);
 
                 // Readers may still hold the old buffer.
                 (head.Tail, _tailBytes) = (GC.AllocateUninitializedArray<byte>(head.ChunkBytes), 0);

@@ -1,12 +1,11 @@
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.History;
 
 /// <summary>A change that a request will make to a key.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Before">The key before the request; null if it was absent.</param>
-internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, KeyVersion? Before)
+internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, Row? Before)
 {
     public ReadOnlyMemory<byte> Value { get; init; }
 
@@ -21,7 +20,7 @@ internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, KeyVersi
 
     public int HistoryBytes => HasEffect ? ChangeRecord.SizeOf(Key.Length, Value.Length, Before) : 0;
 
-    public KeyRevisions RevisionsAt(long revision) => Before?.Revisions.OrUpgradedFrom(Before.Index) is { } old
+    public KeyRevisions RevisionsAt(long revision) => Before?.Revisions.OrUpgradedFrom(Before.Value.Index) is { } old
         ? new(old.Create, revision, old.Changes + 1, Lease)
         : new(revision, revision, 1, Lease);
 }

@@ -11,6 +11,8 @@ namespace Replication.Kv.History;
 /// replaced rather than written, except that <see cref="Tail"/> is appended to.</remarks>
 internal sealed record StoreHead : GroupHead
 {
+    public const int MaxChunkBytes = 16 << 10;
+
     private const long LeaseStepTag = 10;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>

@@ -108,7 +108,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         using EngineSnapshot state = engine.CaptureApplied();
         return
         [
-            .. state.Rows(SystemTable.LeasedKeys, id, id + 1).Select(row => row.Key.AsMemory(SystemRows.PrefixBytes))
+            .. state.Rows(SystemTable.LeasedKeys, id, id + 1).Select(row => row.Key[SystemRows.PrefixBytes..])
                 .Select(key => new PendingChange(key, engine.Find(KeySpace.User, key.Span)) { IsDelete = true }),
         ];
     }

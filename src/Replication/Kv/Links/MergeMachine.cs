@@ -10,7 +10,6 @@ using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Links;
 
@@ -89,7 +88,7 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
 
     private bool Collect(long now)
     {
-        KeyVersion[] rows;
+        Row[] rows;
         using (EngineSnapshot state = engine.CaptureApplied())
         {
             rows = [.. TombstoneRules.Garbage(state, head, now).Take(MergeRows.MaxKeysPerEntry)];
@@ -131,7 +130,7 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
         foreach (ShippedState key in keys)
         {
             // Small changes can replace large values, which the history copies. The next pull gets the rest.
-            KeyVersion? before = engine.Find(KeySpace.User, key.Key.Span);
+            Row? before = engine.Find(KeySpace.User, key.Key.Span);
             int size = ChangeRecord.SizeOf(key.Key.Length, key.Value.Length, before);
             if (bytes > 0 && bytes + size > head.Limits.EntryBytes / 2)
             {
@@ -152,7 +151,7 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
     }
 
     // Returns the change that readers see; null if there is none.
-    private PendingChange? Join(MergeType type, ShippedState key, KeyVersion? before, MergeBatch batch)
+    private PendingChange? Join(MergeType type, ShippedState key, Row? before, MergeBatch batch)
     {
         (KeyState own, long sequence) = _rows.Find(key.Key.Span);
         KeyState joined = own.Join(key.State);
@@ -166,7 +165,7 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
         if (type == MergeType.Register && sequence > 0 && own.ConflictsWith(key.State)
             && !(wins && before is null && sequence <= batch.Merged.In(Progress.Origin)))
         {
-            ConflictingWrite ours = WriteOf(own.Last, before is null ? default : engine.BorrowValue(before));
+            ConflictingWrite ours = WriteOf(own.Last, before is null ? default : engine.BorrowValue(before.Value));
             ConflictingWrite theirs = WriteOf(key.State.Last, key.Value);
             if (ours.IsDelete != theirs.IsDelete || !ours.Value.Span.SequenceEqual(theirs.Value.Span))
             {

@@ -5,7 +5,6 @@ using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Links;
 
@@ -45,7 +44,7 @@ internal sealed class ShippedChangeWriter(
     }
 
     /// <summary>Converts a change, and grants its lease if that is new here.</summary>
-    public PendingChange Prepare(in ShippedChange change, KeyVersion? before, LogIndex index)
+    public PendingChange Prepare(in ShippedChange change, Row? before, LogIndex index)
     {
         if (change.Lease != 0 && leases.Find(change.Lease) is null)
         {

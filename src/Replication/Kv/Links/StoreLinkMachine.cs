@@ -5,7 +5,6 @@ using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Links;
 
@@ -17,7 +16,7 @@ internal sealed class StoreLinkMachine(
     private readonly StoreHead _head = head;
     private readonly ShippedChangeWriter _shipped = new(engine, head, history, leases, writer);
 
-    protected override bool IsEmpty => Select(state => state.Versions(KeySpace.User, default, default).Take(1)) is [];
+    protected override bool IsEmpty => Select(state => state.Rows(KeySpace.User, default, default).Take(1)) is [];
 
     protected override bool Apply(in ApplyContext context, List<ShippedChange> changes, LinkPosition through)
     {
@@ -77,11 +76,11 @@ internal sealed class StoreLinkMachine(
         Array.ForEach(Select(state => state.Rows(SystemTable.Leases)), row => leases.Remove(SystemRows.NumberOf(row)));
         DeleteRows(SystemTable.LeasedKeys);
         _head.LeaseBytes = 0;
-        foreach (KeyVersion row in Select(state => state.Rows(SystemTable.StagedLeases)))
+        foreach (Row row in Select(state => state.Rows(SystemTable.StagedLeases)))
         {
             ShippedChange key = new()
             {
-                Key = row.Key.AsMemory(SystemRows.PrefixBytes),
+                Key = row.Key[SystemRows.PrefixBytes..],
                 Lease = SystemRows.NumberOf(row),
                 LeaseTerm = row.Revisions.Create,
             };

@@ -5,6 +5,7 @@ using Replication.Geo.State;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Tables;
 
 namespace Replication.Kv.Machine;
 
@@ -18,10 +19,10 @@ internal static class CommandCosts
     {
         if (AddsRows(command))
         {
-            return engine is not CopyOnWriteEngine || AddsRowsTo(engine, command);
+            return engine is not LsmEngine || AddsRowsTo(engine, command);
         }
 
-        if (engine is not CopyOnWriteEngine)
+        if (engine is not LsmEngine)
         {
             // A lookup in a custom engine may block, so every write counts as a new key.
             return AddsData(command);
@@ -44,7 +45,8 @@ internal static class CommandCosts
 
     public static bool ReadsMergeState(ReadOnlyMemory<byte> command, IRevisionEngine engine) =>
         engine.HasValuesOnDiskOnly && Any(command, engine, static (operation, rows) =>
-            rows.NeedsDisk(rows.Find(KeySpace.System, MergeRows.StateKeyOf(operation.Key.Span))));
+            rows.TryFind(KeySpace.System, MergeRows.StateKeyOf(operation.Key.Span), out Row row) == Lookup.WouldBlock
+            || rows.NeedsDisk(row));
 
     public static bool ReadsValue(KeyValueOperationKind kind) =>
         kind is KeyValueOperationKind.Get or KeyValueOperationKind.Append or KeyValueOperationKind.RequireValue;

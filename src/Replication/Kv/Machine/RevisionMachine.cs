@@ -9,7 +9,6 @@ using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Machine;
 
@@ -37,7 +36,7 @@ internal sealed class RevisionMachine
 
         timers.Notify(default);
         using EngineSnapshot state = engine.CaptureApplied();
-        foreach (KeyVersion row in state.Rows(SystemTable.Leases))
+        foreach (Row row in state.Rows(SystemTable.Leases))
         {
             timers.Notify(LeaseRow.Of(row));
         }
@@ -55,7 +54,7 @@ internal sealed class RevisionMachine
     {
         if (command.Kind is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade)
             || command.ReadNumbers() is not [long random, long incarnation, long chunkBytes, .. var rest]
-            || chunkBytes is < 16 or > VersionPool.ChunkBytes || LimitsOf(rest) is not { } limits)
+            || chunkBytes is < 16 or > StoreHead.MaxChunkBytes || LimitsOf(rest) is not { } limits)
         {
             return null;
         }

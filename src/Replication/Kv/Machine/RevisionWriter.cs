@@ -5,7 +5,6 @@ using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Machine;
 
@@ -81,13 +80,8 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
 
     private PendingChange ChangeAt(ReadOnlySpan<KeyValueMutation> mutations, int at)
     {
-        if (mutations.Length > 1 && at % KeyCache.FetchKeysMax == 0)
-        {
-            engine.Prefetch(mutations[at..]);
-        }
-
         ref readonly KeyValueMutation mutation = ref mutations[at];
-        KeyVersion? before = engine.Find(KeySpace.User, mutation.Key.Span);
+        Row? before = engine.Find(KeySpace.User, mutation.Key.Span);
         return new PendingChange(mutation.Key, before)
         {
             Value = mutation.Value,

@@ -56,7 +56,7 @@ internal readonly struct LeaseReader(LocalReplica replica)
             (long count, byte[] first) = (0, []);
             foreach (var row in state.Rows(SystemTable.LeasedKeys, lease.Id, lease.Id + 1))
             {
-                first = count == 0 ? row.Key[SystemRows.PrefixBytes..] : first;
+                first = count == 0 ? row.Key[SystemRows.PrefixBytes..].ToArray() : first;
                 count++;
             }
 

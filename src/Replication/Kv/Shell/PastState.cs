@@ -1,7 +1,6 @@
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Shell;
 
@@ -65,7 +64,7 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
     {
         SortedSet<Candidate> window = new(Comparer<Candidate>.Create(
             (left, right) => (reverse ? -1 : 1) * left.Past.Key.Span.SequenceCompareTo(right.Past.Key.Span)));
-        List<KeyVersion> live = [.. current.Versions(KeySpace.User, range.From, range.To, reverse).Take(size)];
+        List<Row> live = [.. current.Rows(KeySpace.User, range.From, range.To, reverse).Take(size)];
         range = live.Count == size ? range.Through(live[^1].Key, reverse) : range;
         window.UnionWith(live.Where(version => version.Revisions.Mod <= at.Revision)
             .Select(version => new Candidate(new PastKey(version.Key, 0, 0), version)));
@@ -91,5 +90,5 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
     private KeyValueItem Load(in PastKey key, bool withValue) => ChangeRecord.ReadPrevious(
         key.Key, history.Read(key.Offset, withValue ? key.Length : ChangeRecord.PreviousHeaderBytes).ToArray());
 
-    private readonly record struct Candidate(PastKey Past, KeyVersion? Unchanged);
+    private readonly record struct Candidate(PastKey Past, Row? Unchanged);
 }

@@ -31,7 +31,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
         }
     }
 
-    public bool IsEmpty(EngineSnapshot state) => !state.Versions(KeySpace.User, default, default).Any();
+    public bool IsEmpty(EngineSnapshot state) => !state.Rows(KeySpace.User, default, default).Any();
 
     public (List<ShippedChange> Changes, long Revision, HybridTimestamp Timestamp)? ReadChanges(
         EngineSnapshot state, long after, byte[] prefix, int maxBytes)
@@ -66,7 +66,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
 
             // A key that has not changed since still has its lease.
             long term = item is { LeaseId: not 0, LeaseTerm: 0 }
-                ? LeaseRow.Of(state.Row(SystemTable.Leases, item.LeaseId)!).Term
+                ? LeaseRow.Of(state.Row(SystemTable.Leases, item.LeaseId)!.Value).Term
                 : item.LeaseTerm;
             page.Add(Ship(item with { LeaseTerm = term }));
             maxBytes -= page[^1].Bytes;
@@ -76,10 +76,10 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
     }
 
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) => Enumerable.Concat(
-        state.Versions(KeySpace.User, default, default).Where(key => key.Revisions.Mod > after)
+        state.Rows(KeySpace.User, default, default).Where(key => key.Revisions.Mod > after)
             .Select(key => Ship(KeyValueItem.Of(state.RecordOf(key)), key.Timestamp)),
-        state.Versions(KeySpace.Staging, default, default)
-            .Where(key => key.Revisions.Create <= after && state.Find(KeySpace.User, key.Key) is null)
+        state.Rows(KeySpace.Staging, default, default)
+            .Where(key => key.Revisions.Create <= after && state.Find(KeySpace.User, key.Key.Span) is null)
             .Select(key => new ShippedChange { Key = key.Key, IsDelete = true }));
 
     public async ValueTask HoldAsync(long id, long? revision, CancellationToken cancellationToken)

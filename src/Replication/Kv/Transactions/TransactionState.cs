@@ -4,7 +4,6 @@ using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Kv.Transactions;
 
@@ -59,7 +58,7 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
             return _changes[place] with { IsDelete = false };
         }
 
-        KeyVersion? before = engine.Find(KeySpace.User, key.Span);
+        Row? before = engine.Find(KeySpace.User, key.Span);
         return new PendingChange(key, before) { Lease = before?.Revisions.Lease ?? 0 };
     }
 
@@ -88,7 +87,7 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
             (left, right) => (reverse ? -1 : 1) * left.Span.SequenceCompareTo(right.Span));
         Queue<ReadOnlyMemory<byte>> added = new(_newKeys.Where(key => range.Contains(key.Span)).Order(order));
         using EngineSnapshot state = engine.CaptureApplied();
-        foreach (KeyVersion version in state.Versions(KeySpace.User, range.From, range.To, reverse))
+        foreach (Row version in state.Rows(KeySpace.User, range.From, range.To, reverse))
         {
             while (added.Count > 0 && order.Compare(added.Peek(), version.Key) < 0)
             {

@@ -43,8 +43,8 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
         _head.Epochs[^1] with { AfterTimestamp = new(Math.Max(_head.WrittenThrough, _head.Progress.Closed)) };
 
     private long? FindRecord(KeySpace space, bool last) =>
-        Select(state => state.Versions(space, LogKeys.OfRecord(1), LogKeys.OfRecord(long.MaxValue), last).Take(1))
-            is [var record] ? LogKeys.PositionOf(record.Key) : null;
+        Select(state => state.Rows(space, LogKeys.OfRecord(1), LogKeys.OfRecord(long.MaxValue), last).Take(1))
+            is [var record] ? LogKeys.PositionOf(record.Key.Span) : null;
 
     private bool TryWrite(KeySpace space, List<ShippedChange> records, long position)
     {
@@ -56,8 +56,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
 
         foreach (ShippedChange record in records)
         {
-            KeyValueMutation put = new(LogKeys.OfRecord(record.Revision), record.Value, IsDelete: false);
-            Engine.Write(space, put, LogKeys.CopiedAt(record.Timestamp));
+            Engine.Append(space, record.Revision, record.Value.Span, LogKeys.CopiedAt(record.Timestamp));
         }
 
         return true;

@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using Replication.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Tree;
 
 namespace Replication.Log.Machine;
 
@@ -38,7 +37,7 @@ internal static class LogKeys
     public static HybridTimestamp TimestampOf(in KeyValueRecord record) =>
         record.Revisions.IsEmpty ? record.Timestamp : new(record.Revisions.Mod);
 
-    public static HybridTimestamp TimestampOf(KeyVersion version) =>
+    public static HybridTimestamp TimestampOf(Row version) =>
         version.Revisions.IsEmpty ? version.Timestamp : new(version.Revisions.Mod);
 
     /// <summary>Converts a record to format 1, whose keys have no such numbers.</summary>

@@ -22,7 +22,7 @@ namespace Replication.Log.Machine;
 /// </remarks>
 internal sealed class LogStateMachine : ICheckpointedStateMachine
 {
-    /// <summary>The most trimmed records that one entry removes. Part of the format: it decides the state.</summary>
+    /// <summary>The most trimmed records that one entry removes before format 4. Part of the format.</summary>
     public const int RemovalsPerEntry = 64;
 
     private static readonly byte[] EmptyTrim =
@@ -132,11 +132,14 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             return;
         }
 
+        // The built-in engine takes changes one by one, and a custom engine all at once.
+        LinkEngine?.Apply(context, []);
         long position;
         if (kind == LogCommandKind.Append)
         {
             position = _state.Next;
             AddRecord(record);
+            _state = _state with { Next = checked(position + 1) };
             _head?.WrittenThrough = context.Timestamp.Value;
         }
         else
@@ -146,14 +149,13 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             _state = _state with { First = position };
         }
 
-        if (_head is null)
+        if (LinkEngine is null)
         {
             Engine.Apply(context, FinishChanges());
         }
         else
         {
-            Engine.Apply(context, []);
-            WriteLinked(_head);
+            WriteBounds(LinkEngine);
         }
 
         LogCommandCodec.WriteResult(result, LogStatus.Done, position, _head);
@@ -228,19 +230,19 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
         if (_head is not null)
         {
-            WriteLinked(_head);
+            WriteBounds(LinkEngine);
         }
     }
 
-    // An engine with metadata takes mutations one by one.
-    private void WriteLinked(LogHead head)
+    private void WriteBounds(IRevisionEngine engine)
     {
-        foreach (ref readonly KeyValueMutation change in FinishChanges())
-        {
-            LinkEngine!.Write(KeySpace.User, change, default);
-        }
-
-        head.Bounds = _state;
+        bool trimsAtOnce = _head is { IsUpgraded: true };
+        long first = trimsAtOnce ? _state.First : Math.Min(_state.First, _state.FirstStored + RemovalsPerEntry);
+        _state = _state with { FirstStored = first };
+        _state.Write(_bounds);
+        engine.Trim(KeySpace.User, first);
+        engine.Write(KeySpace.User, new KeyValueMutation(LogKeys.Bounds, _bounds, IsDelete: false), default);
+        _head?.Bounds = _state;
     }
 
     private Span<KeyValueMutation> FinishChanges()
@@ -257,6 +259,12 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
     private void AddRecord(ReadOnlySpan<byte> record)
     {
+        if (LinkEngine is not null)
+        {
+            LinkEngine.Append(KeySpace.User, _state.Next, record, default);
+            return;
+        }
+
         if (_record.Length < record.Length)
         {
             _record = new byte[Math.Max(record.Length, Math.Min(2 * _record.Length, LogCommandCodec.RecordBytesMax))];
@@ -264,7 +272,6 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
         record.CopyTo(_record);
         _changes.Add(new KeyValueMutation(KeyOf(_state.Next), _record.AsMemory(0, record.Length), IsDelete: false));
-        _state = _state with { Next = checked(_state.Next + 1) };
     }
 
     private void RemoveTrimmed()

@@ -1,6 +1,6 @@
 using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Engine.Tree;
+using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine;
 
@@ -28,22 +28,31 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// <summary>Gets an upper bound of the sizes of all values. Readable from any thread.</summary>
     int LargestValueBytes { get; }
 
-    /// <summary>Finds a live key in the applied state. The result is valid until the next publication.</summary>
-    KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key);
+    /// <summary>Finds a live key in the applied state, on disk if needed. The result is valid for this entry.</summary>
+    Row? Find(KeySpace space, ReadOnlySpan<byte> key);
 
-    /// <summary>Tells whether <see cref="BorrowValue"/> would read the disk; false for null.</summary>
-    bool NeedsDisk(KeyVersion? version);
+    /// <summary>Finds a live key without waiting for the disk. Unless it would block, finding or writing that key
+    /// does not block either until the next publication.</summary>
+    Lookup TryFind(KeySpace space, ReadOnlySpan<byte> key, out Row row);
 
-    /// <summary>Reads a value, from disk if needed. The memory is valid until the next publication.</summary>
-    ReadOnlyMemory<byte> BorrowValue(KeyVersion version);
+    /// <summary>Tells whether <see cref="BorrowValue"/> would read the disk.</summary>
+    bool NeedsDisk(in Row row);
 
-    /// <summary>Adds a mutation to the entry that <see cref="IKeyValueEngine.Apply"/> began.</summary>
+    /// <summary>Reads a value, from disk if needed. Copy it to keep it.</summary>
+    ReadOnlyMemory<byte> BorrowValue(in Row row);
+
+    /// <summary>Adds a mutation to the entry that <see cref="IKeyValueEngine.Apply"/> began. To count rows it looks
+    /// the key up, except in <see cref="KeySpace.Local"/>. Of a stream it can only delete the first record.</summary>
     void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions);
 
-    /// <summary>Loads the index entries of keys into the processor's cache.</summary>
-    void Prefetch(ReadOnlySpan<KeyValueMutation> mutations);
+    /// <summary>Appends a record to the stream of a key space. It never blocks.</summary>
+    /// <seealso cref="Manifests.StreamBounds"/>
+    void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers);
 
-    /// <summary>Opens the applied state for reading. Dispose it before the next write.</summary>
+    /// <summary>Drops the records of a stream outside a range of positions, in constant time.</summary>
+    void Trim(KeySpace space, long from, long before = long.MaxValue);
+
+    /// <summary>Captures the applied state. Later writes do not change it.</summary>
     EngineSnapshot CaptureApplied();
 
     /// <summary>Exchanges the user keys and the staged keys.</summary>
@@ -67,4 +76,8 @@ internal enum KeySpace : byte
     /// <summary>A snapshot that is being copied. On disk, this and <see cref="User"/> trade places at each swap.
     /// </summary>
     Staging,
+
+    /// <summary>Indexes that a replica derives from the other key spaces. The logical state omits them, so they are
+    /// empty after it was installed.</summary>
+    Local,
 }

@@ -3,7 +3,7 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Storage.Engine;
 
-/// <summary>The numbers that the index keeps in memory for a key. All zero for a key written in format 1.</summary>
+/// <summary>The numbers that a row has beside its value. All zero for a key written in format 1.</summary>
 internal readonly record struct KeyRevisions(long Create, long Mod, long Changes, long Lease)
 {
     public const int Bytes = 4 * sizeof(long);

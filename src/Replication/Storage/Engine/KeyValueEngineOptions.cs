@@ -1,4 +1,4 @@
-using Replication.Storage.Engine.Values;
+using Replication.Storage.Caching;
 
 namespace Replication.Storage.Engine;
 
@@ -26,14 +26,14 @@ public sealed class KeyValueEngineOptions
     internal long DiskReserveBytes { get; set; }
 
     /// <summary>Gets the cache budget of all engines that are opened with these options; null for none.</summary>
-    internal CacheBudget? SharedCache { get; private set; }
+    internal BlockCache? SharedCache { get; private set; }
 
     /// <summary>Makes a copy whose engines share a cache budget, each within <see cref="ValueCacheBytesMax"/>.
     /// </summary>
     internal KeyValueEngineOptions WithSharedCache(long bytes)
     {
         var copy = (KeyValueEngineOptions)MemberwiseClone();
-        copy.SharedCache = new CacheBudget(bytes);
+        copy.SharedCache = new BlockCache(Math.Min(bytes, ValueCacheBytesMax));
         return copy;
     }
 }

@@ -3,11 +3,13 @@ using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
-using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Manifests;
+using Replication.Storage.Migration;
 using Replication.Storage.Records;
 using Replication.Storage.Snapshots;
+using Replication.Storage.Tables;
 using Replication.Storage.Wal;
 
 namespace Replication.Storage.Inspection;
@@ -65,7 +67,7 @@ internal sealed class DirectoryReader(IFileSystem files)
         {
             checkpoint = ReadSnapshot(FilePath.Combine(directory, newest));
         }
-        else if (CheckpointFiles.IsIn(names) || names.Contains(ValuesName))
+        else if (names.Contains(ManifestForm.FileName))
         {
             Collect(() => checkpoint = ReadEngine(directory));
         }
@@ -128,18 +130,8 @@ internal sealed class DirectoryReader(IFileSystem files)
 
     private LogId ReadEngine(string directory)
     {
-        string values = FilePath.Combine(directory, ValuesName);
-        if (new CheckpointFiles(files, directory).ReadNewest() is not { } checkpoint)
-        {
-            CopyOnWriteEngineFactory.RequireNoValues(files, directory, values);
-            return LogId.Zero;
-        }
-
-        ValueLogRestore restore = new(checkpoint, values);
-        RecordLogCheck log = ReadRecords(values, _ => restore) ?? RecordLogCheck.Empty;
-        restore.Finish(log.BeginAddress, log.EndAddress, log.Report);
-        ListLeftovers(values);
-        return checkpoint.Id;
+        TableFolder folder = new LsmEngineFactory().FolderOf(files, directory, new());
+        return ManifestStore.Read(folder)!.Id;
     }
 
     private RecordLogCheck? ReadRecords(string directory, Func<RecordLogOptions, IRecordVisitor> visitor)

@@ -95,7 +95,7 @@ public sealed class LeaseCommandTests : IDisposable
         Assert.Equal((2, 5000), (Head.Revision, Head.LeaseClock));
         Assert.Equal(
             new KeyRevisions(3_600_000, 3_605_000, 2, 1),
-            ((IRevisionEngine)_replica.Engine).Row(SystemTable.Leases, 1)!.Revisions);
+            ((IRevisionEngine)_replica.Engine).Row(SystemTable.Leases, 1)!.Value.Revisions);
     }
 
     [Fact]

@@ -3,6 +3,7 @@ using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;
+using Replication.Storage.Tables;
 using Replication.Testing.Conformance.Engine;
 
 namespace Replication.Tests.Storage.Engine;
@@ -22,11 +23,11 @@ public sealed class DataPinTests
 
         Advance(rig, rounds: 30);
 
-        var engine = (CopyOnWriteEngine)rig.Engine;
+        var engine = (LsmEngine)rig.Engine;
         Assert.Null(engine.CaptureSnapshotAt(rig.States[first].Timestamp));
         foreach (ModelState state in rig.States.Skip(first))
         {
-            using EngineSnapshot past = engine.Published.CaptureSince((EngineSnapshot)pin.Start, state.Timestamp)!;
+            using EngineSnapshot past = engine.Published.CaptureAt(state.Timestamp, isPinned: true)!;
             state.AssertEquals(past, rig.SomeKeys(3));
         }
 
@@ -39,12 +40,12 @@ public sealed class DataPinTests
     {
         using EngineRig rig = Rig(1);
         Advance(rig, rounds: 1);
-        var engine = (CopyOnWriteEngine)rig.Engine;
+        var engine = (LsmEngine)rig.Engine;
         using (DataPin pin = new(engine))
         {
             for (int i = 0; i < 66; i++)
             {
-                Assert.True(i > 64 || !pin.HoldsTooMuch);
+                Assert.True(i > 63 || !pin.HoldsTooMuch);
                 rig.Apply(new KeyValueMutation("big"u8.ToArray(), new byte[1 << 20], IsDelete: false));
                 engine.Publish();
             }
@@ -53,7 +54,7 @@ public sealed class DataPinTests
         }
 
         Advance(rig, rounds: 5);
-        Assert.InRange(engine.RetainedBytes, 0, 10_000);
+        Assert.False(engine.Store.HasOldPins);
     }
 
     [Fact]
@@ -75,7 +76,7 @@ public sealed class DataPinTests
         HybridTimestamp beforeSwap = rig.Now.Timestamp;
         Assert.NotNull(HashOf(later, beforeSwap));
         rig.Apply();
-        ((CopyOnWriteEngine)rig.Engine).SwapStaging();
+        ((LsmEngine)rig.Engine).SwapStaging();
         rig.Engine.Publish();
         Assert.Null(HashOf(later, beforeSwap));
     }
@@ -101,8 +102,7 @@ public sealed class DataPinTests
         pin.Hash(time, default, DataPin.MaxPageKeys, () => false);
 
     private static EngineRig Rig(int seed) => new(
-        new CopyOnWriteEngineFactory(directory =>
-            new() { Directory = directory, PageSizeBits = 21, MemorySizeBits = 22, SegmentSizeBits = 21 }),
+        new LsmEngineFactory(TableSizes.Tiny),
         new() { ValueCacheBytesMax = 2000 }, new InMemoryFileSystem(), seed);
 
     private static void Advance(EngineRig rig, int rounds)

@@ -5,6 +5,7 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
+using Replication.Storage.Tables;
 using Replication.Testing.Conformance;
 using Replication.Testing.Conformance.Engine;
 
@@ -68,7 +69,7 @@ public sealed class KeyValueEngineSuiteTests
     public async Task An_engine_that_breaks_a_promise_is_found(string plant, string promise)
     {
         KeyValueEngineSuite suite = new(
-            new PlantedFactory(Enum.Parse<Plant>(plant)), recordBytesMax: CopyOnWriteEngineTests.SmallRecordBytes);
+            new PlantedFactory(Enum.Parse<Plant>(plant)), recordBytesMax: 4000);
 
         ConformanceException found = await Assert.ThrowsAsync<ConformanceException>(() => suite.RunAsync(promise));
 
@@ -78,7 +79,7 @@ public sealed class KeyValueEngineSuiteTests
     [Fact]
     public void Each_promise_has_an_engine_that_breaks_it() =>
         Assert.Equal(
-            CopyOnWriteEngineTests.Suite.Cases.Select(each => each.Name),
+            new KeyValueEngineSuite(new LsmEngineFactory()).Cases.Select(each => each.Name),
             Plants.Select(row => (string)row[1]));
 
     private enum Plant
@@ -121,7 +122,7 @@ public sealed class KeyValueEngineSuiteTests
             bool isLost = plant == Plant.KeepsNothing || (plant == Plant.LosesTheThird && ++_openings % 3 == 0);
             IFileSystem disk = isLost ? new InMemoryFileSystem() : files;
             return new PlantedEngine(
-                plant, CopyOnWriteEngineTests.SmallSegments().Open(disk, records, directory, options), this);
+                plant, new LsmEngineFactory(TableSizes.Tiny).Open(disk, records, directory, options), this);
         }
 
         public byte Count() => ++_checkpoints;

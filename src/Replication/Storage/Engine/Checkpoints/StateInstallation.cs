@@ -1,78 +1,78 @@
+using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine.Values;
+using Replication.Storage.Manifests;
 
 namespace Replication.Storage.Engine.Checkpoints;
 
-/// <summary>Writes a state from another node behind everything in the value log, then a checkpoint for which all
-/// before it is void: that file is the switch.</summary>
-/// <param name="owner">Takes the state up at the end.</param>
-/// <param name="values">Writes the value log.</param>
-/// <param name="files">Writes the checkpoint file.</param>
-/// <param name="before">The checkpoint before, with the last applied entry.</param>
-/// <param name="directory">The value log's directory, for errors.</param>
+/// <summary>Replaces an engine's state by committing a manifest of the next generation.</summary>
+/// <param name="store">The durable state.</param>
+/// <param name="applied">The last entry that the old state holds.</param>
+/// <param name="appliedTime">The log time of the old state.</param>
+/// <param name="completed">Has the engine continue at the new state.</param>
 internal sealed class StateInstallation(
-    CopyOnWriteEngine owner, ValueLogWriter values, CheckpointFiles files, Checkpoint before, string directory)
+    ManifestStore store, LogId applied, HybridTimestamp appliedTime, Action<StateInstallation> completed)
     : IKeyValueInstallation
 {
-    private volatile bool _isDone;
-
-    /// <summary>Gets the checkpoint; durable once the work has run.</summary>
-    public Checkpoint Result { get; private set; } = null!;
-
-    /// <summary>Gets the new state, as an opening would have built it.</summary>
-    public ValueLogRestore State { get; private set; } = null!;
-
-    /// <summary>Gets the address in the value log below which nothing of the new state lies.</summary>
-    public long FirstAddress { get; private set; }
+    private volatile bool _isDurable;
 
     /// <summary>Gets or sets the metadata of the new state; set before it is written.</summary>
     public IEngineMetadata? Metadata { get; set; }
 
-    /// <inheritdoc/>
+    /// <summary>Gets or sets whether it is the state of a log.</summary>
+    public bool IsLog { get; set; }
+
+    public long Generation { get; } = store.Current.Generation + 1;
+
+    public ReadOnlyMemory<byte> Attachment { get; private set; }
+
     public void Run(
         LogId id, HybridTimestamp timestamp, ReadOnlyMemory<byte> attachment, IEnumerable<KeyValueRecord> records)
     {
-        if (id.Index <= before.Id.Index || timestamp < before.Timestamp)
+        CheckOrder(id, timestamp);
+        Manifest empty = new()
         {
-            throw new ArgumentException(
-                $"The state of entry {id} at {timestamp.Value} can't replace that of entry {before.Id} at "
-                + $"{before.Timestamp.Value}: a state never goes back.",
-                nameof(id));
-        }
-
-        Checkpoint draft = new()
-        {
-            Sequence = before.Sequence + 1,
+            Generation = Generation,
             Id = id,
             Timestamp = timestamp,
-            EndAddress = long.MaxValue,
-            Attachment = attachment.ToArray(),
-            Metadata = Metadata?.Encode(),
             Format = Metadata?.Format ?? 1,
+            Metadata = Metadata?.Encode(),
+            Attachment = AttachmentTables.Write(store.Folder, Generation, attachment.Span),
         };
-        State = new ValueLogRestore(draft, directory);
-        (FirstAddress, long end, long last) = values.Write(records, State);
-        State.TakeRest();
-        Result = draft with
-        {
-            EndAddress = end,
-            LastRecordAddress = last,
-            LiveKeys = State.LiveKeys,
-            Voids = [new AddressRange(0, FirstAddress)],
-        };
-        files.Write(Result);
-        _isDone = true;
+        Commit(StateImport.Write(store.Folder, empty, records, IsLog));
     }
 
-    /// <inheritdoc/>
+    /// <summary>Installs a manifest whose files are in place under <see cref="Generation"/>, and synced.</summary>
+    public void Commit(Manifest manifest)
+    {
+        CheckOrder(manifest.Id, manifest.Timestamp);
+        Invariant.Check(manifest.Generation == Generation, "an installed state has the next generation");
+        Attachment = AttachmentTables.Read(manifest.Attachment);
+        store.Commit(_ => manifest);
+        _isDurable = true;
+    }
+
     public void Completed()
     {
-        if (!_isDone)
+        if (!_isDurable)
         {
-            throw new InvalidOperationException("An installation is completed only after its work has run well.");
+            throw new InvalidOperationException("An installation is completed once, after its work has succeeded.");
         }
 
-        owner.Land(this);
+        _isDurable = false;
+        completed(this);
+    }
+
+    // A repair may replace a damaged state by that of the same entry.
+    private void CheckOrder(LogId id, HybridTimestamp timestamp)
+    {
+        if (id.Index < applied.Index || (id.Index == applied.Index && store.Folder.Damage is null)
+            || timestamp < appliedTime)
+        {
+            throw new ArgumentException(
+                $"The state of entry {id} at {timestamp.Value} cannot replace that of entry {applied} at "
+                + $"{appliedTime.Value}: a state never goes back.",
+                nameof(id));
+        }
     }
 }

@@ -6,7 +6,7 @@ namespace Replication.Storage.Engine.Snapshots;
 
 /// <summary>Keeps every state of an engine readable from now on, so that replicas that move at different speeds can
 /// hash the same one. For one thread at a time.</summary>
-/// <remarks>Overwritten values are retained meanwhile, so the owner disposes it when <see cref="HoldsTooMuch"/>.
+/// <remarks>Flushed memtables are retained meanwhile, so the owner disposes it when <see cref="HoldsTooMuch"/>.
 /// </remarks>
 internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
     private readonly long _retainedBefore = RetainedBytesOf(engine);
 
     /// <summary>Gets the earliest state that can be hashed.</summary>
-    public IKeyValueSnapshot Start { get; } = engine.CaptureSnapshot();
+    public IKeyValueSnapshot Start { get; } = (engine as LsmEngine)?.Published.Pin() ?? engine.CaptureSnapshot();
 
     public bool HoldsTooMuch => RetainedBytesOf(engine) - _retainedBefore > MaxRetainedBytes;
 
@@ -36,8 +36,8 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
     /// <returns>Null if that state is not available, or if it had to stop.</returns>
     public PageHash? Hash(HybridTimestamp time, ReadOnlyMemory<byte> from, int maxKeys, Func<bool> mustStop)
     {
-        using IKeyValueSnapshot? later = engine is CopyOnWriteEngine own
-            ? own.Published.CaptureSince((EngineSnapshot)Start, time)
+        using IKeyValueSnapshot? later = engine is LsmEngine own
+            ? own.Published.CaptureAt(time, isPinned: true)
             : time == Start.Timestamp ? null : engine.CaptureSnapshotAt(time);
         if ((later ?? (time == Start.Timestamp ? Start : null)) is not { } state)
         {
@@ -65,9 +65,13 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
         return new(hash.GetHashAndReset(), keys, default);
     }
 
-    public void Dispose() => Start.Dispose();
+    public void Dispose()
+    {
+        (engine as LsmEngine)?.Published.Unpin(Start.Timestamp);
+        Start.Dispose();
+    }
 
-    private static long RetainedBytesOf(IKeyValueEngine engine) => (engine as CopyOnWriteEngine)?.RetainedBytes ?? 0;
+    private static long RetainedBytesOf(IKeyValueEngine engine) => (engine as LsmEngine)?.TotalMemtableBytes ?? 0;
 
     // Nodes of different releases compare the result, so this layout and the page limits are part of the protocol.
     private static void Append(IncrementalHash hash, in KeyValueRecord record)

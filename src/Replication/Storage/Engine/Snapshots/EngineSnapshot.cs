@@ -1,169 +1,109 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine.Tree;
-using Replication.Storage.Engine.Values;
+using Replication.Storage.Manifests;
+using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine.Snapshots;
 
-/// <summary>A captured moment. Holds the addresses, versions and nodes that it may need, until it is disposed and
-/// no read is under way.</summary>
-internal sealed class EngineSnapshot : IKeyValueSnapshot
+/// <summary>One state of the built-in engine. It keeps that state's memtables and files until it is disposed.
+/// Thread-safe. Unless they say otherwise, its reads may wait for the disk.</summary>
+/// <param name="state">The state, whose tables were retained for this snapshot.</param>
+/// <param name="scans">How scans and large values use the cache.</param>
+internal sealed class EngineSnapshot(EngineState state, ReadMode scans = ReadMode.Cached) : IKeyValueSnapshot
 {
-    private readonly TreeNode _root;
-    private readonly ValueReader _values;
-    private readonly SnapshotGate _addressGate;
-    private readonly SnapshotGate? _versionGate;
-    private SnapshotUses _uses;
+    // A get first asks whether it needs the disk, and should not search the tables twice.
+    private volatile byte[]? _lastUserEntry;
+    private bool _isDisposed;
 
-    /// <summary>Creates a snapshot whose gates were entered.</summary>
-    /// <param name="root">The tree.</param>
-    /// <param name="id">The last entry it holds.</param>
-    /// <param name="timestamp">Log time of that entry.</param>
-    /// <param name="values">Reads values.</param>
-    /// <param name="addressGate">Left on disposal.</param>
-    /// <param name="versionGate">Left on disposal; null if the root is frozen at the moment.</param>
-    public EngineSnapshot(
-        TreeNode root, LogId id, HybridTimestamp timestamp, ValueReader values, SnapshotGate addressGate,
-            SnapshotGate? versionGate)
+    public LogId Id => state.Id;
+
+    public HybridTimestamp Timestamp => state.Timestamp;
+
+    public IEngineMetadata? Metadata => state.Metadata;
+
+    private EngineState State
     {
-        _root = root;
-        Id = id;
-        Timestamp = timestamp;
-        _values = values;
-        _addressGate = addressGate;
-        _versionGate = versionGate;
+        get
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            return state;
+        }
     }
 
-    /// <inheritdoc/>
-    public LogId Id { get; }
+    /// <summary>Finds a live key without reading a large value.</summary>
+    public Row? Find(KeySpace space, ReadOnlySpan<byte> key) =>
+        Find(space, key, ReadMode.Cached, out Row row) == Lookup.Found ? row : null;
 
-    /// <inheritdoc/>
-    public HybridTimestamp Timestamp { get; }
+    /// <summary>Finds a live key without waiting for the disk.</summary>
+    public Lookup TryFind(KeySpace space, ReadOnlySpan<byte> key, out Row row) =>
+        Find(space, key, ReadMode.MemoryOnly, out row);
 
-    public required (TreeNode System, TreeNode Staging) OtherRoots { private get; init; }
+    public StreamBounds BoundsOf(KeySpace space) => state[state.TreeOf(space)].Bounds;
 
-    public IEngineMetadata? Metadata { get; init; }
-
-    /// <inheritdoc cref="PublishedState.Generation"/>
-    public int Generation { get; init; }
-
-    /// <summary>Gets whether values that are read from disk stay out of the cache.</summary>
-    public bool IsReadOnce { get; init; }
-
-    /// <summary>Finds a live key without reading its value. Keep the snapshot open while using the result.</summary>
-    public KeyVersion? Find(KeySpace space, ReadOnlySpan<byte> key) =>
-        Visible(VersionTree.Find(RootOf(space), key)) is { IsTombstone: false } version ? version : null;
-
-    /// <summary>Lists the live keys of a range, as <see cref="Find"/> does.</summary>
-    public IEnumerable<KeyVersion> Versions(
+    /// <summary>Lists the live keys of a range, without reading large values.</summary>
+    public IEnumerable<Row> Rows(
         KeySpace space, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before, bool reverse = false)
     {
-        TreeCursor cursor = new(RootOf(space), reverse ? before.Span : from.Span, reverse);
-        while (cursor.MoveNext() && (reverse
-            ? cursor.Key.SequenceCompareTo(from.Span) >= 0
-            : before.IsEmpty || cursor.Key.SequenceCompareTo(before.Span) < 0))
+        using Cursor cursor = OpenCursor(space, from, before, reverse);
+        for (bool hasRow = cursor.Seek(default); hasRow; hasRow = cursor.MoveNext())
         {
-            if (Visible(cursor.Current) is { IsTombstone: false } version)
-            {
-                yield return version;
-            }
+            Row.Read(space, Block.NewEntry(cursor.Key, cursor.Content), out Row row);
+            yield return row;
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
         }
     }
 
-    /// <summary>Reads a key that this snapshot found, from disk if needed.</summary>
-    public KeyValueRecord RecordOf(KeyVersion version)
-    {
-        bool isKept = _versionGate is not null && version.Space != KeySpace.System;
-        _values.TryRead(version, out KeyValueRecord record, isKept);
-        return record;
-    }
+    /// <summary>Opens a cursor over a range, which can seek and copies no row.</summary>
+    public Cursor OpenCursor(
+        KeySpace space, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before, bool reverse = false) =>
+        State.OpenCursor(space, from, before, reverse, scans);
 
-    /// <inheritdoc/>
+    /// <summary>Reads a key that this snapshot found. The history has a cache of its own.</summary>
+    public KeyValueRecord RecordOf(Row row) =>
+        State.RecordOf(row, row.Space == KeySpace.System ? ReadMode.Uncached : scans);
+
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
-        using Read read = new(this);
-        return TryRead(VersionTree.Find(_root, key), out record);
+        bool isFound = Find(KeySpace.User, key, ReadMode.Cached, out Row row) == Lookup.Found;
+        record = isFound ? state.RecordOf(row, scans) : default;
+        return isFound;
     }
 
-    /// <inheritdoc/>
-    bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key)
-    {
-        using Read read = new(this);
-        return _values.NeedsDisk(Visible(VersionTree.Find(_root, key)));
-    }
+    bool IKeyValueSnapshot.NeedsDisk(ReadOnlySpan<byte> key) => State.Tables.FileBytes > 0
+        && (TryFind(KeySpace.User, key, out Row row) == Lookup.WouldBlock || state.NeedsDisk(row));
 
-    /// <inheritdoc/>
-    public IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before)
-    {
-        TreeCursor cursor = CursorBefore(from.Span);
-        while (TryReadNext(ref cursor, before.Span, out KeyValueRecord record))
-        {
-            yield return record;
-        }
-    }
+    public IEnumerable<KeyValueRecord> Scan(ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before) =>
+        Rows(KeySpace.User, from, before).Select(RecordOf);
 
-    /// <inheritdoc/>
     public void Dispose()
     {
-        if (_uses.Close())
+        if (!Interlocked.Exchange(ref _isDisposed, true))
         {
-            LeaveGates();
+            state.Tables.Dispose();
         }
     }
 
-    private TreeNode RootOf(KeySpace space) =>
-        space == KeySpace.User ? _root : space == KeySpace.System ? OtherRoots.System : OtherRoots.Staging;
-
-    private TreeCursor CursorBefore(ReadOnlySpan<byte> from)
+    private Lookup Find(KeySpace space, ReadOnlySpan<byte> key, ReadMode mode, out Row row)
     {
-        using Read read = new(this);
-        return new TreeCursor(_root, from);
-    }
-
-    private bool TryReadNext(ref TreeCursor cursor, ReadOnlySpan<byte> before, out KeyValueRecord record)
-    {
-        using Read read = new(this);
-        while (cursor.MoveNext() && (before.IsEmpty || cursor.Key.SequenceCompareTo(before) < 0))
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        byte[]? entry = _lastUserEntry;
+        if (entry is null || space != KeySpace.User || !Block.KeyOf(entry).SequenceEqual(key))
         {
-            if (TryRead(cursor.Current, out record))
+            ulong hash = BloomFilter.HashOf(key);
+            if (state.FindRecent(space, key, hash, out row) is { } recent)
             {
-                return true;
+                return recent;
             }
-        }
 
-        record = default;
-        return false;
-    }
-
-    // A lasting state is read once, to be sent away: it must not push out what others read again and again.
-    private bool TryRead(KeyVersion? head, out KeyValueRecord record) =>
-        _values.TryRead(Visible(head), out record, isKept: _versionGate is not null && !IsReadOnce);
-
-    // A frozen root has the versions to see. Any other goes on with the owner, who puts newer ones before them.
-    private KeyVersion? Visible(KeyVersion? head) => _versionGate is null ? head : head?.At(Timestamp);
-
-    private void LeaveGates()
-    {
-        _addressGate.Leave();
-        _versionGate?.Leave();
-    }
-
-    private readonly ref struct Read
-    {
-        private readonly EngineSnapshot _snapshot;
-
-        public Read(EngineSnapshot snapshot)
-        {
-            ObjectDisposedException.ThrowIf(!snapshot._uses.TryBegin(), snapshot);
-            _snapshot = snapshot;
-        }
-
-        public void Dispose()
-        {
-            if (_snapshot._uses.End())
+            entry = state.FindStored(space, key, hash, mode);
+            if (entry is null)
             {
-                _snapshot.LeaveGates();
+                return Lookup.WouldBlock;
             }
+
+            _lastUserEntry = space == KeySpace.User ? entry : null;
         }
+
+        return Row.Read(space, entry, out row);
     }
 }

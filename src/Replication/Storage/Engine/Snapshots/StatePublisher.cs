@@ -1,70 +1,140 @@
 using Replication.Primitives;
-using Replication.Raft.Primitives;
-using Replication.Storage.Engine.Values;
+using Replication.Storage.Manifests;
+using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine.Snapshots;
 
-/// <summary>Holds the state that readers see, and captures snapshots of it on any thread.</summary>
-/// <remarks>A capture that finds a gate shut tries again, because a newer state has been published by then.</remarks>
-internal sealed class StatePublisher(PublishedState first, ValueReader values)
+/// <summary>Holds the state that readers see. While there is a version window or a <see cref="DataPin"/>, it also
+/// holds the state after each recent entry. Thread-safe.</summary>
+internal sealed class StatePublisher
 {
-    private PublishedState _current = first;
+    private readonly Lock _lock = new();
+    private readonly Queue<(EngineState State, HybridTimestamp Until)> _past = new();
+    private readonly List<HybridTimestamp> _pins = [];
+    private readonly long _window;
+    private volatile EngineState _current;
+    private volatile bool _keepsPast;
 
-    /// <summary>Gets or sets the published state. Only the engine's owner sets it.</summary>
-    public PublishedState Current
+    public StatePublisher(EngineState first, TimeSpan window)
     {
-        get => Volatile.Read(ref _current);
-        set => Volatile.Write(ref _current, value);
+        _window = HybridTimestamp.FromUnixMilliseconds((long)window.TotalMilliseconds).Value;
+        (_current, _keepsPast) = (first.Copy(), _window > 0);
+        first.Tables.Retain();
     }
 
-    /// <inheritdoc cref="IKeyValueEngine.CaptureSnapshot"/>
-    public EngineSnapshot Capture()
+    public EngineState Current => _current;
+
+    /// <summary>Shows readers a copy of the owner's state.</summary>
+    public void Publish(EngineState applied)
     {
-        while (true)
+        PinnedManifest before = _current.Tables;
+        bool hasOtherTables = applied.Tables != before;
+        if (hasOtherTables)
         {
-            PublishedState state = Current;
-            if (state.TryEnter())
+            applied.Tables.Retain();
+        }
+
+        _current = applied.Copy();
+        if (hasOtherTables)
+        {
+            before.Dispose();
+        }
+
+        if (_keepsPast)
+        {
+            Prune();
+        }
+    }
+
+    /// <summary>Notes that the owner's state lasted until an entry that is about to be applied.</summary>
+    public void Leave(EngineState applied, HybridTimestamp until)
+    {
+        if (!_keepsPast)
+        {
+            return;
+        }
+
+        lock (_lock)
+        {
+            if (_keepsPast)
             {
-                return new(state.Root, state.Id, state.Timestamp, values, state.AddressGate, state.VersionGate)
-                {
-                    OtherRoots = state.OtherRoots,
-                    Metadata = state.Metadata,
-                    Generation = state.Generation,
-                };
+                applied.Tables.Retain();
+                _past.Enqueue((applied.Copy(), until));
             }
         }
     }
 
-    /// <inheritdoc cref="IKeyValueEngine.CaptureSnapshotAt"/>
-    public EngineSnapshot? CaptureAt(HybridTimestamp timestamp) => CaptureEarlier(timestamp, pin: null);
-
-    /// <summary>Captures the state at a log time, even before the version window. The versions that it needs are not
-    /// pruned as long as an earlier snapshot is open.</summary>
-    /// <param name="pin">A result of <see cref="Capture"/> that stays open until the result is disposed.</param>
-    /// <param name="timestamp">The log time.</param>
-    /// <returns>Null if it is before the pin or not published, or if the state was replaced since the pin.</returns>
-    public EngineSnapshot? CaptureSince(EngineSnapshot pin, HybridTimestamp timestamp) =>
-        CaptureEarlier(timestamp, pin);
-
-    private EngineSnapshot? CaptureEarlier(HybridTimestamp timestamp, EngineSnapshot? pin)
+    public EngineSnapshot Capture(ReadMode scans = ReadMode.Cached)
     {
         while (true)
         {
-            PublishedState state = Current;
-            if (timestamp < (pin?.Timestamp ?? state.Floor) || timestamp > state.Timestamp
-                || (pin is not null && state.Generation != pin.Generation))
+            // It fails only after a newer state was published.
+            EngineState state = _current;
+            if (state.Tables.TryRetain())
             {
-                return null;
+                return new EngineSnapshot(state, scans);
             }
+        }
+    }
 
-            if (state.TryEnter())
+    /// <summary>Captures the published state at a log time; null if it is not kept.</summary>
+    public EngineSnapshot? CaptureAt(HybridTimestamp time, bool isPinned = false)
+    {
+        EngineSnapshot newest = Capture(ReadMode.Uncached);
+        if (time == newest.Timestamp)
+        {
+            return newest;
+        }
+
+        newest.Dispose();
+        if (time > newest.Timestamp || (!isPinned && time.Value < newest.Timestamp.Value - _window))
+        {
+            return null;
+        }
+
+        lock (_lock)
+        {
+            return _past.FirstOrDefault(past => time < past.Until).State is { } state && state.Timestamp <= time
+                && state.Tables.TryRetain()
+                ? new EngineSnapshot(state, ReadMode.Uncached)
+                : null;
+        }
+    }
+
+    /// <summary>Captures the published state, and keeps those of later entries until <see cref="Unpin"/>. Entries
+    /// that were applied but not yet published may be missing.</summary>
+    public EngineSnapshot Pin()
+    {
+        lock (_lock)
+        {
+            _keepsPast = true;
+            EngineSnapshot start = Capture(ReadMode.Uncached);
+            _pins.Add(start.Timestamp);
+            return start;
+        }
+    }
+
+    public void Unpin(HybridTimestamp start)
+    {
+        lock (_lock)
+        {
+            _pins.Remove(start);
+            _keepsPast = _window > 0 || _pins.Count > 0;
+            Prune();
+        }
+    }
+
+    private void Prune()
+    {
+        lock (_lock)
+        {
+            EngineState current = _current;
+            long floor = _pins.Select(pin => pin.Value).Append(current.Timestamp.Value - _window).Min();
+            while (_past.TryPeek(out (EngineState State, HybridTimestamp Until) oldest)
+                && (!_keepsPast || oldest.Until.Value <= floor
+                    || oldest.State.Tables.Manifest.Generation != current.Tables.Manifest.Generation))
             {
-                (LogId id, HybridTimestamp at) = state.Timeline.At(timestamp);
-                return new(state.Root, id, at, values, state.AddressGate, state.VersionGate)
-                {
-                    OtherRoots = state.OtherRoots,
-                    IsReadOnce = pin is not null,
-                };
+                _past.Dequeue().State.Tables.Dispose();
             }
         }
     }

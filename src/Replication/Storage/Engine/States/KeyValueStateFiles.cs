@@ -50,6 +50,7 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
         string path, Action<LogId, ReadOnlyMemory<byte>>? check, Action? completed = null)
     {
         IKeyValueInstallation installation = engine.CaptureInstall();
+        (installation as StateInstallation)?.IsLog = kind == KeyValueStateKind.Log;
         return new StagedWork(
             $"The installation of {path}",
             () => SnapshotFile.Read(files, path, (id, attachment, state) =>

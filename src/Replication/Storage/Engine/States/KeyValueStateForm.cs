@@ -33,7 +33,7 @@ internal static class KeyValueStateForm
     public static ReadOnlySpan<byte> Mark => "KeyValue"u8;
 
     /// <summary>Gets the key spaces that a format stores. Formats 2 and 3 add one each.</summary>
-    public static KeySpace[] SpacesOf(int version) => [.. Enum.GetValues<KeySpace>().Take(version)];
+    public static KeySpace[] SpacesOf(int version) => [.. Enum.GetValues<KeySpace>().Take(Math.Min(version, 3))];
 
     /// <summary>Writes a state.</summary>
     /// <param name="destination">Where to.</param>
@@ -61,7 +61,7 @@ internal static class KeyValueStateForm
         var spaces = (EngineSnapshot)state;
         foreach (KeySpace space in SpacesOf(version))
         {
-            WriteRecords(destination, spaces.Versions(space, default, default).Select(spaces.RecordOf), true);
+            WriteRecords(destination, spaces.Rows(space, default, default).Select(spaces.RecordOf), true);
         }
     }
 

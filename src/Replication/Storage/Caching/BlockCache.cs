@@ -1,0 +1,51 @@
+namespace Replication.Storage.Caching;
+
+/// <summary>Verified, decompressed blocks of all groups of a node, within a fixed size. Thread-safe.</summary>
+internal sealed class BlockCache
+{
+    private const int ShardBits = 3;
+    private const int MaxSlabBytes = 256 << 10;
+    private const int MinSlabs = 2;
+
+    private readonly CacheShard[] _shards = new CacheShard[1 << ShardBits];
+    private long _lastFileId;
+
+    public BlockCache(long capacityBytes, int maxOpenFiles = 512)
+    {
+        CapacityBytes = capacityBytes;
+        OpenFiles = new OpenFiles(maxOpenFiles);
+        long shardBytes = capacityBytes >> ShardBits;
+        int slabBytes = (int)Math.Clamp(shardBytes / MinSlabs, 1, MaxSlabBytes);
+        for (int i = 0; i < _shards.Length; i++)
+        {
+            _shards[i] = new CacheShard(slabBytes, Math.Max(MinSlabs, shardBytes / slabBytes));
+        }
+    }
+
+    public long CapacityBytes { get; }
+
+    public OpenFiles OpenFiles { get; }
+
+    public long AllocatedBytes => _shards.Sum(shard => shard.AllocatedBytes);
+
+    public long Hits => _shards.Sum(shard => shard.Hits);
+
+    public long Misses => _shards.Sum(shard => shard.Misses);
+
+    /// <summary>Tells whether a tree of this size should stay in the cache, with its overwritten rows.</summary>
+    public bool CanHold(long liveBytes) => liveBytes <= CapacityBytes / 4;
+
+    public CachedFile Register() => new(Interlocked.Increment(ref _lastFileId));
+
+    public BlockLease Find(CachedFile file, int offset) => ShardOf(file, offset, out long key).Find(key);
+
+    /// <summary>Copies a block into the cache, unless it is too large.</summary>
+    public void Add(CachedFile file, int offset, ReadOnlySpan<byte> block) =>
+        ShardOf(file, offset, out long key).Add(key, file, block);
+
+    private CacheShard ShardOf(CachedFile file, int offset, out long key)
+    {
+        key = (file.Id << 31) + offset;
+        return _shards[unchecked((ulong)key * 0x9E3779B97F4A7C15) >> (64 - ShardBits)];
+    }
+}

@@ -1,0 +1,121 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+
+namespace Replication.Storage.Caching;
+
+/// <summary>One part of the block cache: a ring of slabs with second-chance eviction. Blocks are copied into slabs
+/// that are reused, so the garbage collector has nothing to move or free.</summary>
+internal sealed class CacheShard(int slabBytes, long maxSlabs)
+{
+    // Charged for each block's bookkeeping.
+    private const int EntryBytes = 64;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<long, Place> _places = [];
+    private readonly Queue<Slab> _ring = new();
+    private Slab? _filling;
+
+    public long AllocatedBytes => (long)_ring.Count * slabBytes;
+
+    public long Hits { get; private set; }
+
+    public long Misses { get; private set; }
+
+    public BlockLease Find(long key)
+    {
+        _lock.Enter();
+        ref Place place = ref CollectionsMarshal.GetValueRefOrNullRef(_places, key);
+        if (Unsafe.IsNullRef(ref place))
+        {
+            Misses++;
+            _lock.Exit();
+            return default;
+        }
+
+        Hits++;
+        place.WasUsed = true;
+        return new BlockLease(place.Bytes.AsSpan(place.Offset, place.Length), _lock, null);
+    }
+
+    public void Add(long key, CachedFile file, ReadOnlySpan<byte> block)
+    {
+        int needed = block.Length + EntryBytes;
+        if (needed > slabBytes)
+        {
+            return;
+        }
+
+        lock (_lock)
+        {
+            if (_places.ContainsKey(key))
+            {
+                return;
+            }
+
+            while (_filling is null || _filling.Used + needed > slabBytes)
+            {
+                _filling = NextSlab();
+                _ring.Enqueue(_filling);
+            }
+
+            _places.Add(key, _filling.Append(block));
+            _filling.Blocks.Add((key, file));
+        }
+    }
+
+    private Slab NextSlab()
+    {
+        bool isFull = _ring.Count >= maxSlabs;
+        if (_ring.TryDequeue(out Slab? oldest))
+        {
+            // Reusing the space of deleted files keeps the cache of a small store small.
+            if (isFull || 2 * oldest.Blocks.Count(block => block.File.IsClosed) > oldest.Blocks.Count)
+            {
+                Sweep(oldest, evictsUnused: isFull);
+                return oldest;
+            }
+
+            _ring.Enqueue(oldest);
+        }
+
+        return new Slab(GC.AllocateUninitializedArray<byte>(slabBytes, pinned: slabBytes > ushort.MaxValue));
+    }
+
+    private void Sweep(Slab slab, bool evictsUnused)
+    {
+        int kept = 0;
+        slab.Used = 0;
+        for (int i = 0; i < slab.Blocks.Count; i++)
+        {
+            (long key, CachedFile file) = slab.Blocks[i];
+            ref Place place = ref CollectionsMarshal.GetValueRefOrNullRef(_places, key);
+            if (file.IsClosed || (evictsUnused && !place.WasUsed))
+            {
+                _places.Remove(key);
+                continue;
+            }
+
+            place = slab.Append(place.Bytes.AsSpan(place.Offset, place.Length));
+            slab.Blocks[kept++] = (key, file);
+        }
+
+        CollectionsMarshal.SetCount(slab.Blocks, kept);
+    }
+
+    private record struct Place(byte[] Bytes, int Offset, int Length, bool WasUsed);
+
+    private sealed class Slab(byte[] bytes)
+    {
+        public List<(long Key, CachedFile File)> Blocks { get; } = [];
+
+        public int Used { get; set; }
+
+        public Place Append(ReadOnlySpan<byte> block)
+        {
+            Place place = new(bytes, Used, block.Length, WasUsed: false);
+            block.CopyTo(bytes.AsSpan(Used));
+            Used += block.Length + EntryBytes;
+            return place;
+        }
+    }
+}

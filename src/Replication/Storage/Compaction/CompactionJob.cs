@@ -1,0 +1,18 @@
+using Replication.Storage.Manifests;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Compaction;
+
+/// <summary>Tables to merge into a deeper level, or to rewrite at their own.</summary>
+/// <param name="Tree">The index of their tree.</param>
+/// <param name="Inputs">Runs or parts of runs of one level, newest first.</param>
+/// <param name="Level">Where the result goes.</param>
+internal sealed record CompactionJob(int Tree, SortedRun[] Inputs, int Level)
+{
+    /// <summary>Gets the key at which the next step starts.</summary>
+    public byte[] From { get; init; } = [];
+
+    public bool IsInPlace => Inputs[0].Level == Level;
+
+    public IEnumerable<Table> Tables => Inputs.SelectMany(run => run.Tables);
+}

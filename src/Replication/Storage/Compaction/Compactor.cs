@@ -1,0 +1,114 @@
+using Replication.Errors;
+using Replication.Storage.Manifests;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Compaction;
+
+/// <summary>Compacts an engine's tables and deletes unused files, one step at a time. Thread-safe. It works on the
+/// durable manifest alone, so it needs nothing from the engine's owner.</summary>
+/// <param name="store">The durable state.</param>
+/// <param name="deadRatio">The share of garbage from which space is reclaimed.</param>
+/// <param name="reserveBytes">The free space below which the host rejects writes.</param>
+internal sealed class Compactor(ManifestStore store, double deadRatio, long reserveBytes)
+{
+    private const double LowSpaceDeadRatio = 0.05;
+    private const int LowSpaceTables = 8;
+    private const int BacklogFactor = 4;
+
+    // Deletes may use the reserve down to a quarter, and compaction must still be able to free their space.
+    private const int FloorFraction = 16;
+
+    private readonly Lock _step = new();
+    private volatile Manifest? _settled = store.FileBytes == 0 ? store.Current : null;
+    private volatile bool _dependsOnSpace;
+    private volatile bool _isStopped;
+    private (CompactionJob? Job, long Generation) _running;
+    private (Manifest? Manifest, long FreeBytes) _blocked;
+
+    /// <summary>Gets whether <see cref="Step"/> may have work now.</summary>
+    public bool IsDue => !ReferenceEquals(_settled, store.Current) || store.Folder.HasUnusedFiles;
+
+    /// <summary>Gets whether work may arise without a write, when a reader ends or the free space changes.</summary>
+    public bool NeedsPolling => _dependsOnSpace || store.HasOldPins;
+
+    /// <summary>Gets whether new writes should wait, because each further flush would slow down reads.</summary>
+    public bool IsBehind => store.TopRuns >= BacklogFactor * Sizes.TopRuns && _blocked.Manifest is null;
+
+    private TableSizes Sizes => store.Folder.Sizes;
+
+    /// <summary>Does a bounded amount of work. Damage ends compaction, and is left in the table folder.</summary>
+    /// <param name="promisedBytes">The free space that the node's next checkpoints need.</param>
+    /// <exception cref="StorageFailedException">The disk failed.</exception>
+    public void Step(long promisedBytes = 0)
+    {
+        lock (_step)
+        {
+            if (_isStopped)
+            {
+                return;
+            }
+
+            store.Folder.DeleteUnused();
+            using (PinnedManifest pinned = store.Pin())
+            {
+                _settled = store.Folder.Damage is null && TryCompact(pinned, promisedBytes) ? null : pinned.Manifest;
+            }
+
+            store.Folder.DeleteUnused();
+        }
+    }
+
+    /// <summary>Ends the running step early, waits for it, and allows no other.</summary>
+    public void Stop()
+    {
+        _isStopped = true;
+        _step.Enter();
+        _step.Exit();
+    }
+
+    private bool TryCompact(PinnedManifest pinned, long promisedBytes)
+    {
+        Manifest manifest = pinned.Manifest;
+        long freeBytes = store.Folder.Files.GetFreeBytes() - promisedBytes;
+        if (ReferenceEquals(_blocked.Manifest, manifest) && freeBytes < _blocked.FreeBytes + Sizes.SmallBytes)
+        {
+            return false;
+        }
+
+        bool isLow = freeBytes - reserveBytes < (long)LowSpaceTables * Sizes.TableBytes;
+        CompactionPlanner eager = new(manifest, Sizes, LowSpaceDeadRatio);
+        CompactionPlanner planner = isLow ? eager : new(manifest, Sizes, deadRatio);
+        CompactionJob? job = (_running.Generation == manifest.Generation ? _running.Job : null) ?? planner.Plan();
+        (_running, _blocked) = (default, default);
+        if (job is null)
+        {
+            _dependsOnSpace = eager.Plan() is not null;
+            return false;
+        }
+
+        try
+        {
+            Table[] sparse = isLow ? [.. planner.SparseValueFiles.Take(1)] : planner.SparseValueFiles;
+            _running = (new CompactionStep(store, pinned, job, sparse, CheckSpace).Run(), manifest.Generation);
+            return true;
+        }
+        catch (OperationCanceledException)
+        {
+            (_blocked, _dependsOnSpace) = ((manifest, freeBytes), true);
+            return false;
+        }
+        catch (StorageCorruptedException)
+        {
+            return false;
+        }
+
+        void CheckSpace(int bytes)
+        {
+            long floor = Math.Max(reserveBytes / FloorFraction, Sizes.SmallBytes);
+            if (_isStopped || store.Folder.Files.GetFreeBytes() - promisedBytes - bytes < floor)
+            {
+                throw new OperationCanceledException();
+            }
+        }
+    }
+}

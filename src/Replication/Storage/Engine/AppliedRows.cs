@@ -1,0 +1,204 @@
+using Replication.Errors;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Manifests;
+using Replication.Storage.Memtables;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Engine;
+
+/// <summary>Reads and writes the applied state, and counts its rows. For the engine's owner.</summary>
+internal sealed class AppliedRows
+{
+    private const int MaxFetchedRows = 4096;
+
+    private readonly RowCounts[] _counts;
+
+    // What the tables said since the last publication. A write asks whether it would block, reads the row that it
+    // replaces and counts it, all with one search, and an eviction in between cannot make it wait.
+    private Dictionary<ulong, byte[]>? _fetched;
+    private long _frozenBytes;
+    private long _activeBytes;
+
+    /// <summary>Starts at a durable state, and takes over its pin.</summary>
+    public AppliedRows(PinnedManifest tables)
+    {
+        Manifest manifest = tables.Manifest;
+        State = new(tables) { Id = manifest.Id, Timestamp = manifest.Timestamp, IsSwapped = manifest.IsSwapped };
+        _counts = Array.ConvertAll(manifest.Trees, tree => tree.Counts);
+        for (int tree = 0; tree < Manifest.TreeCount; tree++)
+        {
+            State[tree].Bounds = manifest.Trees[tree].Bounds;
+        }
+
+        (LargestValueBytes, InitialBytes) = (manifest.LargestValueBytes, DataBytes);
+    }
+
+    public EngineState State { get; }
+
+    public int LargestValueBytes { get; private set; }
+
+    public long MemtableBytes => _frozenBytes + _activeBytes;
+
+    /// <summary>Gets the memory that all memtables since the start have taken.</summary>
+    public long TotalMemtableBytes { get; private set; }
+
+    /// <summary>Gets the size of the rows that were deleted since the last checkpoint began, or that shrank.</summary>
+    public long DeletedBytes { get; private set; }
+
+    public long InitialBytes { get; }
+
+    public long DataBytes => CountsOf(KeySpace.User) is var counts ? counts.KeyBytes + counts.ValueBytes : 0;
+
+    /// <summary>Counts the rows and records of a key space together.</summary>
+    public RowCounts CountsOf(KeySpace space)
+    {
+        int tree = State.TreeOf(space);
+        (long keys, long keyBytes, long valueBytes, long recordBytes) = _counts[tree];
+        long records = State[tree].Bounds.Count;
+        return new(keys + records, keyBytes + (records * StreamBounds.KeyBytes), valueBytes + recordBytes, recordBytes);
+    }
+
+    public Lookup Find(KeySpace space, ReadOnlySpan<byte> key, ReadMode mode, out Row row) =>
+        Find(space, key, BloomFilter.HashOf(key), mode, out row);
+
+    public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions)
+    {
+        ReadOnlySpan<byte> key = mutation.Key.Span;
+        int tree = State.TreeOf(space);
+        if (State[tree].Bounds is var bounds && bounds.Contains(key))
+        {
+            Invariant.Check(
+                mutation.IsDelete && StreamBounds.PositionOf(key) == bounds.First, "a stream changes only at its ends");
+            Keep(space, bounds.First + 1, bounds.Next);
+            return;
+        }
+
+        ulong hash = BloomFilter.HashOf(key);
+        ReadOnlySpan<byte> value = mutation.IsDelete ? default : mutation.Value.Span;
+        bool isNew = false;
+        if (tree != Manifest.UncountedTree)
+        {
+            isNew = Find(space, key, hash, ReadMode.Cached, out Row old) == Lookup.Absent;
+            if (isNew && mutation.IsDelete)
+            {
+                return;
+            }
+
+            Count(ref _counts[tree], isNew ? 1 : mutation.IsDelete ? -1 : 0, key.Length, value.Length - old.ValueBytes);
+        }
+
+        LargestValueBytes = space == KeySpace.System ? LargestValueBytes : Math.Max(LargestValueBytes, value.Length);
+        Span<byte> buffer = stackalloc byte[Row.MaxFieldBytes];
+        ReadOnlySpan<byte> fields = mutation.IsDelete
+            ? Payload.Tombstone
+            : Row.WriteFields(buffer, value.Length, State.Id.Index, State.Timestamp, revisions);
+        State[tree].Rows = Write(State[tree].Rows, key, hash, fields, value, isNew);
+    }
+
+    public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
+    {
+        int tree = State.TreeOf(space);
+        ref SpaceState stream = ref State[tree];
+        Invariant.Check(stream.Bounds.Accepts(position), "a stream has no gaps");
+        Span<byte> key = StreamBounds.WriteKey(stackalloc byte[StreamBounds.KeyBytes], position);
+        Span<byte> fields = Row.WriteFields(
+            stackalloc byte[Row.MaxFieldBytes], value.Length, State.Id.Index, State.Timestamp, numbers);
+        stream.Records = Write(stream.Records, key, BloomFilter.HashOf(key), fields, value, isNew: true);
+        stream.Bounds = stream.Bounds.Through(position);
+        _counts[tree] = _counts[tree] with { RecordBytes = _counts[tree].RecordBytes + value.Length };
+    }
+
+    /// <summary>Drops the records of a stream that are outside a range of positions.</summary>
+    public void Keep(KeySpace space, long from, long before)
+    {
+        int tree = State.TreeOf(space);
+        StreamBounds old = State[tree].Bounds;
+        from = Math.Clamp(from, old.First, old.Next);
+        StreamBounds kept = new(from, Math.Clamp(before, from, old.Next));
+        if (kept != old)
+        {
+            State[tree].Bounds = kept;
+            double share = (double)kept.Count / old.Count;
+            _counts[tree] = _counts[tree] with { RecordBytes = (long)(_counts[tree].RecordBytes * share) };
+        }
+    }
+
+    /// <summary>Starts new memtables, and returns the state that a checkpoint must write.</summary>
+    public (EngineState State, RowCounts[] Counts) Freeze()
+    {
+        EngineState frozen = State.Frozen = State.Copy();
+        for (int tree = 0; tree < Manifest.TreeCount; tree++)
+        {
+            State[tree] = new SpaceState { Bounds = frozen[tree].Bounds };
+        }
+
+        (_frozenBytes, _activeBytes, DeletedBytes, _fetched) = (_activeBytes, 0, 0, null);
+        return (frozen, [.. _counts]);
+    }
+
+    /// <summary>Continues on newer tables, and takes over their pin.</summary>
+    public void Adopt(PinnedManifest tables, bool includesFrozen)
+    {
+        State.Tables.Dispose();
+        State.Tables = tables;
+        ForgetFetched();
+        if (includesFrozen)
+        {
+            (State.Frozen, _frozenBytes) = (null, 0);
+        }
+    }
+
+    public void ForgetFetched() => _fetched?.Clear();
+
+    private void Count(ref RowCounts counts, int addedKeys, int keyBytes, int addedValueBytes)
+    {
+        long before = counts.RowBytes;
+        counts = new(
+            counts.Keys + addedKeys,
+            counts.KeyBytes + (addedKeys * keyBytes),
+            counts.ValueBytes + addedValueBytes,
+            counts.RecordBytes);
+        DeletedBytes = Math.Max(0, DeletedBytes + before - counts.RowBytes);
+    }
+
+    private MemtableView Write(
+        MemtableView view, ReadOnlySpan<byte> key, ulong hash, ReadOnlySpan<byte> fields, ReadOnlySpan<byte> value,
+        bool isNew)
+    {
+        long before = view.Memtable?.Bytes ?? 0;
+        view = (view.Memtable ?? new Memtable()).Write(key, hash, fields, value, isNew);
+        long added = view.Memtable!.Bytes - before;
+        _activeBytes += added;
+        TotalMemtableBytes += added;
+        return view;
+    }
+
+    private Lookup Find(KeySpace space, ReadOnlySpan<byte> key, ulong hash, ReadMode mode, out Row row)
+    {
+        if (State.FindRecent(space, key, hash, out row) is { } recent)
+        {
+            return recent;
+        }
+
+        // One key has a different slot in each tree, and another once a trim has removed it from the stream.
+        int tree = State.TreeOf(space);
+        ulong slot = hash + (ulong)(2 * tree) + (State[tree].Bounds.Contains(key) ? 1UL : 0);
+        if (!(_fetched ??= []).TryGetValue(slot, out byte[]? entry) || !Block.KeyOf(entry).SequenceEqual(key))
+        {
+            entry = State.FindStored(space, key, hash, mode);
+            if (entry is null)
+            {
+                return Lookup.WouldBlock;
+            }
+
+            if (_fetched.Count == MaxFetchedRows)
+            {
+                ForgetFetched();
+            }
+
+            _fetched[slot] = entry;
+        }
+
+        return Row.Read(space, entry, out row);
+    }
+}

@@ -1,0 +1,310 @@
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Compaction;
+using Replication.Storage.Engine.Checkpoints;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Manifests;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Engine;
+
+/// <summary>The built-in engine: memtables over immutable tables and segments, which one manifest lists.</summary>
+/// <remarks>A checkpoint flushes the memtables. Until then the write-ahead log holds their rows.</remarks>
+internal sealed class LsmEngine : IRevisionEngine
+{
+    private const int MaxKeyBytes = 1 << 20;
+
+    // What a key costs a member of release 0.2, whose quota a leader must still respect.
+    private const int IndexBytesPerKey = 64;
+
+    private AppliedRows _rows;
+    private Exception? _checkpointFailure;
+    private bool _isInstalling;
+    private long _freeBytes;
+
+    public LsmEngine(ManifestStore store, KeyValueEngineOptions options)
+    {
+        Store = store;
+        Compactor = new Compactor(store, options.CompactionDeadRatio, options.DiskReserveBytes);
+        _freeBytes = store.Folder.Files.GetFreeBytes();
+        _rows = new AppliedRows(store.Pin());
+        Published = new StatePublisher(State, options.VersionWindow);
+        Checkpointed(AttachmentTables.Read(store.Current.Attachment));
+    }
+
+    public ManifestStore Store { get; }
+
+    public Compactor Compactor { get; }
+
+    public StatePublisher Published { get; }
+
+    /// <summary>Gets or sets whether the owner runs the steps of <see cref="Compactor"/> and then calls
+    /// <see cref="Refresh"/>. Otherwise each checkpoint compacts.</summary>
+    public bool IsCompactedByOwner { get; set; }
+
+    public LogId CheckpointId { get; private set; }
+
+    public ReadOnlyMemory<byte> CheckpointAttachment { get; private set; }
+
+    public ReadOnlyMemory<byte> CheckpointMetadata { get; private set; }
+
+    public long UnwrittenBytes => _rows.MemtableBytes;
+
+    public long IndexBytes => Math.Max(IndexBytesOf(KeySpace.User), IndexBytesOf(KeySpace.Staging));
+
+    public bool HasReclaimableSpace => UnwrittenBytes < _freeBytes
+        && (HasDeletedFileData() || (!IsCompactedByOwner && Store.Folder.HasUnusedFiles));
+
+    public bool HasValuesOnDiskOnly => State.Tables.FileBytes > 0;
+
+    public IEngineMetadata? Metadata
+    {
+        get => State.Metadata;
+        set => State.Metadata = value;
+    }
+
+    public IEngineMetadata? PublishedMetadata => Published.Current.Metadata;
+
+    public HybridTimestamp PublishedTimestamp => Published.Current.Timestamp;
+
+    public HybridTimestamp AppliedTimestamp => State.Timestamp;
+
+    public int LargestValueBytes => _rows.LargestValueBytes;
+
+    public required int MaxRecordBytes { get; init; }
+
+    /// <summary>Gets how many user keys there are. This and the next members are approximate on other threads.
+    /// </summary>
+    public long Keys => _rows.CountsOf(KeySpace.User).Keys;
+
+    public long DataBytes => _rows.DataBytes;
+
+    public (long IndexBytes, long GrownBytes) RecentSize =>
+        (IndexBytesOf(KeySpace.User), DataBytes - _rows.InitialBytes);
+
+    /// <inheritdoc cref="AppliedRows.TotalMemtableBytes"/>
+    public long TotalMemtableBytes => _rows.TotalMemtableBytes;
+
+    private EngineState State => _rows.State;
+
+    public void Apply(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations)
+    {
+        Check(context, mutations);
+        Published.Leave(State, context.Timestamp);
+        (State.Id, State.Timestamp) = (context.Id, context.Timestamp);
+        foreach (ref readonly KeyValueMutation mutation in mutations)
+        {
+            _rows.Write(KeySpace.User, mutation, default);
+        }
+    }
+
+    public Row? Find(KeySpace space, ReadOnlySpan<byte> key) =>
+        _rows.Find(space, key, ReadMode.Cached, out Row row) == Lookup.Found ? row : null;
+
+    public Lookup TryFind(KeySpace space, ReadOnlySpan<byte> key, out Row row) =>
+        _rows.Find(space, key, ReadMode.MemoryOnly, out row);
+
+    public bool NeedsDisk(in Row row) => State.NeedsDisk(row);
+
+    public ReadOnlyMemory<byte> BorrowValue(in Row row) => State.ValueOf(row, ReadMode.Cached);
+
+    public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions) =>
+        _rows.Write(space, mutation, revisions);
+
+    public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers) =>
+        _rows.Append(space, position, value, numbers);
+
+    public void Trim(KeySpace space, long from, long before = long.MaxValue) => _rows.Keep(space, from, before);
+
+    public void SwapStaging() => State.IsSwapped = !State.IsSwapped;
+
+    public EngineSnapshot CaptureApplied()
+    {
+        State.Tables.Retain();
+        return new EngineSnapshot(State.Copy());
+    }
+
+    public bool TryGetApplied(ReadOnlySpan<byte> key, out KeyValueRecord record)
+    {
+        Row? row = Find(KeySpace.User, key);
+        record = row is null ? default : State.RecordOf(row.Value, ReadMode.Cached);
+        return row is not null;
+    }
+
+    public bool TryGetAppliedVersion(ReadOnlySpan<byte> key, out LogIndex version)
+    {
+        Row? row = Find(KeySpace.User, key);
+        version = row?.Index ?? LogIndex.Zero;
+        return row is not null;
+    }
+
+    public bool AppliedNeedsDisk(ReadOnlySpan<byte> key) =>
+        TryFind(KeySpace.User, key, out Row row) == Lookup.WouldBlock || NeedsDisk(row);
+
+    public void Publish()
+    {
+        _rows.ForgetFetched();
+        Published.Publish(State);
+    }
+
+    public IKeyValueSnapshot CaptureSnapshot() => Published.Capture();
+
+    public IKeyValueSnapshot? CaptureSnapshotAt(HybridTimestamp timestamp) => Published.CaptureAt(timestamp);
+
+    public IKeyValueSnapshot CaptureLastingSnapshot()
+    {
+        Publish();
+        return Published.Capture(ReadMode.Uncached);
+    }
+
+    public IBackgroundWork CaptureCheckpoint(LogId id, ReadOnlyMemory<byte> attachment)
+    {
+        CheckIdle();
+        if (id.Index < State.Id.Index)
+        {
+            throw new ArgumentException($"The last applied entry is {State.Id}, not {id}.", nameof(id));
+        }
+
+        (EngineState frozen, RowCounts[] counts) = _rows.Freeze();
+        (byte[] kept, int largestValueBytes) = (attachment.ToArray(), LargestValueBytes);
+        return new StagedWork(
+            $"The checkpoint of entry {id}",
+            () => RunCheckpoint(() => new MemtableFlush(Store, frozen, counts).Run(id, kept, largestValueBytes)),
+            () =>
+            {
+                Adopt(includesFrozen: true);
+                Checkpointed(kept);
+            });
+    }
+
+    public IKeyValueInstallation CaptureInstall()
+    {
+        CheckIdle();
+        _isInstalling = true;
+        LogId applied = State.Id.Index > CheckpointId.Index ? State.Id : CheckpointId;
+        return new StateInstallation(Store, applied, State.Timestamp, installed =>
+        {
+            State.Tables.Dispose();
+            (_rows, _isInstalling) = (new AppliedRows(Store.Pin()), false);
+            Metadata = installed.Metadata;
+            Checkpointed(installed.Attachment);
+            Publish();
+        });
+    }
+
+    /// <summary>Continues on the newest tables, so that those which a compaction replaced can be deleted. Call it
+    /// between entries.</summary>
+    public void Refresh()
+    {
+        if (!_isInstalling && !ReferenceEquals(State.Tables.Manifest, Store.Current))
+        {
+            Adopt(includesFrozen: false);
+        }
+    }
+
+    public void Dispose()
+    {
+        Compactor.Stop();
+        Store.Folder.Close();
+    }
+
+    private void RunCheckpoint(Action flush)
+    {
+        try
+        {
+            flush();
+            while (!IsCompactedByOwner && Compactor.IsDue)
+            {
+                Compactor.Step();
+            }
+
+            _freeBytes = Store.Folder.Files.GetFreeBytes();
+        }
+        catch (Exception error)
+        {
+            _checkpointFailure = error;
+            throw;
+        }
+    }
+
+    private void Adopt(bool includesFrozen)
+    {
+        _rows.Adopt(Store.Pin(), includesFrozen);
+        if (Published.Current.Id == State.Id)
+        {
+            Publish();
+        }
+    }
+
+    private void Checkpointed(ReadOnlyMemory<byte> attachment) =>
+        (CheckpointId, CheckpointMetadata, CheckpointAttachment) = (Store.Current.Id, Store.Current.Metadata, attachment);
+
+    private bool HasDeletedFileData()
+    {
+        for (int tree = 0; tree < Manifest.TreeCount && HasValuesOnDiskOnly; tree++)
+        {
+            if (_rows.DeletedBytes >= Store.Folder.Sizes.SmallBytes
+                || (State.Tables.Manifest.Trees[tree].Segments is [var oldest, ..] && !oldest.Info.IsInline
+                    && StreamBounds.PositionOf(oldest.Info.LastKey) < State[tree].Bounds.First))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private long IndexBytesOf(KeySpace space)
+    {
+        RowCounts counts = _rows.CountsOf(space);
+        return counts.KeyBytes + (counts.Keys * IndexBytesPerKey);
+    }
+
+    private void CheckIdle()
+    {
+        if (State.Frozen is { } frozen)
+        {
+            throw _checkpointFailure is { } failure
+                ? new StorageFailedException($"The checkpoint of entry {frozen.Id} failed.", failure)
+                : new InvalidOperationException($"The checkpoint of entry {frozen.Id} is not completed.");
+        }
+
+        CheckNotInstalling();
+    }
+
+    private void CheckNotInstalling()
+    {
+        if (_isInstalling)
+        {
+            throw new InvalidOperationException("A state from another node is being installed.");
+        }
+    }
+
+    private void Check(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations)
+    {
+        CheckNotInstalling();
+        Invariant.Check(
+            mutations.IsEmpty || CheckpointMetadata.IsEmpty, "a store with revisions uses the built-in engine");
+        if (context.Id.Index <= State.Id.Index || context.Timestamp <= State.Timestamp)
+        {
+            throw new ArgumentException(
+                $"Entry {context.Id} at {context.Timestamp.Value} cannot follow entry {State.Id} at "
+                + $"{State.Timestamp.Value}: index and log time must rise.",
+                nameof(context));
+        }
+
+        foreach (ref readonly KeyValueMutation mutation in mutations)
+        {
+            if (mutation.Key.Length is 0 or > MaxKeyBytes
+                || mutation.Value.Length > MaxRecordBytes - mutation.Key.Length)
+            {
+                throw new ArgumentException(
+                    $"A key of {mutation.Key.Length} bytes with a value of {mutation.Value.Length} bytes does not "
+                    + $"fit. Keys are 1 to {MaxKeyBytes} bytes, and both together at most {MaxRecordBytes}.",
+                    nameof(mutations));
+            }
+        }
+    }
+}

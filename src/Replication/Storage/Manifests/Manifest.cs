@@ -1,0 +1,60 @@
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Manifests;
+
+/// <summary>Everything that makes up an engine's durable state. Replacing its file is the only commit point.</summary>
+internal sealed record Manifest
+{
+    public const int TreeCount = 4;
+
+    /// <summary>The tree that is written without reading, and so has no <see cref="TableTree.Counts"/>.</summary>
+    public const int UncountedTree = 3;
+
+    /// <inheritdoc cref="TableFolder.Generation"/>
+    public long Generation { get; init; }
+
+    public long LastNumber { get; init; }
+
+    public LogId Id { get; init; }
+
+    public HybridTimestamp Timestamp { get; init; }
+
+    /// <summary>Gets the format of the logical state.</summary>
+    public int Format { get; init; } = 1;
+
+    /// <summary>Gets the encoded head of the state machine; empty in format 1.</summary>
+    public ReadOnlyMemory<byte> Metadata { get; init; }
+
+    /// <summary>Gets the tables that hold the owner's attachment, so that compactions do not rewrite it.</summary>
+    public Table[] Attachment { get; init; } = [];
+
+    /// <summary>Gets whether the trees of the user and staging key spaces have traded places.</summary>
+    public bool IsSwapped { get; init; }
+
+    public int LargestValueBytes { get; init; }
+
+    public TableTree[] Trees { get; init; } = [.. Enumerable.Repeat(TableTree.Empty, TreeCount)];
+
+    /// <summary>Gets the files that hold the large values of tables.</summary>
+    public Table[] ValueFiles { get; init; } = [];
+
+    public IEnumerable<Table> AllTables =>
+        Trees.SelectMany(tree => tree.Tables.Concat(tree.Segments)).Concat(ValueFiles).Concat(Attachment);
+
+    public Manifest WithTree(int index, TableTree tree) =>
+        this with { Trees = [.. Trees[..index], tree, .. Trees[(index + 1)..]] };
+
+    /// <summary>Adds up how many bytes of each value file are still referred to.</summary>
+    public Dictionary<long, long> ValueUses()
+    {
+        Dictionary<long, long> uses = [];
+        foreach ((long file, long bytes) in Trees.SelectMany(tree => tree.Tables).SelectMany(t => t.Info.ValueUses))
+        {
+            uses[file] = uses.GetValueOrDefault(file) + bytes;
+        }
+
+        return uses;
+    }
+}

@@ -1,0 +1,163 @@
+using Replication.Errors;
+using Replication.Storage.Files;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Manifests;
+
+/// <summary>Holds an engine's durable manifest, and replaces it. Thread-safe. Only background work commits, so
+/// neither readers nor the executor wait for its lock.</summary>
+internal sealed class ManifestStore
+{
+    private readonly Lock _commit = new();
+    private volatile PinnedManifest _current;
+    private Exception? _failure;
+    private int _oldPins;
+    private long _writtenBytes;
+
+    private ManifestStore(TableFolder folder, Manifest manifest)
+    {
+        Folder = folder;
+        folder.BeginGeneration(manifest.Generation, manifest.LastNumber);
+        _current = new PinnedManifest(this, manifest);
+    }
+
+    public TableFolder Folder { get; }
+
+    /// <summary>Gets the durable manifest. Use <see cref="Pin"/> to read its tables.</summary>
+    public Manifest Current => _current.Manifest;
+
+    public int TopRuns => _current.TopRuns;
+
+    public long FileBytes => _current.FileBytes;
+
+    /// <summary>Gets the size of all files committed since the start.</summary>
+    public long WrittenBytes => Volatile.Read(ref _writtenBytes);
+
+    /// <summary>Gets whether a reader or transfer still holds a replaced manifest.</summary>
+    public bool HasOldPins => Volatile.Read(ref _oldPins) > 0;
+
+    /// <summary>Reads the manifest of a directory, and changes nothing.</summary>
+    /// <returns>Null if the directory has no state of this engine.</returns>
+    /// <exception cref="StorageCorruptedException">It is damaged or lost.</exception>
+    public static Manifest? Read(TableFolder folder)
+    {
+        IReadOnlyList<string> names = folder.Files.List(folder.Directory);
+        return names.Contains(ManifestForm.FileName)
+            ? ManifestForm.Read(AtomicFile.Read(folder.Files, PathIn(folder), ManifestForm.Version), folder)
+            : !names.Any(IsTable) ? null
+            : throw new StorageCorruptedException(
+                PathIn(folder), 0, $"the manifest is missing. {StorageCorruptedException.WhatToDo}");
+    }
+
+    /// <summary>Opens or creates a state, and deletes the tables that it does not list. It reads no table. A missing
+    /// one is recorded as <see cref="TableFolder.Damage"/>.</summary>
+    public static ManifestStore Open(TableFolder folder)
+    {
+        IFileSystem files = folder.Files;
+        if (Read(folder) is not { } manifest)
+        {
+            manifest = new Manifest();
+            FilePath.CreateDurableDirectory(files, folder.Directory);
+            AtomicFile.Write(files, PathIn(folder), ManifestForm.Version, ManifestForm.Write(manifest).Span);
+            return new ManifestStore(folder, manifest);
+        }
+
+        // The last process may have been killed between the rename and its sync.
+        files.SyncDirectory(folder.Directory);
+        ManifestStore store = new(folder, manifest);
+        SortedSet<string> unlisted = new(files.List(folder.Directory).Where(IsTable), StringComparer.Ordinal);
+        foreach (Table table in manifest.AllTables.Where(table => !table.Info.IsInline))
+        {
+            if (!unlisted.Remove(FilePath.Name(table.Path)))
+            {
+                table.Damaged(0, "the file is missing");
+            }
+        }
+
+        foreach (string name in unlisted)
+        {
+            files.Delete(FilePath.Combine(folder.Directory, name));
+        }
+
+        return store;
+    }
+
+    public PinnedManifest Pin()
+    {
+        while (true)
+        {
+            PinnedManifest current = _current;
+            if (current.TryRetain())
+            {
+                return current;
+            }
+        }
+    }
+
+    /// <summary>Makes a change durable. The contents of its new files must be durable already.</summary>
+    /// <param name="edit">Makes the next manifest from the current one, or returns null to change nothing.</param>
+    /// <returns>Whether something changed.</returns>
+    /// <exception cref="StorageFailedException">Either manifest may be durable, so no further commit is made and
+    /// the files of both stay.</exception>
+    public bool Commit(Func<Manifest, Manifest?> edit)
+    {
+        lock (_commit)
+        {
+            if (_failure is not null)
+            {
+                throw new StorageFailedException($"Writing {PathIn(Folder)} failed: {_failure.Message}", _failure);
+            }
+
+            PinnedManifest before = _current;
+            if (edit(before.Manifest) is not { } next)
+            {
+                return false;
+            }
+
+            Dictionary<long, long> uses = next.ValueUses();
+            next = next with
+            {
+                LastNumber = Math.Max(next.LastNumber, Folder.LastNumber),
+                ValueFiles = Array.FindAll(next.ValueFiles, file => uses.ContainsKey(file.Info.Number)),
+            };
+            Invariant.Check(next.ValueFiles.Length == uses.Count, "a manifest lists every value file in use");
+            Write(next, before.Manifest);
+            if (next.Generation != before.Manifest.Generation)
+            {
+                Folder.BeginGeneration(next.Generation, next.LastNumber);
+            }
+
+            Interlocked.Increment(ref _oldPins);
+            _current = new PinnedManifest(this, next);
+            before.Dispose();
+            return true;
+        }
+    }
+
+    public void Unpinned() => Interlocked.Decrement(ref _oldPins);
+
+    private static string PathIn(TableFolder folder) => FilePath.Combine(folder.Directory, ManifestForm.FileName);
+
+    private static bool IsTable(string name) => name.EndsWith(TableFolder.Extension, StringComparison.Ordinal);
+
+    private void Write(Manifest next, Manifest before)
+    {
+        long newBytes = next.AllTables.Except(before.AllTables).Sum(t => t.Info.IsInline ? 0L : t.Info.Length);
+        ReadOnlyMemory<byte> content = ManifestForm.Write(next);
+        try
+        {
+            if (newBytes > 0)
+            {
+                Folder.Files.SyncDirectory(Folder.Directory);
+            }
+
+            AtomicFile.Write(Folder.Files, PathIn(Folder), ManifestForm.Version, content.Span);
+            Interlocked.Add(ref _writtenBytes, newBytes + content.Length);
+        }
+        catch (Exception error)
+        {
+            _failure = error;
+            throw;
+        }
+    }
+}

@@ -1,0 +1,73 @@
+using Replication.Errors;
+using Replication.Storage.Tables;
+
+namespace Replication.Storage.Manifests;
+
+/// <summary>A manifest whose files stay on disk while it has users. Each user disposes it once. Thread-safe.</summary>
+internal sealed class PinnedManifest : IDisposable
+{
+    private readonly ManifestStore _store;
+    private readonly Dictionary<long, Table>? _valueFiles;
+    private int _users = 1;
+
+    public PinnedManifest(ManifestStore store, Manifest manifest)
+    {
+        (_store, Manifest) = (store, manifest);
+        foreach (Table table in manifest.AllTables)
+        {
+            table.Retain();
+            FileBytes += table.Info.IsInline ? 0 : table.Info.Length;
+        }
+
+        foreach (Table file in manifest.Trees.SelectMany(tree => tree.Segments).Concat(manifest.ValueFiles))
+        {
+            (_valueFiles ??= [])[file.Info.Number] = file;
+        }
+
+        TopRuns = manifest.Trees.Max(tree => tree.TopRuns);
+    }
+
+    public Manifest Manifest { get; }
+
+    /// <summary>Gets the size of its files; 0 if all its tables are inline.</summary>
+    public long FileBytes { get; }
+
+    /// <summary>Gets the most runs that any tree has at level 0.</summary>
+    public int TopRuns { get; }
+
+    public Table FileOf(in ValueAddress value) => _valueFiles![value.File];
+
+    /// <summary>Adds a user, unless the last one has left.</summary>
+    public bool TryRetain()
+    {
+        for (int users = Volatile.Read(ref _users); users > 0; users = Volatile.Read(ref _users))
+        {
+            if (Interlocked.CompareExchange(ref _users, users + 1, users) == users)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Adds a user on behalf of an existing one.</summary>
+    public PinnedManifest Retain()
+    {
+        Invariant.Check(TryRetain(), "only a user of a manifest shares it");
+        return this;
+    }
+
+    public void Dispose()
+    {
+        if (Interlocked.Decrement(ref _users) == 0)
+        {
+            foreach (Table table in Manifest.AllTables)
+            {
+                table.Release();
+            }
+
+            _store.Unpinned();
+        }
+    }
+}

@@ -1,0 +1,168 @@
+using System.Numerics;
+using System.Runtime.InteropServices;
+
+namespace Replication.Storage.Memtables;
+
+/// <summary>The keys of a memtable: a skip list for order, and a hash table for point lookups. One thread adds keys,
+/// and any thread reads without locks. A node is an address, and 0 is none.</summary>
+internal sealed class KeyList
+{
+    // A node's words: the owner's link, the key's length with the height and the flag, and the next node of each
+    // level. The key follows.
+    private const int ShapeWord = 1;
+    private const int NextWord = 2;
+    private const int HeightShift = 24;
+    private const uint Flag = 1u << 31;
+    private const int MaxHeight = 12;
+
+    private readonly Arena _nodes = new();
+    private readonly uint[] _last = new uint[MaxHeight];
+    private readonly uint _head;
+
+    // Each slot has 32 bits of the hash and a node.
+    private volatile ulong[] _slots = new ulong[4];
+    private uint _random = 1;
+    private int _count;
+
+    public KeyList()
+    {
+        _head = NewNode(default, MaxHeight, flag: false);
+        Array.Fill(_last, _head);
+    }
+
+    public long Bytes => _nodes.Bytes + ((long)_slots.Length * sizeof(ulong));
+
+    /// <summary>Gets a word that belongs to the owner. It starts as 0.</summary>
+    public ref uint LinkOf(uint node) => ref _nodes.Word(node, 0);
+
+    public bool FlagOf(uint node) => _nodes.Word(node, ShapeWord) >= Flag;
+
+    public ReadOnlySpan<byte> KeyOf(uint node)
+    {
+        ReadOnlySpan<byte> bytes = _nodes[node];
+        uint shape = MemoryMarshal.Read<uint>(bytes[sizeof(uint)..]);
+        return bytes.Slice(KeyAt(shape), KeyBytes(shape));
+    }
+
+    public ReadOnlyMemory<byte> KeyMemoryOf(uint node)
+    {
+        uint shape = _nodes.Word(node, ShapeWord);
+        return _nodes.Memory(node, KeyAt(shape), KeyBytes(shape));
+    }
+
+    public uint Find(ReadOnlySpan<byte> key, ulong hash)
+    {
+        ulong[] slots = _slots;
+        uint tag = TagOf(hash);
+        for (int at = (int)tag; ; at++)
+        {
+            ulong slot = Volatile.Read(ref slots[at & (slots.Length - 1)]);
+            if (slot == 0 || (slot >> 32 == tag && KeyOf((uint)slot).SequenceEqual(key)))
+            {
+                return (uint)slot;
+            }
+        }
+    }
+
+    /// <summary>Adds a key that is not there.</summary>
+    public uint Add(ReadOnlySpan<byte> key, ulong hash, bool flag)
+    {
+        Span<uint> before = stackalloc uint[MaxHeight];
+        if (key.SequenceCompareTo(KeyOf(_last[0])) > 0)
+        {
+            _last.CopyTo(before);
+        }
+        else
+        {
+            Search(key, before);
+        }
+
+        _random = (_random * 1_664_525) + 1_013_904_223;
+        int height = Math.Min(MaxHeight, 1 + (BitOperations.LeadingZeroCount(_random) / 2));
+        uint node = NewNode(key, height, flag);
+        for (int level = 0; level < height; level++)
+        {
+            ref uint link = ref _nodes.Word(before[level], NextWord + level);
+            _nodes.Word(node, NextWord + level) = link;
+            _last[level] = link == 0 ? node : _last[level];
+            Volatile.Write(ref link, node);
+        }
+
+        if (2 * ++_count > _slots.Length)
+        {
+            ulong[] larger = new ulong[2 * _slots.Length];
+            foreach (ulong slot in _slots)
+            {
+                Place(larger, slot);
+            }
+
+            _slots = larger;
+        }
+
+        Place(_slots, ((ulong)TagOf(hash) << 32) | node);
+        return node;
+    }
+
+    public uint Next(uint node) => Volatile.Read(ref _nodes.Word(node, NextWord));
+
+    public uint AtOrAfter(ReadOnlySpan<byte> key) =>
+        key.IsEmpty ? Next(_head) : Search(key, stackalloc uint[MaxHeight]);
+
+    /// <summary>Finds the last node before a key; the last of all for an empty key.</summary>
+    public uint Before(ReadOnlySpan<byte> key)
+    {
+        Span<uint> before = stackalloc uint[MaxHeight];
+        Search(key, before);
+        return before[0] == _head ? 0 : before[0];
+    }
+
+    private static int KeyAt(uint shape) => (NextWord + (int)((shape & ~Flag) >> HeightShift)) * sizeof(uint);
+
+    private static int KeyBytes(uint shape) => (int)(shape & ((1 << HeightShift) - 1));
+
+    // Seeded per process, so that users cannot choose keys that share a slot. No result depends on it.
+    private static uint TagOf(ulong hash) => (uint)HashCode.Combine((uint)hash, (uint)(hash >> 32));
+
+    private static void Place(ulong[] slots, ulong slot)
+    {
+        for (int at = (int)(slot >> 32); slot != 0; at++)
+        {
+            ref ulong place = ref slots[at & (slots.Length - 1)];
+            if (place == 0)
+            {
+                Volatile.Write(ref place, slot);
+                return;
+            }
+        }
+    }
+
+    // Returns the first node at or after the key, where an empty key is after all others.
+    private uint Search(ReadOnlySpan<byte> key, Span<uint> before)
+    {
+        (uint node, uint after) = (_head, 0);
+        for (int level = MaxHeight - 1; level >= 0;)
+        {
+            uint next = Volatile.Read(ref _nodes.Word(node, NextWord + level));
+            if (next != 0 && next != after && (key.IsEmpty || KeyOf(next).SequenceCompareTo(key) < 0))
+            {
+                node = next;
+            }
+            else
+            {
+                (before[level--], after) = (node, next);
+            }
+        }
+
+        return after;
+    }
+
+    private uint NewNode(ReadOnlySpan<byte> key, int height, bool flag)
+    {
+        uint shape = (uint)(key.Length | (height << HeightShift)) | (flag ? Flag : 0);
+        uint node = _nodes.Allocate(KeyAt(shape) + key.Length);
+        _nodes[node][..KeyAt(shape)].Clear();
+        _nodes.Word(node, ShapeWord) = shape;
+        key.CopyTo(_nodes[node][KeyAt(shape)..]);
+        return node;
+    }
+}

@@ -1,0 +1,134 @@
+using System.Buffers.Binary;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Records;
+
+namespace Replication.Storage.Migration;
+
+/// <summary>The bytes of a checkpoint file: format version (4 bytes), CRC-32C of the other bytes (4), fixed fields,
+/// void ranges, attachment, from format 2 the metadata, and from format 3 the swap flag (1).</summary>
+internal static class CheckpointForm
+{
+    /// <summary>The format of the file and of the records in the value log.</summary>
+    public const uint FormatVersion = 1;
+
+    /// <summary>The format of a store with revisions.</summary>
+    public const uint RevisionsVersion = 2;
+
+    /// <summary>The format of a group with links.</summary>
+    public const uint LinksVersion = 3;
+
+    /// <summary>Differs from format 3 only in its metadata and system rows.</summary>
+    public const uint NewestVersion = 4;
+
+    private const int SumOffset = 4;
+    private const int BodyOffset = 8;
+    private const int FixedBytes = BodyOffset + (7 * sizeof(long)) + (2 * sizeof(int));
+
+    public static byte[] Write(Checkpoint checkpoint)
+    {
+        byte[] file = new byte[FixedBytes + (checkpoint.Voids.Count * 2 * sizeof(long)) + checkpoint.Attachment.Length
+            + checkpoint.Metadata.Length + (checkpoint.Format >= LinksVersion ? 1 : 0)];
+        file[^1] = checkpoint.IsSwapped ? (byte)1 : (byte)0;
+        BinaryPrimitives.WriteInt32LittleEndian(file, checkpoint.Format);
+        long[] numbers =
+        [
+            checkpoint.Sequence, checkpoint.Id.Term.Value, checkpoint.Id.Index.Value, checkpoint.Timestamp.Value,
+            checkpoint.EndAddress, checkpoint.LastRecordAddress, checkpoint.LiveKeys,
+        ];
+        Span<byte> rest = file.AsSpan(BodyOffset);
+        foreach (long number in numbers)
+        {
+            PutLong(ref rest, number);
+        }
+
+        BinaryPrimitives.WriteInt32LittleEndian(rest, checkpoint.Voids.Count);
+        BinaryPrimitives.WriteInt32LittleEndian(rest[sizeof(int)..], checkpoint.Attachment.Length);
+        rest = rest[(2 * sizeof(int))..];
+        foreach (AddressRange range in checkpoint.Voids)
+        {
+            PutLong(ref rest, range.From);
+            PutLong(ref rest, range.To);
+        }
+
+        checkpoint.Attachment.Span.CopyTo(rest);
+        checkpoint.Metadata.Span.CopyTo(rest[checkpoint.Attachment.Length..]);
+        BinaryPrimitives.WriteUInt32LittleEndian(file.AsSpan(SumOffset), Sum(file));
+        return file;
+    }
+
+    public static Checkpoint Read(ReadOnlySpan<byte> file, string path)
+    {
+        if (file.Length < FixedBytes)
+        {
+            throw new StorageCorruptedException(path, file.Length,
+                "the checkpoint is truncated. " + StorageCorruptedException.WhatToDo);
+        }
+
+        if (BinaryPrimitives.ReadUInt32LittleEndian(file[SumOffset..]) != Sum(file))
+        {
+            throw new StorageCorruptedException(path, SumOffset,
+                "the checkpoint's checksum is wrong. " + StorageCorruptedException.WhatToDo);
+        }
+
+        uint format = BinaryPrimitives.ReadUInt32LittleEndian(file);
+        if (format is < FormatVersion or > NewestVersion)
+        {
+            throw new DataDirectoryException(
+                $"{path} has format version {format}; this release reads versions up to {NewestVersion}. Use the "
+                + "release that wrote it, or a later one.");
+        }
+
+        ReadOnlySpan<byte> rest = file[BodyOffset..];
+        Checkpoint fixedPart = new()
+        {
+            Sequence = TakeLong(ref rest),
+            Id = new LogId(new Term(TakeLong(ref rest)), new LogIndex(TakeLong(ref rest))),
+            Timestamp = new HybridTimestamp(TakeLong(ref rest)),
+            EndAddress = TakeLong(ref rest),
+            LastRecordAddress = TakeLong(ref rest),
+            LiveKeys = TakeLong(ref rest),
+        };
+        int voids = BinaryPrimitives.ReadInt32LittleEndian(rest);
+        int attachment = BinaryPrimitives.ReadInt32LittleEndian(rest[sizeof(int)..]);
+        rest = rest[(2 * sizeof(int))..];
+        long metadata = rest.Length - (voids * 2L * sizeof(long)) - attachment;
+        if (voids < 0 || attachment < 0 || (format == FormatVersion ? metadata != 0 : metadata <= 0))
+        {
+            throw new StorageCorruptedException(path, FixedBytes,
+                "the checkpoint's lengths are inconsistent. " + StorageCorruptedException.WhatToDo);
+        }
+
+        AddressRange[] ranges = new AddressRange[voids];
+        for (int i = 0; i < voids; i++)
+        {
+            ranges[i] = new AddressRange(TakeLong(ref rest), TakeLong(ref rest));
+        }
+
+        return fixedPart with
+        {
+            Voids = ranges,
+            Attachment = rest[..attachment].ToArray(),
+            Metadata = rest[attachment..^(format >= LinksVersion ? 1 : 0)].ToArray(),
+            Format = (int)format,
+            IsSwapped = format >= LinksVersion && rest[^1] != 0,
+        };
+    }
+
+    private static uint Sum(ReadOnlySpan<byte> file) =>
+        ~Crc32C.Append(Crc32C.Append(~0u, file[..SumOffset]), file[BodyOffset..]);
+
+    private static void PutLong(ref Span<byte> rest, long number)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(rest, number);
+        rest = rest[sizeof(long)..];
+    }
+
+    private static long TakeLong(ref ReadOnlySpan<byte> rest)
+    {
+        long number = BinaryPrimitives.ReadInt64LittleEndian(rest);
+        rest = rest[sizeof(long)..];
+        return number;
+    }
+}

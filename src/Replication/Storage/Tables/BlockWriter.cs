@@ -1,0 +1,113 @@
+using System.Buffers;
+using System.IO.Hashing;
+using Replication.Storage.Caching;
+using Replication.Storage.Files;
+
+namespace Replication.Storage.Tables;
+
+/// <summary>Writes the blocks of one new file. Disposing it before <see cref="Finish"/> discards the file.</summary>
+internal sealed class BlockWriter : IDisposable
+{
+    private const int BufferBytes = 256 << 10;
+
+    // After a block that does not compress, so many are not tried.
+    private const int CompressionPause = 15;
+
+    private readonly TableFolder _folder;
+    private readonly long _generation;
+    private readonly Action<int>? _beforeWrite;
+    private readonly CachedFile _cached;
+    private readonly XxHash3 _hash = new();
+    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferBytes);
+    private IFile? _file;
+    private int _buffered = TableFormat.HeaderBytes;
+    private int _written;
+    private int _pause;
+    private bool _isFinished;
+
+    public BlockWriter(TableFolder folder, long generation, Action<int>? beforeWrite)
+    {
+        (_folder, _generation, _beforeWrite) = (folder, generation, beforeWrite);
+        (Number, _cached) = (folder.NextNumber(), folder.Register());
+        TableFormat.HeaderOf(Number).CopyTo(_buffer, 0);
+    }
+
+    public long Number { get; }
+
+    public int Length => _written + _buffered;
+
+    public BlockHandle Add(ReadOnlySpan<byte> content, bool compress, bool cache)
+    {
+        int plainBytes = content.Length + TableFormat.TrailerBytes;
+        if (_buffered + plainBytes > _buffer.Length)
+        {
+            WriteBuffer();
+        }
+
+        if (plainBytes > _buffer.Length)
+        {
+            ArrayPool<byte>.Shared.Return(_buffer);
+            _buffer = ArrayPool<byte>.Shared.Rent(plainBytes);
+        }
+
+        compress = compress && _folder.Sizes.Compresses && _pause-- <= 0;
+        BlockHandle handle = new(
+            Length, TableFormat.Encode(content, _buffer.AsSpan(_buffered), Number, Length, compress));
+        _pause = compress && handle.Length == plainBytes ? CompressionPause : _pause;
+        _buffered += handle.Length;
+        if (cache)
+        {
+            _folder.Cache.Add(_cached, handle.Offset, content);
+        }
+
+        return handle;
+    }
+
+    /// <summary>Makes the content durable. The commit of the manifest does that for the file's name.</summary>
+    /// <param name="describe">Adds what is known of the rows; null for a value file, which is never inline.</param>
+    public Table Finish(Func<TableInfo, TableInfo>? describe = null)
+    {
+        byte[] inline = [];
+        if (describe is not null && _file is null && Length <= _folder.Sizes.InlineBytes)
+        {
+            inline = _buffer[.._buffered];
+            _hash.Append(inline);
+        }
+        else
+        {
+            WriteBuffer();
+            _file!.Sync();
+        }
+
+        _isFinished = true;
+        TableInfo info = new()
+        {
+            Number = Number,
+            Length = Length,
+            Hash = _hash.GetCurrentHashAsUInt64(),
+            Inline = inline,
+        };
+        return new Table(_folder, _generation, describe?.Invoke(info) ?? info, _cached);
+    }
+
+    public void Dispose()
+    {
+        _file?.Dispose();
+        if (!_isFinished)
+        {
+            _folder.Discard(_cached, _file is null ? null : _folder.PathOf(_generation, Number));
+        }
+
+        ArrayPool<byte>.Shared.Return(_buffer);
+        (_buffer, _file, _isFinished) = ([], null, true);
+    }
+
+    private void WriteBuffer()
+    {
+        _beforeWrite?.Invoke(_buffered);
+        _file ??= _folder.Files.Open(_folder.PathOf(_generation, Number), FileOpenMode.New);
+        _hash.Append(_buffer.AsSpan(0, _buffered));
+        _file.Write(_written, _buffer.AsSpan(0, _buffered));
+        (_written, _buffered) = (Length, 0);
+    }
+}

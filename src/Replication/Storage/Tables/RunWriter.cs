@@ -1,0 +1,107 @@
+using Replication.Storage.Caching;
+
+namespace Replication.Storage.Tables;
+
+/// <summary>Writes sorted rows as a run of tables, and their large values apart from them. Disposing it before
+/// <see cref="Finish"/> discards everything.</summary>
+internal sealed class RunWriter(TableFolder folder, long generation) : IDisposable
+{
+    // Bounds the filter and the time to rewrite a table that compresses very well.
+    private const int MaxCompression = 2;
+
+    private readonly List<Table> _tables = [];
+    private readonly List<Table> _valueFiles = [];
+    private readonly List<ulong> _hashes = [];
+    private TableBuilder? _table;
+    private BlockWriter? _values;
+
+    /// <summary>Gets whether it writes segments, which have no filter and hold their own large values.</summary>
+    public bool IsStream { get; init; }
+
+    /// <summary>Gets whether the rows enter the cache, so that a small store never reads the disk.</summary>
+    public bool CachesData { get; init; }
+
+    /// <summary>Gets what is called with the size of each write to the disk. It may throw to end the work.</summary>
+    public Action<int>? BeforeWrite { get; init; }
+
+    private TableBuilder Current => _table ??= new(
+        new(folder, generation, BeforeWrite), folder.Sizes.BlockBytes, IsStream ? null : _hashes, CachesData);
+
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)
+    {
+        if (payload.Length > folder.Sizes.LargeValueBytes && !Payload.HasAddress(payload)
+            && Payload.ValueBytes(payload) is int valueBytes && valueBytes >= folder.Sizes.LargeValueBytes)
+        {
+            AddApart(key, payload[..^valueBytes], payload[^valueBytes..]);
+            return;
+        }
+
+        TableBuilder table = Current;
+        table.Add(key, payload);
+        if (Math.Max(table.Blocks.Length, table.PlainBytes / MaxCompression) >= folder.Sizes.TableBytes)
+        {
+            EndTable();
+        }
+    }
+
+    /// <summary>Adds a row whose large value is copied from the file where it is now.</summary>
+    public void AddMoved(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload, Table source)
+    {
+        using BlockLease value = source.Read(ValueAddress.AtEndOf(payload).Block, ReadMode.Uncached);
+        AddApart(key, payload[..^ValueAddress.Bytes], value.Bytes);
+    }
+
+    public (Table[] Tables, Table[] ValueFiles) Finish()
+    {
+        EndTable();
+        EndValueFile();
+        (Table[], Table[]) written = ([.. _tables], [.. _valueFiles]);
+        _tables.Clear();
+        _valueFiles.Clear();
+        return written;
+    }
+
+    public void Dispose()
+    {
+        _table?.Blocks.Dispose();
+        _values?.Dispose();
+        _tables.ForEach(table => table.Discard());
+        _valueFiles.ForEach(table => table.Discard());
+    }
+
+    private void AddApart(ReadOnlySpan<byte> key, ReadOnlySpan<byte> fields, ReadOnlySpan<byte> value)
+    {
+        BlockWriter file = IsStream ? Current.Blocks : _values ??= new(folder, generation, BeforeWrite);
+        Span<byte> payload = stackalloc byte[fields.Length + ValueAddress.Bytes];
+        fields.CopyTo(payload);
+        payload[0] = Payload.WithAddress;
+        new ValueAddress(file.Number, file.Add(value, compress: true, CachesData && !IsStream))
+            .Write(payload[fields.Length..]);
+        Add(key, payload);
+        if (_values?.Length >= folder.Sizes.TableBytes)
+        {
+            EndValueFile();
+        }
+    }
+
+    private void EndTable()
+    {
+        if (_table is not null)
+        {
+            _tables.Add(_table.Finish());
+            _table.Blocks.Dispose();
+            _table = null;
+            _hashes.Clear();
+        }
+    }
+
+    private void EndValueFile()
+    {
+        if (_values is not null)
+        {
+            _valueFiles.Add(_values.Finish());
+            _values.Dispose();
+            _values = null;
+        }
+    }
+}

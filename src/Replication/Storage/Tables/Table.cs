@@ -1,0 +1,179 @@
+using System.Buffers;
+using Replication.Errors;
+using Replication.Storage.Caching;
+using Replication.Storage.Files;
+
+namespace Replication.Storage.Tables;
+
+internal enum Lookup : byte
+{
+    Absent,
+    Found,
+
+    /// <summary>Only the disk can tell.</summary>
+    WouldBlock,
+}
+
+internal enum ReadMode : byte
+{
+    /// <summary>Reads the disk if needed, and adds the block to the cache.</summary>
+    Cached,
+
+    /// <summary>Never reads the disk.</summary>
+    MemoryOnly,
+
+    /// <summary>Bypasses the cache, for data that is read once.</summary>
+    Uncached,
+}
+
+/// <summary>Reads an immutable file of sorted rows, and verifies each block that it reads. Thread-safe.</summary>
+internal sealed class Table(TableFolder folder, long generation, TableInfo info, CachedFile file)
+{
+    private Func<IFile>? _open;
+    private int _manifests;
+
+    public TableInfo Info => info;
+
+    public string Path => folder.PathOf(generation, info.Number);
+
+    /// <summary>Finds the first table of a sorted run that ends at or after a key.</summary>
+    public static int LowerBound(ReadOnlySpan<Table> run, ReadOnlySpan<byte> key)
+    {
+        (int low, int high) = (0, run.Length);
+        while (low < high)
+        {
+            int middle = (low + high) >>> 1;
+            (low, high) = key.SequenceCompareTo(run[middle].Info.LastKey) > 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        return low;
+    }
+
+    /// <summary>Looks for a key in a sorted run, and copies its <see cref="Block"/> entry, which may be a tombstone.
+    /// </summary>
+    public static Lookup Find(
+        ReadOnlySpan<Table> run, ReadOnlySpan<byte> key, ulong hash, ReadMode mode, out byte[]? entry)
+    {
+        entry = null;
+        int at = LowerBound(run, key);
+        return at == run.Length || key.SequenceCompareTo(run[at].Info.FirstKey) < 0
+            ? Lookup.Absent
+            : run[at].Find(key, hash, mode, ref entry);
+    }
+
+    public BlockLease Read(BlockHandle handle, ReadMode mode)
+    {
+        BlockLease block = mode == ReadMode.Uncached ? default : folder.Cache.Find(file, handle.Offset);
+        if (!block.IsMissing || (mode == ReadMode.MemoryOnly && !info.IsInline))
+        {
+            return block;
+        }
+
+        if (handle.Offset < 0 || handle.Length is < TableFormat.TrailerBytes or > TableFormat.MaxBlockBytes
+            || handle.Length > info.Length - handle.Offset)
+        {
+            throw Damaged(handle.Offset, $"a block of {handle.Length} bytes lies outside the file");
+        }
+
+        byte[] rented = ArrayPool<byte>.Shared.Rent(handle.Length);
+        ReadUnverified(handle.Offset, rented.AsSpan(0, handle.Length));
+        block = TableFormat.Decode(rented, info.Number, handle);
+        if (block.IsMissing)
+        {
+            throw Damaged(handle.Offset, "a block does not match its checksum");
+        }
+
+        if (mode != ReadMode.Uncached)
+        {
+            folder.Cache.Add(file, handle.Offset, block.Bytes);
+        }
+
+        return block;
+    }
+
+    public void ReadUnverified(int offset, Span<byte> destination)
+    {
+        if (info.IsInline)
+        {
+            info.Inline.AsSpan(offset, destination.Length).CopyTo(destination);
+        }
+        else if (folder.Cache.OpenFiles.Read(file, _open ??= Open, offset, destination) != destination.Length)
+        {
+            throw Damaged(offset, "the file is truncated");
+        }
+    }
+
+    /// <summary>Records damage in this table, and returns the error to throw.</summary>
+    public StorageCorruptedException Damaged(long offset, string what) =>
+        folder.Report(generation, new(Path, offset, $"{what}. {StorageCorruptedException.WhatToDo}"));
+
+    public void Retain() => Interlocked.Increment(ref _manifests);
+
+    public void Release()
+    {
+        if (Interlocked.Decrement(ref _manifests) == 0)
+        {
+            Discard();
+        }
+    }
+
+    /// <summary>Has a table deleted that no manifest lists.</summary>
+    public void Discard() => folder.Discard(file, info.IsInline ? null : Path);
+
+    private Lookup Find(ReadOnlySpan<byte> key, ulong hash, ReadMode mode, ref byte[]? entry)
+    {
+        if (info.Filter.Pages > 0)
+        {
+            using BlockLease page = Read(info.Filter.PageOf(hash), mode);
+            if (page.IsMissing || !info.Filter.MayContain(page.Bytes, hash))
+            {
+                return page.IsMissing ? Lookup.WouldBlock : Lookup.Absent;
+            }
+        }
+
+        BlockHandle next = info.Root;
+        for (int depth = 0; ; depth++)
+        {
+            using BlockLease lease = Read(next, mode);
+            if (lease.IsMissing)
+            {
+                return Lookup.WouldBlock;
+            }
+
+            Block block = new(lease.Bytes);
+            if (depth == TableCursor.DataDepth)
+            {
+                int at = block.LowerBound(key, out bool isFound);
+                entry = isFound ? block[at].ToArray() : null;
+                return isFound ? Lookup.Found : Lookup.Absent;
+            }
+
+            next = block.ChildAt(block.Floor(key));
+        }
+    }
+
+    private IFile Open()
+    {
+        IFile? opened = null;
+        try
+        {
+            opened = folder.Files.Open(Path, FileOpenMode.Existing);
+            Span<byte> header = stackalloc byte[TableFormat.HeaderBytes];
+            return opened.Length == info.Length && opened.Read(0, header) == header.Length
+                && header.SequenceEqual(TableFormat.HeaderOf(info.Number))
+                ? opened
+                : throw Damaged(0, "the file's length or header differs from what was written");
+        }
+        catch (ReplicationException)
+        {
+            opened?.Dispose();
+            ObjectDisposedException.ThrowIf(file.IsClosed, this);
+            if (opened is null && !folder.Files.List(folder.Directory).Contains(FilePath.Name(Path)))
+            {
+                throw Damaged(0, "the file is missing");
+            }
+
+            throw;
+        }
+    }
+}
