@@ -157,7 +157,9 @@ public sealed class DataFindingTests : DoctorTest
     {
         using (var state = (EngineSnapshot)Cluster[node].FindGroup("kv")!.Engine!.CaptureSnapshot())
         {
-            Assert.True(state.Find(KeySpace.User, Key(key))!.TryGetCached(out ReadOnlyMemory<byte> value));
+            Row row = state.Find(KeySpace.User, Key(key))!.Value;
+        Assert.True(row.IsBorrowed);
+        ReadOnlyMemory<byte> value = row.Stored;
             MemoryMarshal.AsMemory(value).Span[0] ^= bit;
         }
 

@@ -16,6 +16,8 @@ internal sealed class HistoryCache(long maxIndexBytes)
     private long _indexBytes;
     private long _sweptOffset;
 
+    public HistoryIndexer? Indexer { get; init; }
+
     public ReadOnlyMemory<byte>? FindChunk(long number) =>
         _chunks[number % Slots] is { } chunk && chunk.Number == number ? chunk.Bytes : default(ReadOnlyMemory<byte>?);
 

@@ -58,10 +58,19 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         return changes;
     }
 
-    /// <summary>Gets indexes that cover the history from an offset to its end, oldest first.</summary>
-    public IEnumerable<ChangeIndex> IndexesFrom(long offset)
+    /// <summary>Gets indexes that cover the history from an offset to its end, oldest first. They have at least the
+    /// first <paramref name="limit"/> keys of a range that have changed.</summary>
+    public IEnumerable<ChangeIndex> IndexesFrom(long offset, KeyRange range, bool reverse = false, int limit = 1)
     {
-        cache.DropIndexesBefore(head.Start.Offset);
+        cache.Indexer?.PastWasRead(offset, head.EndOffset);
+        cache.DropIndexesBefore(Math.Max(head.Start.Offset, state.IndexedOffset));
+        if (offset < state.IndexedOffset)
+        {
+            List<PastKey> changes = [.. StoredChangeIndex.FirstChanges(state, offset, range, reverse).Take(limit)];
+            offset = state.IndexedOffset;
+            yield return new ChangeIndex(changes, offset);
+        }
+
         while (offset < head.EndOffset)
         {
             long chunk = offset / head.ChunkBytes;
@@ -79,18 +88,24 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         List<PastKey> keys = [];
         while (offset < end)
         {
-            ReadOnlyMemory<byte> rest = ReadRevision(offset, out HistoryMark mark, out _);
-            while (!rest.IsEmpty)
-            {
-                ChangeRecord record = new(rest);
-                keys.Add(new PastKey(record.Key, mark.Offset - rest.Length + record.PreviousAt, record.PreviousBytes));
-                rest = rest[record.Length..];
-            }
-
-            offset = mark.Offset;
+            offset = ReadKeys(offset, keys);
         }
 
         return new ChangeIndex(keys, offset);
+    }
+
+    /// <summary>Adds the keys of the revision at an offset to a list, and returns the offset of the next.</summary>
+    public long ReadKeys(long offset, List<PastKey> keys)
+    {
+        ReadOnlyMemory<byte> rest = ReadRevision(offset, out HistoryMark mark, out _);
+        while (!rest.IsEmpty)
+        {
+            ChangeRecord record = new(rest);
+            keys.Add(new PastKey(record.Key, mark.Offset - rest.Length + record.PreviousAt, record.PreviousBytes));
+            rest = rest[record.Length..];
+        }
+
+        return mark.Offset;
     }
 
     /// <summary>Reads bytes of the stream. They never change and stay valid.</summary>

@@ -9,8 +9,8 @@ using Replication.Storage.Engine.Snapshots;
 namespace Replication.Kv.History;
 
 /// <summary>Appends revisions to the history stream and discards old ones. Called by the state machine only.</summary>
-/// <remarks>Full chunks are rows of the engine, so they share its checkpoints and snapshots, and the index grows by one
-/// entry for each chunk rather than for each change.</remarks>
+/// <remarks>Full chunks are records of the engine's system stream, so they share its checkpoints and snapshots.
+/// </remarks>
 internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, LeaseTable leases)
 {
     public const int MaxHolds = 1024;

@@ -40,6 +40,11 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         {
             DecodeMetadata = engine is IRevisionEngine ? StoreHead.Decode : null,
         };
+        if (engine is LsmEngine own)
+        {
+            own.Compactor.Indexer = new HistoryIndexer(own.Store);
+        }
+
         RevisionEngine = engine as IRevisionEngine;
         Guard = RevisionEngine is null ? null : new PrimaryGuard(RevisionEngine, StoreCommand.NeedsPrimary);
         if (RevisionEngine is { CheckpointMetadata.IsEmpty: false })

@@ -43,7 +43,10 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     public bool IsPrimary => Head?.IsPrimary != false;
 
-    public HistoryCache Cache => field ??= new HistoryCache(Math.Min(256 << 20, Environment.MemoryLimitBytes / 32));
+    public HistoryCache Cache => field ??= new HistoryCache(Math.Min(256 << 20, Environment.MemoryLimitBytes / 32))
+    {
+        Indexer = (engine as LsmEngine)?.Compactor.Indexer as HistoryIndexer,
+    };
 
     /// <summary>Runs a read on the published state.</summary>
     public TResult Read<TState, TResult>(TState state, Func<IKeyValueSnapshot, TState, TResult> read)

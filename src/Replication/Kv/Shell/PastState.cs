@@ -19,7 +19,7 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
         }
 
         KeyRange range = KeyRange.Key(key);
-        foreach (ChangeIndex index in history.IndexesFrom(at.Offset))
+        foreach (ChangeIndex index in history.IndexesFrom(at.Offset, range))
         {
             if (index.Find(range) is var (first, end) && first < end)
             {
@@ -68,7 +68,7 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
         range = live.Count == size ? range.Through(live[^1].Key, reverse) : range;
         window.UnionWith(live.Where(version => version.Revisions.Mod <= at.Revision)
             .Select(version => new Candidate(new PastKey(version.Key, 0, 0), version)));
-        foreach (ChangeIndex index in history.IndexesFrom(at.Offset))
+        foreach (ChangeIndex index in history.IndexesFrom(at.Offset, range, reverse, size))
         {
             cancellationToken.ThrowIfCancellationRequested();
             (int first, int end) = index.Find(range);

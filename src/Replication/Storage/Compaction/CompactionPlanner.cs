@@ -87,6 +87,11 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
     private CompactionJob? ReclaimRows(int index)
     {
         TableTree tree = manifest.Trees[index];
+        if (index == Manifest.IndexTree)
+        {
+            return Rewrite([index], table => table.MeanOffset < manifest.IndexFloor);
+        }
+
         foreach (SortedRun run in tree.Runs.Where(run => run.Level < Bottom))
         {
             if (Array.Find(run.Tables, IsMostlyTombstones) is { } table)
@@ -116,13 +121,15 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
             return null;
         }
 
-        return (
-            from tree in trees
-            from run in manifest.Trees[tree].Runs
-            from table in run.Tables
-            where Array.Exists(table.Info.ValueUses, use => use.File == sparsest.Info.Number)
-            select new CompactionJob(tree, [run with { Tables = [table] }], run.Level)).First();
+        return Rewrite(trees, table => Array.Exists(table.ValueUses, use => use.File == sparsest.Info.Number));
     }
+
+    private CompactionJob? Rewrite(int[] trees, Func<TableInfo, bool> hasGarbage) => (
+        from tree in trees
+        from run in manifest.Trees[tree].Runs
+        from table in run.Tables
+        where hasGarbage(table.Info)
+        select new CompactionJob(tree, [run with { Tables = [table] }], run.Level)).FirstOrDefault();
 
     private double DeadShareOf(Table file) =>
         1 - ((double)Uses[file.Info.Number] / (file.Info.Length - TableFormat.HeaderBytes));

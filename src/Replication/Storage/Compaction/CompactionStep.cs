@@ -88,7 +88,8 @@ internal sealed class CompactionStep(
     {
         using RunWriter writer = new(store.Folder, pinned.Manifest.Generation)
         {
-            CachesData = store.Folder.Cache.CanHold(_tree.Counts.RowBytes),
+            IsIndex = job.Tree == Manifest.IndexTree,
+            CachesData = job.Tree < Manifest.UncountedTree && store.Folder.Cache.CanHold(_tree.Counts.RowBytes),
             BeforeWrite = beforeWrite,
         };
         using Cursor rows = CursorOver(job.Inputs.Select(run => run.Tables).Append(lower));
@@ -106,7 +107,9 @@ internal sealed class CompactionStep(
             {
                 writer.AddMoved(key, payload, source);
             }
-            else if (keepsTombstones || !Payload.IsTombstone(payload))
+            else if (writer.IsIndex
+                ? TableInfo.OffsetIn(key) >= pinned.Manifest.IndexFloor
+                : keepsTombstones || !Payload.IsTombstone(payload))
             {
                 writer.Add(key, payload);
             }

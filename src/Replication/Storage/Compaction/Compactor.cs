@@ -29,7 +29,9 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
     public bool IsDue => !ReferenceEquals(_settled, store.Current) || store.Folder.HasUnusedFiles;
 
     /// <summary>Gets whether work may arise without a write, when a reader ends or the free space changes.</summary>
-    public bool NeedsPolling => _dependsOnSpace || store.HasOldPins;
+    public bool NeedsPolling => _dependsOnSpace || store.HasOldPins || Indexer?.IsWaiting == true;
+
+    public IIndexer? Indexer { get; set; }
 
     /// <summary>Gets whether new writes should wait, because each further flush would slow down reads.</summary>
     public bool IsBehind => store.TopRuns >= BacklogFactor * Sizes.TopRuns && _blocked.Manifest is null;
@@ -78,16 +80,22 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         bool isLow = freeBytes - reserveBytes < (long)LowSpaceTables * Sizes.TableBytes;
         CompactionPlanner eager = new(manifest, Sizes, LowSpaceDeadRatio);
         CompactionPlanner planner = isLow ? eager : new(manifest, Sizes, deadRatio);
-        CompactionJob? job = (_running.Generation == manifest.Generation ? _running.Job : null) ?? planner.Plan();
+        CompactionJob? job = _running.Generation == manifest.Generation ? _running.Job : null;
         (_running, _blocked) = (default, default);
-        if (job is null)
-        {
-            _dependsOnSpace = eager.Plan() is not null;
-            return false;
-        }
-
         try
         {
+            if (job is null && !isLow && !IsBehind && Indexer?.TryStep(pinned, CheckSpace) == true)
+            {
+                return true;
+            }
+
+            job ??= planner.Plan();
+            if (job is null)
+            {
+                _dependsOnSpace = eager.Plan() is not null;
+                return isLow && Indexer?.TryStep(pinned, CheckSpace) == true;
+            }
+
             Table[] sparse = isLow ? [.. planner.SparseValueFiles.Take(1)] : planner.SparseValueFiles;
             _running = (new CompactionStep(store, pinned, job, sparse, CheckSpace).Run(), manifest.Generation);
             return true;

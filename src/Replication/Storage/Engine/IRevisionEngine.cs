@@ -80,4 +80,7 @@ internal enum KeySpace : byte
     /// <summary>Indexes that a replica derives from the other key spaces. The logical state omits them, so they are
     /// empty after it was installed.</summary>
     Local,
+
+    /// <summary>The index of the history. It is derived too, and only background work writes it.</summary>
+    Changes,
 }

@@ -7,10 +7,13 @@ namespace Replication.Storage.Manifests;
 /// <summary>Everything that makes up an engine's durable state. Replacing its file is the only commit point.</summary>
 internal sealed record Manifest
 {
-    public const int TreeCount = 4;
+    public const int TreeCount = 5;
 
     /// <summary>The tree that is written without reading, and so has no <see cref="TableTree.Counts"/>.</summary>
     public const int UncountedTree = 3;
+
+    /// <summary>The tree whose keys end with an offset in the history. It has no counts and no tombstones.</summary>
+    public const int IndexTree = 4;
 
     /// <inheritdoc cref="TableFolder.Generation"/>
     public long Generation { get; init; }
@@ -34,6 +37,12 @@ internal sealed record Manifest
     public bool IsSwapped { get; init; }
 
     public int LargestValueBytes { get; init; }
+
+    /// <summary>Gets the offset below which rows of the <see cref="IndexTree"/> are garbage.</summary>
+    public long IndexFloor { get; init; }
+
+    /// <summary>Gets the offset up to which the <see cref="IndexTree"/> covers the retained history.</summary>
+    public long IndexedOffset { get; init; }
 
     public TableTree[] Trees { get; init; } = [.. Enumerable.Repeat(TableTree.Empty, TreeCount)];
 

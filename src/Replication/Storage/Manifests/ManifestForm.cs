@@ -22,7 +22,8 @@ internal static class ManifestForm
         MessagePackWriter writer = new(buffer);
         NumberList.Write(
             ref writer, manifest.Generation, manifest.LastNumber, manifest.Id.Term.Value, manifest.Id.Index.Value,
-            manifest.Timestamp.Value, manifest.Format, manifest.IsSwapped ? 1 : 0, manifest.LargestValueBytes);
+            manifest.Timestamp.Value, manifest.Format, manifest.IsSwapped ? 1 : 0, manifest.LargestValueBytes,
+            manifest.IndexFloor, manifest.IndexedOffset);
         writer.Write(manifest.Metadata.Span);
         WriteTables(ref writer, manifest.Attachment);
         WriteTables(ref writer, manifest.ValueFiles);
@@ -53,7 +54,7 @@ internal static class ManifestForm
         StrictReader reader = new(content);
         try
         {
-            long[] head = ReadNumbers(ref reader, 8);
+            long[] head = ReadNumbers(ref reader, 10);
             long own = generation ?? head[0];
             Table Open(TableInfo info) => new(folder, own, info, folder.Register());
             Manifest manifest = new()
@@ -65,6 +66,8 @@ internal static class ManifestForm
                 Format = checked((int)head[5]),
                 IsSwapped = head[6] != 0,
                 LargestValueBytes = checked((int)head[7]),
+                IndexFloor = head[8],
+                IndexedOffset = head[9],
                 Metadata = reader.ReadBytesArray(),
                 Attachment = ReadTables(ref reader, Open),
                 ValueFiles = ReadTables(ref reader, Open),
@@ -93,7 +96,7 @@ internal static class ManifestForm
             TableInfo info = table.Info;
             NumberList.Write(
                 ref writer, info.Number, info.Length, info.Root.Offset, info.Root.Length, info.Filter.Offset,
-                info.Filter.Pages, info.Filter.PageBytes, info.Rows, info.Tombstones, info.RowBytes);
+                info.Filter.Pages, info.Filter.PageBytes, info.Rows, info.Tombstones, info.RowBytes, info.MeanOffset);
             writer.Write(info.Hash);
             writer.Write(info.FirstKey);
             writer.Write(info.LastKey);
@@ -129,7 +132,7 @@ internal static class ManifestForm
         var tables = new Table[reader.ReadArrayHeader()];
         for (int i = 0; i < tables.Length; i++)
         {
-            long[] numbers = ReadNumbers(ref reader, 10);
+            long[] numbers = ReadNumbers(ref reader, 11);
             TableInfo info = checked(new TableInfo
             {
                 Number = numbers[0],
@@ -139,6 +142,7 @@ internal static class ManifestForm
                 Rows = numbers[7],
                 Tombstones = numbers[8],
                 RowBytes = numbers[9],
+                MeanOffset = numbers[10],
                 Hash = reader.ReadUInt64(),
                 FirstKey = reader.ReadBytesArray(),
                 LastKey = reader.ReadBytesArray(),

@@ -18,6 +18,9 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
     /// <summary>Gets whether it writes segments, which have no filter and hold their own large values.</summary>
     public bool IsStream { get; init; }
 
+    /// <summary>Gets whether it writes the history's index, which is only scanned and so needs no filter.</summary>
+    public bool IsIndex { get; init; }
+
     /// <summary>Gets whether the rows enter the cache, so that a small store never reads the disk.</summary>
     public bool CachesData { get; init; }
 
@@ -25,7 +28,10 @@ internal sealed class RunWriter(TableFolder folder, long generation) : IDisposab
     public Action<int>? BeforeWrite { get; init; }
 
     private TableBuilder Current => _table ??= new(
-        new(folder, generation, BeforeWrite), folder.Sizes.BlockBytes, IsStream ? null : _hashes, CachesData);
+        new(folder, generation, BeforeWrite), folder.Sizes.BlockBytes, IsStream || IsIndex ? null : _hashes, CachesData)
+    {
+        IsIndex = IsIndex,
+    };
 
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> payload)
     {

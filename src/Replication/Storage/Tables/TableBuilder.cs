@@ -22,6 +22,10 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
     private long _rows;
     private long _tombstones;
     private long _rowBytes;
+    private Int128 _offsets;
+
+    /// <inheritdoc cref="RunWriter.IsIndex"/>
+    public bool IsIndex { get; init; }
 
     public BlockWriter Blocks => blocks;
 
@@ -34,6 +38,7 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
         _data.Add(key, payload);
         hashes?.Add(BloomFilter.HashOf(key));
         _rows++;
+        _offsets += IsIndex ? TableInfo.OffsetIn(key) : 0;
         _tombstones += Payload.IsTombstone(payload) ? 1 : 0;
         _rowBytes += Payload.RowOverhead + key.Length + Payload.ValueBytes(payload);
         PlainBytes += key.Length + payload.Length;
@@ -69,6 +74,7 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
             Rows = _rows,
             Tombstones = _tombstones,
             RowBytes = _rowBytes,
+            MeanOffset = (long)(_offsets / _rows),
             ValueUses = [.. _valueUses.Select(use => (use.Key, use.Value))],
         });
     }

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+
 namespace Replication.Storage.Tables;
 
 /// <summary>What the manifest records of a table, segment or value file.</summary>
@@ -33,5 +35,11 @@ internal sealed record TableInfo
     /// <summary>Gets how many bytes of each value file its rows refer to.</summary>
     public (long File, long Bytes)[] ValueUses { get; init; } = [];
 
+    /// <summary>Gets the mean of the history offsets in its keys if it is part of the history's index.</summary>
+    public long MeanOffset { get; init; }
+
     public bool IsInline => Inline.Length > 0;
+
+    public static long OffsetIn(ReadOnlySpan<byte> indexKey) =>
+        indexKey.Length < sizeof(long) ? 0 : BinaryPrimitives.ReadInt64BigEndian(indexKey[^sizeof(long)..]);
 }

@@ -58,7 +58,7 @@ public sealed class DataPinTests
     }
 
     [Fact]
-    public void A_pin_has_only_its_first_state_once_the_keys_are_replaced()
+    public void A_pin_lacks_the_states_that_an_installation_skipped_and_survives_a_swap()
     {
         using EngineRig rig = Rig(1);
         Advance(rig, rounds: 2);
@@ -68,17 +68,17 @@ public sealed class DataPinTests
             rig.MissRandom(10);
             rig.Install();
             Assert.Equal(pinned, HashOf(pin, pin.Start.Timestamp)!.Hash);
-            Assert.Null(HashOf(pin, rig.Now.Timestamp));
+            Assert.Null(HashOf(pin, new(rig.Now.Timestamp.Value - 1)));
         }
 
         using DataPin later = new(rig.Engine);
         Advance(rig, rounds: 1);
         HybridTimestamp beforeSwap = rig.Now.Timestamp;
-        Assert.NotNull(HashOf(later, beforeSwap));
+        byte[] unswapped = HashOf(later, beforeSwap)!.Hash;
         rig.Apply();
         ((LsmEngine)rig.Engine).SwapStaging();
         rig.Engine.Publish();
-        Assert.Null(HashOf(later, beforeSwap));
+        Assert.Equal(unswapped, HashOf(later, beforeSwap)!.Hash);
     }
 
     [Fact]

@@ -55,7 +55,7 @@ internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, Row
 
         using RunWriter writer = new(_folder, _folder.Generation)
         {
-            CachesData = _folder.Cache.CanHold(counts[tree].RowBytes),
+            CachesData = tree < Manifest.UncountedTree && _folder.Cache.CanHold(counts[tree].RowBytes),
         };
         using MemtableCursor rows = new(memtable, writes, reverse: false);
         for (bool hasRow = rows.Seek(default); hasRow; hasRow = rows.MoveNext())

@@ -21,6 +21,9 @@ internal sealed class EngineSnapshot(EngineState state, ReadMode scans = ReadMod
 
     public IEngineMetadata? Metadata => state.Metadata;
 
+    /// <inheritdoc cref="Manifest.IndexedOffset"/>
+    public long IndexedOffset => state.Tables.Manifest.IndexedOffset;
+
     private EngineState State
     {
         get
