@@ -157,8 +157,7 @@ internal sealed record SimulationConfig
 
     public long EntryCacheBytesMax { get; init; } = 32 << 10;
 
-    /// <summary>Gets the most bytes of values that the key-value engine keeps in memory; others are read back from
-    /// disk.</summary>
+    /// <summary>Gets the size of a node's block cache.</summary>
     public long ValueCacheBytesMax { get; init; } = 256 << 20;
 
     public int ApplyEntriesMax { get; init; } = 1024;
@@ -178,7 +177,7 @@ internal sealed record SimulationConfig
     /// <summary>Gets how long, in log time, the store keeps overwritten values.</summary>
     public long VersionWindowMilliseconds { get; init; } = 1_000;
 
-    /// <summary>Gets from which share of dead bytes on the store's value log is compacted, in percent.</summary>
+    /// <summary>Gets the share of garbage from which tables are compacted, in percent.</summary>
     public int CompactionDeadPercent { get; init; } = 50;
 
     public SchedulingKind Scheduling { get; init; }

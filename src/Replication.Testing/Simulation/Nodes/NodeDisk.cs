@@ -1,6 +1,8 @@
 using Replication.Errors;
 using Replication.Storage.Files;
+using Replication.Storage.Manifests;
 using Replication.Storage.Records;
+using Replication.Storage.Tables;
 using Replication.Testing.Disks;
 using Replication.Testing.Simulation.Randomness;
 
@@ -66,9 +68,11 @@ internal sealed class NodeDisk
         set => _disk.CapacityBytes = value;
     }
 
-    /// <summary>Gets the size of all record log segments under a directory.</summary>
-    public long SegmentBytesIn(string directory) =>
-        Paths(directory).Where(file => file.Path.Contains("/log.", StringComparison.Ordinal)).Sum(file => file.Length);
+    /// <summary>Gets the size of the tables and manifests under a directory.</summary>
+    public long EngineBytesIn(string directory) => Paths(directory)
+        .Where(file => file.Path.EndsWith(TableFolder.Extension, StringComparison.Ordinal)
+            || FilePath.Name(file.Path) == ManifestForm.FileName)
+        .Sum(file => file.Length);
 
     /// <summary>Leaves room for some more bytes.</summary>
     public void LeaveRoom(long bytes)

@@ -6,12 +6,14 @@ using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Caching;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Subjects;
 using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Nodes;
@@ -33,6 +35,7 @@ internal sealed class NodeProcess : ITransport
     public NodeProcess(SimulatedNode node, SimulationConfig config, IFileSystem files, int boots)
     {
         _node = node;
+        Cache = EngineSizes.CacheOf(config, node.Number);
         Home = new SimulatedInbox(node.WakeExecutor);
         LogInbox = new SimulatedInbox(node.WakeLog) { Posting = Submitted };
         Background = new SimulatedInbox(node.WakeBackground);
@@ -75,6 +78,8 @@ internal sealed class NodeProcess : ITransport
     public SimulatedInbox[] Syncers { get; }
 
     public SimulatedInbox Background { get; }
+
+    public BlockCache Cache { get; }
 
     public WriteAheadLog Log { get; }
 

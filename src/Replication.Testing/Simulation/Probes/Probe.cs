@@ -168,6 +168,24 @@ internal enum Probe
     /// <summary>A store ended with more than four times as many value bytes as its cache holds.</summary>
     DataExceedsCache,
 
+    /// <summary>A manifest held the rows of a table.</summary>
+    InlineTable,
+
+    /// <summary>A tree had tables at level 1, which is the last to come into use.</summary>
+    EveryLevelInUse,
+
+    /// <summary>Large values were stored apart from their rows.</summary>
+    ValueFile,
+
+    /// <summary>A stream had more than one segment.</summary>
+    SeveralSegments,
+
+    /// <summary>A full cache dropped a block of a live table.</summary>
+    BlockEvicted,
+
+    /// <summary>A table was closed to stay within the limit of open files.</summary>
+    DescriptorEvicted,
+
     /// <summary>A command of an application's own state machine was acknowledged.</summary>
     MachineCommandCommitted,
 

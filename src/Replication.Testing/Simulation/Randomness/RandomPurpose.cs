@@ -61,6 +61,12 @@ internal enum RandomPurpose
     /// <summary>The network, clients and operator of linked clusters.</summary>
     Sites = 19,
 
+    /// <summary>The sizes of an engine's tables.</summary>
+    TableSizes = 25,
+
+    /// <summary>A node's limit of open tables.</summary>
+    OpenFiles = 26,
+
     /// <summary>The settings and the long faults of runs with self-healing.</summary>
     Healing = 30,
 }

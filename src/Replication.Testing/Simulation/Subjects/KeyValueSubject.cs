@@ -9,7 +9,6 @@ using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
-using Replication.Storage.Tables;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
@@ -51,9 +50,19 @@ internal sealed class KeyValueSubject : SimulationSubject
 
     /// <summary>Recovers the engine of a replica.</summary>
     public static IKeyValueEngine OpenEngine(
-        GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records) =>
-        new LsmEngineFactory(TableSizes.Tiny) { MaxRecordBytes = NodeProcess.Options(config, "log").RecordBytesMax }
-            .Open(files, records, replica.Of.Directory, OptionsOf(config));
+        GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records)
+    {
+        SimulatedNode node = replica.Process.Node;
+        KeyValueEngineOptions options = OptionsOf(config);
+        options.SharedCache = replica.Process.Cache;
+        LsmEngineFactory factory = new(EngineSizes.TablesOf(config, node.Number, node.Boots))
+        {
+            MaxRecordBytes = NodeProcess.Options(config, "log").RecordBytesMax,
+        };
+        IKeyValueEngine engine = factory.Open(files, records, replica.Of.Directory, options);
+        EngineProbes.Note(node.Cluster.Probes, ((LsmEngine)engine).Store);
+        return engine;
+    }
 
     /// <summary>Computes a digest of all keys, values and versions, and of history, leases and metadata.</summary>
     public static ulong DigestOf(IKeyValueEngine engine, SimulatedCluster cluster)
@@ -76,6 +85,7 @@ internal sealed class KeyValueSubject : SimulationSubject
             hash.Add(DigestOf(state, KeySpace.System));
         }
 
+        EngineProbes.Note(cluster.Probes, ((LsmEngine)engine).Store);
         if (valueBytes > 4 * cluster.Config.ValueCacheBytesMax)
         {
             cluster.Probes.Reached(Probe.DataExceedsCache);

@@ -2,6 +2,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Simulation.Subjects;
 
@@ -41,6 +42,8 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     /// <summary>Runs the steps, up to the first violation.</summary>
     public void Run()
     {
+        // Values that compress would take no space to reclaim.
+        new RandomStream(cluster.Config.Seed, RandomPurpose.Knobs).Fill(_value);
         Action[] steps = [FillMemory, DeleteOnFullDisks, AwaitReclaimedSpace, ExhaustFollower];
         foreach (Action step in steps.TakeWhile(_ => cluster.Violation is null))
         {
@@ -99,7 +102,7 @@ internal sealed class ResourceDrill(SimulatedCluster cluster)
     private void AwaitReclaimedSpace()
     {
         const long BytesMax = 8 << SegmentBits;
-        long Largest() => DataNodes.Max(node => node.Disk.SegmentBytesIn(Group.Directory));
+        long Largest() => DataNodes.Max(node => node.Disk.EngineBytesIn(Group.Directory));
         for (int seconds = 0; seconds < 120 && Largest() > BytesMax; seconds++)
         {
             cluster.RunUntil(cluster.Now + Second);

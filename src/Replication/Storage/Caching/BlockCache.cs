@@ -32,6 +32,8 @@ internal sealed class BlockCache
 
     public long Misses => _shards.Sum(shard => shard.Misses);
 
+    public long Evictions => _shards.Sum(shard => shard.Evictions);
+
     /// <summary>Tells whether a tree of this size should stay in the cache, with its overwritten rows.</summary>
     public bool CanHold(long liveBytes) => liveBytes <= CapacityBytes / 4;
 

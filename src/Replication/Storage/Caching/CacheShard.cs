@@ -21,6 +21,8 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs)
 
     public long Misses { get; private set; }
 
+    public long Evictions { get; private set; }
+
     public BlockLease Find(long key)
     {
         _lock.Enter();
@@ -92,6 +94,7 @@ internal sealed class CacheShard(int slabBytes, long maxSlabs)
             if (file.IsClosed || (evictsUnused && !place.WasUsed))
             {
                 _places.Remove(key);
+                Evictions += file.IsClosed ? 0 : 1;
                 continue;
             }
 

@@ -11,6 +11,8 @@ internal sealed class OpenFiles(int limit)
 
     public int Count => _order.Count;
 
+    public long Evictions { get; private set; }
+
     /// <summary>Reads from a file, which is opened if needed.</summary>
     /// <exception cref="ObjectDisposedException">The file was closed for good.</exception>
     public int Read(CachedFile file, Func<IFile> open, long offset, Span<byte> destination)
@@ -64,6 +66,7 @@ internal sealed class OpenFiles(int limit)
             {
                 _handles.Add(file.Id, _order.AddLast(handle.Retain()));
                 evicted = _order.Count > limit ? Remove(_order.First!.Value.Id) : null;
+                Evictions += evicted is null ? 0 : 1;
             }
         }
 

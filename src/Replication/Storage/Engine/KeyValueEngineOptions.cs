@@ -25,8 +25,8 @@ public sealed class KeyValueEngineOptions
     /// <summary>Gets or sets the free disk space below which the host rejects writes; set by the host.</summary>
     internal long DiskReserveBytes { get; set; }
 
-    /// <summary>Gets the cache budget of all engines that are opened with these options; null for none.</summary>
-    internal BlockCache? SharedCache { get; private set; }
+    /// <summary>Gets or sets the cache of all engines that are opened with these options; null for none.</summary>
+    internal BlockCache? SharedCache { get; set; }
 
     /// <summary>Makes a copy whose engines share a cache budget, each within <see cref="ValueCacheBytesMax"/>.
     /// </summary>

@@ -1,0 +1,41 @@
+using Replication.Storage.Caching;
+using Replication.Storage.Tables;
+using Replication.Testing.Simulation.Randomness;
+
+namespace Replication.Testing.Simulation.Subjects;
+
+/// <summary>Draws the sizes of an engine from the seed. They differ between nodes and between starts, so replicas
+/// must agree whatever their files look like.</summary>
+internal static class EngineSizes
+{
+    public static TableSizes TablesOf(SimulationConfig config, int node, int boots)
+    {
+        RandomStream random = new(config.Seed, RandomPurpose.TableSizes, ((long)boots << 32) + node);
+        TableSizes sizes = random.Chance(0.25)
+            ? TableSizes.Tiny with { TableBytes = (int)random.LogBetween(256, 1024), InlineBytes = 0 }
+            : new TableSizes
+            {
+                BlockBytes = (int)random.LogBetween(64, 4 << 10),
+                TableBytes = (int)random.LogBetween(2 << 10, 64 << 10),
+                InlineBytes = (int)random.LogBetween(64, 2 << 10),
+                LargeValueBytes = (int)random.LogBetween(64, 4 << 10),
+                BaseLevelTables = (int)random.Between(1, 4),
+                LevelRatio = (int)random.Between(2, 8),
+                TopRuns = (int)random.Between(2, 6),
+                Compresses = random.Chance(0.5),
+            };
+
+        // Each commit writes the bounds of every table, so a table for each long row would make a run slow.
+        int least = (32 * config.KeyPaddingBytes) + (4 * config.PaddingBytes);
+        return sizes with { TableBytes = Math.Max(sizes.TableBytes, least) };
+    }
+
+    /// <summary>Creates the cache that all groups of a process share.</summary>
+    public static BlockCache CacheOf(SimulationConfig config, int node)
+    {
+        // A larger cache holds no more of a run's data, and allocating its slabs at each start is slow.
+        const long MaxBytes = 512 << 10;
+        RandomStream random = new(config.Seed, RandomPurpose.OpenFiles, node);
+        return new BlockCache(Math.Min(config.ValueCacheBytesMax, MaxBytes), (int)random.LogBetween(1, 64));
+    }
+}
