@@ -80,6 +80,33 @@ public static class MetricNames
     /// <summary>Gauge, bytes: the available disk space below which writes are rejected.</summary>
     public const string DiskReserve = "replication.storage.disk.reserve";
 
+    /// <summary>Gauge, bytes: the tables, segments and value files of a store or log.</summary>
+    public const string TableSize = "replication.storage.table.size";
+
+    /// <summary>Counter, bytes: what checkpoints, compactions and installations of a store or log wrote.</summary>
+    public const string TableBytesWritten = "replication.storage.table.written";
+
+    /// <summary>Counter: reads of table files, including those of background work.</summary>
+    public const string TableReads = "replication.storage.table.reads";
+
+    /// <summary>Gauge: level-0 runs of a store or log. Each lookup may search all of them.</summary>
+    public const string CompactionBacklog = "replication.storage.compaction.backlog";
+
+    /// <summary>Counter, on a leader: compaction steps for which writes had to wait.</summary>
+    public const string CompactionStalls = "replication.storage.compaction.stalls";
+
+    /// <summary>Gauge, bytes: memory that the block cache has allocated.</summary>
+    public const string CacheUsage = "replication.storage.cache.usage";
+
+    /// <summary>Gauge, bytes: the capacity of the block cache.</summary>
+    public const string CacheLimit = "replication.storage.cache.limit";
+
+    /// <summary>Counter: lookups that found their block in the cache.</summary>
+    public const string CacheHits = "replication.storage.cache.hits";
+
+    /// <summary>Counter: lookups that did not find their block in the cache.</summary>
+    public const string CacheMisses = "replication.storage.cache.misses";
+
     /// <summary>Gauge: open watches of a store on this node.</summary>
     public const string Watchers = "replication.watch.active";
 

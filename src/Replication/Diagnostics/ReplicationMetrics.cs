@@ -20,6 +20,7 @@ internal sealed class ReplicationMetrics : IDisposable
     private readonly Histogram<double> _flushDuration;
     private readonly Counter<long> _dropped;
     private readonly Counter<long> _rejected;
+    private readonly Counter<long> _stalls;
 
     /// <summary>Creates the instruments.</summary>
     /// <param name="factory">Where meters come from; null makes one of its own.</param>
@@ -45,6 +46,8 @@ internal sealed class ReplicationMetrics : IDisposable
         _dropped = _meter.CreateCounter<long>(
             MetricNames.DroppedMessages, "{message}", "Messages that found a full queue, no connection or no "
                 + "such group.");
+        _stalls = _meter.CreateCounter<long>(
+            MetricNames.CompactionStalls, "{stall}", "Leader: compaction steps for which writes had to wait.");
         _rejected = _meter.CreateCounter<long>(MetricNames.RejectedProposals, "{proposal}",
             "Proposals that were rejected.");
     }
@@ -63,6 +66,7 @@ internal sealed class ReplicationMetrics : IDisposable
     {
         _elections.Add(0, Instruments.Group(group));
         _leaderChanges.Add(0, Instruments.Group(group));
+        _stalls.Add(0, Instruments.Group(group));
         _dropped.Add(0);
     }
 
@@ -89,6 +93,8 @@ internal sealed class ReplicationMetrics : IDisposable
 
     public void Flushed(TimeSpan duration) => _flushDuration.Record(duration.TotalSeconds);
 
+    public void WritesStalled(string group) => _stalls.Add(1, Instruments.Group(group));
+
     public void Dropped() => _dropped.Add(1);
 
     public void Rejected(string group, int count, RejectReason reason) =>
@@ -102,6 +108,11 @@ internal sealed class ReplicationMetrics : IDisposable
     public void Observe<T>(string name, string? unit, string description, Func<IEnumerable<Measurement<T>>> observe)
         where T : struct =>
         _meter.CreateObservableGauge(name, observe, unit, description);
+
+    /// <summary>As <see cref="Observe"/>, for a total that only rises.</summary>
+    public void ObserveTotal(
+        string name, string unit, string description, Func<IEnumerable<Measurement<long>>> observe) =>
+        _meter.CreateObservableCounter(name, observe, unit, description);
 
     public void Dispose() => _meter.Dispose();
 }

@@ -34,6 +34,7 @@ internal sealed class ReplicaGroup : IDisposable
     private readonly ICheckpointedStateMachine _machine;
     private readonly GroupApplier _applier;
     private readonly CleanupProposals _cleanup;
+    private readonly CompactionScheduler? _compactions;
     private readonly IGroupDuties? _duties;
     private readonly StatusBoard _board;
     private Instant _coreDeadline;
@@ -65,10 +66,12 @@ internal sealed class ReplicaGroup : IDisposable
         LogWriter = new GroupLogWriter(_context, _log);
         Applying = new ApplyScheduler(_context, _log, _applier, pending);
         Checkpoints = new CheckpointScheduler(_context, _applier, _compactor);
+        _compactions = _machine.Compaction is { } compaction ? new(_context, _applier, compaction) : null;
         Reads = new GroupReads(_context);
         Proposals = new GroupProposals(_context, origin, LogWriter, pending, Resources, new ProposalBackpressure(
             IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
-            IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax,
+            IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax
+                || _compactions?.CheckStall() == true,
             HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true));
         Snapshots = new GroupSnapshots(
             _context, origin, _applier, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
@@ -202,6 +205,7 @@ internal sealed class ReplicaGroup : IDisposable
         Checkpoints.Run();
         Snapshots.Run();
         Applying.StartBatch();
+        _compactions?.Run();
         if (_raft.IsLeader)
         {
             _cleanup.Run(_applier.Worker.Usage.Cleanup);
@@ -210,6 +214,7 @@ internal sealed class ReplicaGroup : IDisposable
         Instant dutiesAt = _duties?.Run(this, _turn) ?? Instant.Never;
         Publish();
         Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));
+        Deadline = Instant.Min(Deadline, _compactions?.Deadline ?? Instant.Never);
         Deadline = Instant.Min(
             Instant.Min(Deadline, Applying.Deadline), Instant.Min(Checkpoints.Deadline, Snapshots.Deadline));
     }
@@ -293,6 +298,7 @@ internal sealed class ReplicaGroup : IDisposable
     public void Fail(Exception error)
     {
         _applier.Fail(error);
+        _compactions?.Cancel();
         Proposals.Fail(error);
         Reads.Fail(error);
         Snapshots.Fail(error);

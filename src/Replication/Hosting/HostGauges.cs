@@ -18,6 +18,7 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
     public void Register(ReplicaHostOptions options, WriteAheadLog log, NodeMemory memory, Func<long?> diskBytes)
     {
         RegisterConsensus();
+        new EngineGauges(metrics, groups).Register();
         PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
         PerGroup(MetricNames.Watchers, "{watch}", "Open watches.", group => group.Store?.WatchCount);
         PerGroup(MetricNames.WatcherLimit, "{watch}", "The most watches that a store accepts.",

@@ -313,6 +313,9 @@ internal sealed class HostRuntime : IAsyncDisposable
         // Also with few groups: more may be created.
         ExecutorLoop[] loops = new ExecutorLoop[Environment.ProcessorCount];
         IInbox measurements = _workers.CreateQueue();
+
+        // Compaction gets at most half of the processors.
+        IInbox[] compactions = [.. Enumerable.Range(0, loops.Length < 4 ? 1 : 2).Select(_ => _workers.CreateQueue())];
         for (int i = 0; i < loops.Length; i++)
         {
             LoopInbox inbox = new(_clock);
@@ -324,6 +327,7 @@ internal sealed class HostRuntime : IAsyncDisposable
                 MembersChanged = MembersChanged,
                 Background = _backgroundInbox,
                 Measurements = measurements,
+                Compactions = compactions[i % compactions.Length],
                 Memory = _memory,
                 Disk = _disk,
                 Clock = WallClock.Guard,

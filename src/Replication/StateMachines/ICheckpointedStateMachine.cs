@@ -87,6 +87,9 @@ public interface ICheckpointedStateMachine : IDisposable
     /// <summary>Gets whether a checkpoint would free disk space.</summary>
     internal bool HasReclaimableSpace => false;
 
+    /// <summary>Gets the compaction of its files; null if it needs none.</summary>
+    internal IMachineCompaction? Compaction => null;
+
     /// <summary>Gets the entries that a leader should propose to free deleted data.</summary>
     internal PendingCleanup Cleanup => default;
 

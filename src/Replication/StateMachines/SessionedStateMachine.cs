@@ -63,6 +63,9 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public bool HasReclaimableSpace => _machine.HasReclaimableSpace;
 
     /// <inheritdoc/>
+    public IMachineCompaction? Compaction => _machine.Compaction;
+
+    /// <inheritdoc/>
     public PendingCleanup Cleanup => _machine.Cleanup;
 
     /// <inheritdoc/>

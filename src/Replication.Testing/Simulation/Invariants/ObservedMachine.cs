@@ -31,6 +31,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
     public bool HasReclaimableSpace => machine.HasReclaimableSpace;
 
+    public IMachineCompaction? Compaction => machine.Compaction;
+
     public PendingCleanup Cleanup => machine.Cleanup;
 
     public bool ShouldPublish => machine.ShouldPublish;

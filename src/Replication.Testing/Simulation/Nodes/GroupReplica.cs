@@ -3,6 +3,7 @@ using Replication.Raft;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
@@ -15,6 +16,7 @@ namespace Replication.Testing.Simulation.Nodes;
 /// together.</summary>
 internal sealed class GroupReplica
 {
+    private readonly LsmEngine? _tables;
     private readonly Func<ClientSessionTable> _sessions;
 
     /// <summary>Recovers the replica from disk.</summary>
@@ -33,6 +35,7 @@ internal sealed class GroupReplica
         Subject = node.Cluster.Subject.Open(this, config, files, records);
         SessionedStateMachine sessioned = new(Subject.Machine);
         _sessions = () => sessioned.Sessions;
+        _tables = (sessioned.Compaction as EngineCompaction)?.Engine;
         Worker = new SimulatedWorker(process, of.Index, config.HasSlowMachine);
         IsUserCode = config.HasCustomEngine || !sessioned.HasIndex;
         ObservedMachine machine = new(sessioned, this);
@@ -67,6 +70,9 @@ internal sealed class GroupReplica
 
     /// <summary>Gets the worker for state machine calls that may block.</summary>
     public SimulatedWorker Worker { get; }
+
+    /// <summary>Gets how often its engine has read a table file.</summary>
+    public long TableReads => _tables?.Store.Folder.Cache.OpenFiles.Reads ?? 0;
 
     /// <summary>Gets whether the machine or its engine counts as supplied by the application.</summary>
     public bool IsUserCode { get; }

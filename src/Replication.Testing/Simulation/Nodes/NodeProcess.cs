@@ -51,6 +51,7 @@ internal sealed class NodeProcess : ITransport
             Transport = this,
             Background = Background,
             Measurements = new SimulatedWorker(this, config.Groups, isSlow: false),
+            Compactions = new SimulatedCompactor(this, config.Groups + 1),
             Memory = new NodeMemory(config.IndexBytesMaxOf(node.Number), config.UnwrittenBytesMax),
             Home = Home,
             Metrics = Metrics,

@@ -49,6 +49,9 @@ internal sealed partial class SimulatedNode
         }
     }
 
+    /// <summary>Notes that the executor is being told of a failed disk call, so its next turn must fail.</summary>
+    public void ExpectStop() => _mustStop = true;
+
     private void AppendAndFlush()
     {
         NodeProcess process = Process!;
@@ -251,7 +254,8 @@ internal sealed partial class SimulatedNode
     private void DiskErrorIgnored() =>
         Cluster.Violate("disk-error-ignored", $"node {Number} goes on after a call of its disk has failed");
 
-    private long DeviceTime(int calls)
+    /// <summary>Draws when the disk has finished a number of calls that begin now.</summary>
+    public long DeviceTime(int calls)
     {
         long mean = Cluster.Config.FlushMicroseconds * 1000;
         long time = 0;

@@ -350,7 +350,13 @@ internal sealed partial class SimulatedNode : SimulationActor
             > TimeSpan.FromMilliseconds(Cluster.Config.HeartbeatMilliseconds);
         try
         {
+            long tableReads = process.Replicas.Sum(static replica => replica.TableReads);
             process.Executor.RunTurn(Clock.Now(Now), Clock.Utc(Now), process.Home.TakeAll());
+            if (process.Replicas.Sum(static replica => replica.TableReads) != tableReads)
+            {
+                Cluster.Violate("executor-blocked", $"node {Number} reads a table file on its executor");
+            }
+
             Record();
             foreach (GroupReplica replica in process.Replicas)
             {

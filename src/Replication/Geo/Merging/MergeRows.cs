@@ -3,6 +3,7 @@ using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Tables;
 
 namespace Replication.Geo.Merging;
 
@@ -29,7 +30,7 @@ internal sealed class MergeRows(IRevisionEngine engine)
     {
         using IKeyValueSnapshot snapshot = engine.CaptureSnapshot();
         return snapshot is EngineSnapshot state && ShippedState.Decode(payload) is { } keys
-            && keys.Exists(key => state.Find(KeySpace.System, StateKeyOf(key.Key.Span)) is null);
+            && keys.Exists(key => state.TryFind(KeySpace.System, StateKeyOf(key.Key.Span), out _) == Lookup.Absent);
     }
 
     /// <summary>Reads the next batch for a peer.</summary>

@@ -28,6 +28,12 @@ internal sealed class MachineDiskWork(
 
     protected override void Completed(GroupExecutor executor)
     {
+        if (!isCheckpoint)
+        {
+            // The machine reads from its new state, of which nothing is cached.
+            worker.LeaveExecutor();
+        }
+
         work.Completed();
         worker.Then(completed);
     }

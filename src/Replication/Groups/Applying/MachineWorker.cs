@@ -54,6 +54,15 @@ internal sealed class MachineWorker(ICheckpointedStateMachine machine, IInbox? q
         }
     }
 
+    /// <summary>Has the calls that follow at once made on the worker, if there is one.</summary>
+    public void LeaveExecutor()
+    {
+        if (CanOffload && IsInline)
+        {
+            Offload(call: null, done: null);
+        }
+    }
+
     /// <summary>Continues on the executor once all earlier calls have finished.</summary>
     public void Then(Action done)
     {

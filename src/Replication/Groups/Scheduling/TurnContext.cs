@@ -47,6 +47,9 @@ internal sealed class TurnContext
     /// <summary>Gets where measurements of free space are posted; they must not wait behind a checkpoint.</summary>
     public IInbox Measurements { get => field ?? Background; init; }
 
+    /// <summary>Gets where compaction steps are posted; they neither delay a checkpoint nor wait for one.</summary>
+    public IInbox Compactions { get => field ?? Background; init; }
+
     /// <summary>Gets or sets whether the host is stopping.</summary>
     public bool IsStopping { get; set; }
 

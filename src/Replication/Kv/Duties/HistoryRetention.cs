@@ -34,13 +34,13 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
     /// <summary>Gets the configured limits, lowered to what the disk and the memory allow.</summary>
     public StoreLimits LimitsFor(ReplicaGroup group, TurnContext turn, long historyBytes)
     {
-        // A quarter, because the value log may be half garbage. Powers of two keep the limits from changing often.
+        // A quarter leaves room for keys and other stores. Powers of two keep the limits from changing often.
         long space = ((turn.CheckpointSpaceBytes - environment.DiskReserveBytes) / 4) + (historyBytes / 4);
         long disk = group.IsOutOfSpace ? MinDiskBytes : RoundDown(Math.Max(space, MinDiskBytes));
         long memory = RoundDown(Math.Min(environment.MemoryLimitBytes / 3, group.Resources.Allowance.Bytes) | 1);
         return new StoreLimits(
             Math.Min(options.MaxHistoryBytes, disk),
-            Math.Min(Math.Min(options.MaxHeldHistoryBytes, disk) / 2, environment.MemoryLimitBytes) * 2,
+            Math.Min(options.MaxHeldHistoryBytes, disk),
             Math.Clamp(memory / 8, MinEntryBytes, StoreLimits.MaxEntryBytes),
             options.MaxLeases);
     }

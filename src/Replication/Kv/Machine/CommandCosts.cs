@@ -2,6 +2,7 @@ using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
+using Replication.Kv.History;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -28,28 +29,92 @@ internal static class CommandCosts
             return AddsData(command);
         }
 
-        // A key whose value is on disk exists; only the others are looked up.
-        using IKeyValueSnapshot published = engine.CaptureSnapshot();
+        // A key that only the disk knows counts as existing. Applying it caches its filter, so few new keys pass.
+        using var published = (EngineSnapshot)engine.CaptureSnapshot();
         return Any(command, published, static (operation, state) =>
-            IsWrite(operation) && !state.NeedsDisk(operation.Key.Span) && !state.TryGet(operation.Key.Span, out _));
+            IsWrite(operation) && state.TryFind(KeySpace.User, operation.Key.Span, out _) == Lookup.Absent);
     }
 
-    /// <summary>Tells whether a command may read the disk or take long. History needs the values it replaces.</summary>
-    public static bool ReadsDisk(ReadOnlyMemory<byte> command, IKeyValueEngine engine, bool keepsHistory) =>
-        (StoreCommand.TryRead(command, out StoreCommand header) && header.MayTakeLong)
-        || (LinkCommand.IsOne(command.Span) && LinkCommand.MayBlock(command.Span))
-        || (engine.HasValuesOnDiskOnly && Any(command, (engine, keepsHistory), static (operation, state) =>
-            (ReadsValue(operation.Kind)
-                || (state.keepsHistory && operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Delete))
-            && state.engine.AppliedNeedsDisk(operation.Key.Span)));
+    /// <summary>Tells whether a command may read the disk or take long. If not, the engine holds its rows ready.
+    /// </summary>
+    /// <remarks>Only commands on single keys without leases are examined. Any other may read once there are files.
+    /// </remarks>
+    /// <param name="command">The next command to apply.</param>
+    /// <param name="engine">The built-in engine.</param>
+    /// <param name="head">The applied head; null without revisions.</param>
+    public static bool ReadsDisk(ReadOnlyMemory<byte> command, IRevisionEngine engine, StoreHead? head)
+    {
+        if (LinkCommand.IsOne(command.Span))
+        {
+            return engine.HasValuesOnDiskOnly || LinkCommand.MayBlock(command.Span);
+        }
 
-    public static bool ReadsMergeState(ReadOnlyMemory<byte> command, IRevisionEngine engine) =>
-        engine.HasValuesOnDiskOnly && Any(command, engine, static (operation, rows) =>
-            rows.TryFind(KeySpace.System, MergeRows.StateKeyOf(operation.Key.Span), out Row row) == Lookup.WouldBlock
-            || rows.NeedsDisk(row));
+        if (!StoreCommand.TryRead(command, out StoreCommand header))
+        {
+            header = new(StoreCommandKind.Batch, command);
+        }
+
+        if (header.MayTakeLong || !engine.HasValuesOnDiskOnly)
+        {
+            return header.MayTakeLong;
+        }
+
+        if (head is not null && (head.Geo.Mesh is not null || TrimReadsDisk(engine, head)))
+        {
+            return true;
+        }
+
+        return header.Kind switch
+        {
+            StoreCommandKind.Tick => false,
+            StoreCommandKind.Transaction =>
+                header.IsTentative || TransactionCodec.TryRead(header.Body) is not { } read || ReadsDisk(read, engine),
+            StoreCommandKind.Batch or StoreCommandKind.MergedPuts => AnyInBatch(
+                header.Body, (engine, keepsHistory: head is not null), static (operation, state) => KeyReadsDisk(
+                    state.engine, operation.Key, ReadsValue(operation.Kind) || (state.keepsHistory
+                        && operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Delete))),
+            _ => true,
+        };
+    }
 
     public static bool ReadsValue(KeyValueOperationKind kind) =>
         kind is KeyValueOperationKind.Get or KeyValueOperationKind.Append or KeyValueOperationKind.RequireValue;
+
+    private static bool ReadsDisk(KeyValueTransaction transaction, IRevisionEngine engine) =>
+        transaction.Conditions.Any(
+            condition => KeyReadsDisk(engine, condition.Key, usesValue: condition.Target == TxnTarget.Value))
+        || transaction.Operations.Any(operation => operation.Query is not null || operation.HasExpiry
+            || IsStamped(operation) || KeyReadsDisk(engine, operation.Key, usesValue: true));
+
+    // History needs the value and the lease that a write replaces. A large value may leave the cache at any moment.
+    private static bool KeyReadsDisk(IRevisionEngine engine, ReadOnlyMemory<byte> key, bool usesValue) =>
+        engine.TryFind(KeySpace.User, key.Span, out Row row) == Lookup.WouldBlock
+        || (usesValue && (row.HasAddress || row.Revisions.Lease != 0));
+
+    // Follows the marks that HistoryWriter.TrimToSize reads before each entry.
+    private static bool TrimReadsDisk(IRevisionEngine engine, StoreHead head)
+    {
+        long start = head.Start.Offset;
+        while (head.EndOffset - start > head.Limits.HistoryBytes && start / head.ChunkBytes < head.TailChunk)
+        {
+            byte[] key = SystemRows.KeyOf(SystemTable.History, start / head.ChunkBytes);
+            if (engine.TryFind(KeySpace.System, key, out Row chunk) != Lookup.Found)
+            {
+                return true;
+            }
+
+            HistoryMark next = SystemRows.MarkOf(chunk);
+            if (head.Holds is [var oldest, ..] && next.Revision > oldest.Revision
+                && head.EndOffset - start <= head.Limits.HeldBytes)
+            {
+                break;
+            }
+
+            start = next.Offset;
+        }
+
+        return false;
+    }
 
     private static bool IsWrite(KeyValueOperation operation) =>
         operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Append;
@@ -85,14 +150,15 @@ internal static class CommandCosts
             {
                 TxnOperationKind.Put => IsStamped(operation) || Grows(operation.Key, operation.HasExpiry),
                 TxnOperationKind.Increment => Grows(operation.Key, isLeased: false),
-                TxnOperationKind.SetExpiry => operation.HasExpiry && LeaseOf(operation.Key) == 0,
+                TxnOperationKind.SetExpiry => operation.HasExpiry && HasNoLease(operation.Key),
                 _ => false,
             });
 
-        long? LeaseOf(ReadOnlyMemory<byte> key) => state.Find(KeySpace.User, key.Span)?.Revisions.Lease;
+        bool HasNoLease(ReadOnlyMemory<byte> key) =>
+            state.TryFind(KeySpace.User, key.Span, out Row row) == Lookup.Found && row.Revisions.Lease == 0;
 
         bool Grows(ReadOnlyMemory<byte> key, bool isLeased) =>
-            LeaseOf(key) is not { } lease || (isLeased && lease == 0);
+            state.TryFind(KeySpace.User, key.Span, out _) == Lookup.Absent || (isLeased && HasNoLease(key));
     }
 
     // The batch operations that need the same resources as either branch of a transaction, apart from its ranges.
@@ -121,6 +187,12 @@ internal static class CommandCosts
             command = header.Body;
         }
 
+        return AnyInBatch(command, state, matches);
+    }
+
+    private static bool AnyInBatch<TState>(
+        ReadOnlyMemory<byte> command, TState state, Func<KeyValueOperation, TState, bool> matches)
+    {
         try
         {
             StrictReader reader = new(command);

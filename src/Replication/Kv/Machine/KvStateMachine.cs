@@ -101,6 +101,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public bool HasReclaimableSpace => _engine.HasReclaimableSpace;
 
     /// <inheritdoc/>
+    public IMachineCompaction? Compaction => EngineCompaction.Of(_engine);
+
+    /// <inheritdoc/>
     public ICommandMerger Merger =>
         PublishedHead is null ? PutMerger.Instance : field ??= new PutMerger(RevisionEngine);
 
@@ -119,8 +122,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
-        CommandCosts.ReadsDisk(command, _engine, keepsHistory: _revisions is not null)
-        || (_revisions?.Head.Geo.Mesh is not null && CommandCosts.ReadsMergeState(command, RevisionEngine!));
+        RevisionEngine is null || CommandCosts.ReadsDisk(command, RevisionEngine, _revisions?.Head);
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result) =>

@@ -7,6 +7,7 @@ using Replication.Kv.Links;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Tables;
 
 namespace Replication.Kv.Machine;
 
@@ -54,10 +55,11 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
         Span<uint> keys = stackalloc uint[Math.Min(payloads.Length, PutsMax)];
         Mesh? mesh = (revisions?.PublishedMetadata as StoreHead)?.Geo.Mesh;
         int count = 0;
+        int historyBytes = PutsMax * MaxReplacedBytes;
         while (count < keys.Length && payloads[count].Length <= bytesMax
             && TryHashKey(payloads[count], out uint key) && !keys[..count].Contains(key)
             && (mesh is null || IsAllowed(mesh, payloads[count]))
-            && !(revisions?.LargestValueBytes > MaxReplacedBytes && ReplacesLargeValue(revisions, payloads[count])))
+            && !(revisions?.LargestValueBytes > MaxReplacedBytes && !Fits(revisions, payloads[count], ref historyBytes)))
         {
             bytesMax -= payloads[count].Length;
             keys[count++] = key;
@@ -104,11 +106,14 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
         return MergeRefusals.Of(mesh, KeyValueCommandCodec.ReadOperation(ref reader, out _)) == MergeRefusal.None;
     }
 
-    private static bool ReplacesLargeValue(IRevisionEngine engine, ReadOnlyMemory<byte> payload)
+    // A value that only the disk knows counts as the largest of the store.
+    private static bool Fits(IRevisionEngine engine, ReadOnlyMemory<byte> payload, ref int historyBytes)
     {
         using var state = (EngineSnapshot)engine.CaptureSnapshot();
         ReadOnlyMemory<byte> key = new StrictReader(payload[Head.Length..]).ReadBytesMemory();
-        return state.Find(KeySpace.User, key.Span)?.ValueBytes > MaxReplacedBytes;
+        bool isKnown = state.TryFind(KeySpace.User, key.Span, out Row row) != Lookup.WouldBlock;
+        historyBytes -= isKnown ? row.ValueBytes : engine.LargestValueBytes;
+        return historyBytes >= 0 && row.ValueBytes <= MaxReplacedBytes;
     }
 
     // Another node may have sent it: what is malformed fails alone.

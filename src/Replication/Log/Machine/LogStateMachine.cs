@@ -92,6 +92,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public bool HasReclaimableSpace => Engine.HasReclaimableSpace;
 
     /// <inheritdoc/>
+    public IMachineCompaction? Compaction => EngineCompaction.Of(Engine);
+
+    /// <inheritdoc/>
     public PendingCleanup Cleanup => new(
         _head is null ? EmptyTrim : Upkeep,
         (_state.First - _state.FirstStored + RemovalsPerEntry - 1) / RemovalsPerEntry);
@@ -108,8 +111,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         : command.Span is not [_, (byte)LogCommandKind.Trim, ..] && LogUpkeep.TryRead(command.Span) is null;
 
     /// <inheritdoc/>
-    public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
-        LinkCommand.IsOne(command.Span) && LinkCommand.MayBlock(command.Span);
+    public bool ReadsDisk(ReadOnlyMemory<byte> command) => LinkCommand.IsOne(command.Span)
+        ? Engine.HasValuesOnDiskOnly || LinkCommand.MayBlock(command.Span)
+        : Engine.HasValuesOnDiskOnly && Engine.AppliedNeedsDisk(LogKeys.Bounds.Span);
 
     /// <inheritdoc/>
     public bool AddsKeys(ReadOnlyMemory<byte> command) => AddsData(command);

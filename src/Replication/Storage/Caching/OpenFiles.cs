@@ -13,6 +13,8 @@ internal sealed class OpenFiles(int limit)
 
     public long Evictions { get; private set; }
 
+    public long Reads { get; private set; }
+
     /// <summary>Reads from a file, which is opened if needed.</summary>
     /// <exception cref="ObjectDisposedException">The file was closed for good.</exception>
     public int Read(CachedFile file, Func<IFile> open, long offset, Span<byte> destination)
@@ -46,6 +48,7 @@ internal sealed class OpenFiles(int limit)
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(file.IsClosed, file);
+            Reads++;
             if (!_handles.TryGetValue(file.Id, out LinkedListNode<Handle>? node))
             {
                 return null;

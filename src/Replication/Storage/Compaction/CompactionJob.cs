@@ -15,4 +15,9 @@ internal sealed record CompactionJob(int Tree, SortedRun[] Inputs, int Level)
     public bool IsInPlace => Inputs[0].Level == Level;
 
     public IEnumerable<Table> Tables => Inputs.SelectMany(run => run.Tables);
+
+    /// <summary>Gets a job for one table of the oldest run; null if this one has begun or cannot be split.</summary>
+    public CompactionJob? FirstPart() => IsInPlace || From.Length > 0 || Inputs is [{ Tables.Length: 1 }]
+        ? null
+        : this with { Inputs = [Inputs[^1] with { Tables = [Inputs[^1].Tables[0]] }] };
 }

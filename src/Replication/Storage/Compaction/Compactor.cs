@@ -19,14 +19,15 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
     private const int FloorFraction = 16;
 
     private readonly Lock _step = new();
-    private volatile Manifest? _settled = store.FileBytes == 0 ? store.Current : null;
+    private volatile Manifest? _settled =
+        store.FileBytes == 0 && store.TopRuns < store.Folder.Sizes.TopRuns ? store.Current : null;
     private volatile bool _dependsOnSpace;
     private volatile bool _isStopped;
     private (CompactionJob? Job, long Generation) _running;
     private (Manifest? Manifest, long FreeBytes) _blocked;
 
     /// <summary>Gets whether <see cref="Step"/> may have work now.</summary>
-    public bool IsDue => !ReferenceEquals(_settled, store.Current) || store.Folder.HasUnusedFiles;
+    public bool IsDue => !_isStopped && (!ReferenceEquals(_settled, store.Current) || store.Folder.HasUnusedFiles);
 
     /// <summary>Gets whether work may arise without a write, when a reader ends or the free space changes.</summary>
     public bool NeedsPolling => _dependsOnSpace || store.HasOldPins || Indexer?.IsWaiting == true;
@@ -34,7 +35,8 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
     public IIndexer? Indexer { get; set; }
 
     /// <summary>Gets whether new writes should wait, because each further flush would slow down reads.</summary>
-    public bool IsBehind => store.TopRuns >= BacklogFactor * Sizes.TopRuns && _blocked.Manifest is null;
+    public bool IsBehind =>
+        store.TopRuns >= BacklogFactor * Sizes.TopRuns && _blocked.Manifest is null && store.Folder.Damage is null;
 
     private TableSizes Sizes => store.Folder.Sizes;
 
@@ -60,10 +62,13 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         }
     }
 
+    /// <summary>Ends the running step early, and allows no other.</summary>
+    public void Cancel() => _isStopped = true;
+
     /// <summary>Ends the running step early, waits for it, and allows no other.</summary>
     public void Stop()
     {
-        _isStopped = true;
+        Cancel();
         _step.Enter();
         _step.Exit();
     }
@@ -97,7 +102,15 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
             }
 
             Table[] sparse = isLow ? [.. planner.SparseValueFiles.Take(1)] : planner.SparseValueFiles;
-            _running = (new CompactionStep(store, pinned, job, sparse, CheckSpace).Run(), manifest.Generation);
+
+            // A job frees its inputs only at its end, so a large one would use up the reserve and have writes rejected.
+            // If even a part does not fit, the whole still may, because its deletes cancel its puts.
+            bool isTooLarge = job.Inputs.Sum(run => run.Bytes) > Math.Max(Sizes.TableBytes, freeBytes - reserveBytes);
+            if (!isTooLarge || job.FirstPart() is not { } part || !TryRun(part, sparse))
+            {
+                Run(job, sparse);
+            }
+
             return true;
         }
         catch (OperationCanceledException)
@@ -109,6 +122,23 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         {
             return false;
         }
+
+        bool TryRun(CompactionJob part, Table[] sparse)
+        {
+            try
+            {
+                Run(part, sparse);
+                return true;
+            }
+            catch (OperationCanceledException)
+            {
+                store.Folder.DeleteUnused();
+                return false;
+            }
+        }
+
+        void Run(CompactionJob next, Table[] sparse) =>
+            _running = (new CompactionStep(store, pinned, next, sparse, CheckSpace).Run(), manifest.Generation);
 
         void CheckSpace(int bytes)
         {

@@ -186,7 +186,9 @@ internal sealed class AppliedRows
         if (!(_fetched ??= []).TryGetValue(slot, out byte[]? entry) || !Block.KeyOf(entry).SequenceEqual(key))
         {
             entry = State.FindStored(space, key, hash, mode);
-            if (entry is null)
+
+            // Making room would forget rows that were promised not to block.
+            if (entry is null || (mode == ReadMode.MemoryOnly && _fetched.Count == MaxFetchedRows))
             {
                 return Lookup.WouldBlock;
             }

@@ -54,8 +54,9 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public long IndexBytes => Math.Max(IndexBytesOf(KeySpace.User), IndexBytesOf(KeySpace.Staging));
 
-    public bool HasReclaimableSpace => UnwrittenBytes < _freeBytes
-        && (HasDeletedFileData() || (!IsCompactedByOwner && Store.Folder.HasUnusedFiles));
+    public bool HasReclaimableSpace => IsCompactedByOwner
+        ? HasDeletedFileData()
+        : UnwrittenBytes < _freeBytes && (HasDeletedFileData() || Store.Folder.HasUnusedFiles);
 
     public bool HasValuesOnDiskOnly => State.Tables.FileBytes > 0;
 

@@ -32,7 +32,7 @@ public sealed class MutatedCommandTests
             }
 
             ReadOnlyMemory<byte> command = payload.AsMemory(CommandEnvelope.Plain.Length);
-            _ = (CommandCosts.AddsKeys(command, steady.Engine), CommandCosts.ReadsDisk(command, steady.Engine, true));
+            _ = (CommandCosts.AddsKeys(command, steady.Engine), steady.Machine.ReadsDisk(payload));
             TestEntry entry = TestReplica.Entry(index, 10 * index, payload);
             Assert.Equal(steady.Apply(entry).Span, disturbed.Apply(entry, publish: random.Next(4) == 0).Span);
             if (index % 400 == 0)

@@ -1,0 +1,101 @@
+using Replication.Groups.Scheduling;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+
+namespace Replication.Groups.Applying;
+
+/// <summary>Queues a group's compaction steps, one at a time so that groups take turns, and paces a leader's writes
+/// while compaction is behind.</summary>
+/// <remarks>A follower is never paced. Its backlog makes its lookups slower and its merges larger and cheaper.
+/// </remarks>
+internal sealed class CompactionScheduler
+{
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
+
+    private readonly GroupContext _group;
+    private readonly GroupApplier _applier;
+    private readonly IMachineCompaction _compaction;
+    private long _allowedBytes;
+    private bool _isRunning;
+    private bool _hasStalled;
+
+    public CompactionScheduler(GroupContext group, GroupApplier applier, IMachineCompaction compaction)
+    {
+        (_group, _applier, _compaction) = (group, applier, compaction);
+        _allowedBytes = FullAllowance;
+        compaction.TakeOver();
+    }
+
+    /// <summary>Gets when to look for work that no write announces.</summary>
+    public Instant Deadline { get; private set; } = Instant.Never;
+
+    private long FullAllowance => _compaction.AppliedBytes + _compaction.BytesPerStep;
+
+    /// <summary>Tells whether a write must wait for the next step. Waiting for the whole backlog instead would take
+    /// longer than a write's timeout.</summary>
+    public bool CheckStall()
+    {
+        bool stalls = _compaction.IsBehind && _compaction.AppliedBytes >= _allowedBytes;
+        if (stalls && !_hasStalled)
+        {
+            _hasStalled = true;
+            _group.Turn.Metrics.WritesStalled(_group.Name);
+        }
+
+        return stalls;
+    }
+
+    /// <summary>Queues a step if one is due.</summary>
+    public void Run()
+    {
+        if (!_group.Raft.IsLeader || !_compaction.IsBehind)
+        {
+            _allowedBytes = FullAllowance;
+        }
+
+        if (_isRunning || _applier.IsInstalling)
+        {
+            Deadline = Instant.Never;
+            return;
+        }
+
+        // Read first: a reader that ends on another thread sets IsDue before it clears this.
+        bool needsPolling = _compaction.NeedsPolling;
+        TurnContext turn = _group.Turn;
+        if (_compaction.IsDue || turn.Now >= Deadline)
+        {
+            (_isRunning, Deadline) = (true, Instant.Never);
+            turn.Compactions.Post(new StepItem(this, turn));
+        }
+        else
+        {
+            Deadline = needsPolling ? Instant.Min(Deadline, turn.Now + PollInterval) : Instant.Never;
+        }
+    }
+
+    /// <summary>Ends compaction for good, so that closing the group does not wait for a whole step.</summary>
+    public void Cancel() => _compaction.Cancel();
+
+    private void StepCompleted()
+    {
+        _applier.Worker.Run(_compaction.Refresh);
+        _applier.Worker.Then(() =>
+        {
+            (_isRunning, _hasStalled) = (false, false);
+            _allowedBytes = Math.Min(_allowedBytes + _compaction.BytesPerStep, FullAllowance);
+            _group.Slot.Wake();
+        });
+    }
+
+    private sealed class StepItem(CompactionScheduler owner, TurnContext turn) : BackgroundItem(turn.Home)
+    {
+        protected override GroupSlot? Slot => owner._group.Slot;
+
+        protected override string Name => $"The compaction of group {owner._group.Name}";
+
+        protected override void Work() =>
+            owner._compaction.Step(turn.Memory.UnwrittenBytes + turn.Memory.CheckpointBytes);
+
+        protected override void Completed(GroupExecutor executor) => owner.StepCompleted();
+    }
+}

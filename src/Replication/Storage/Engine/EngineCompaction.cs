@@ -1,0 +1,29 @@
+using Replication.StateMachines;
+
+namespace Replication.Storage.Engine;
+
+/// <summary>Lets a group schedule the compaction of the built-in engine.</summary>
+internal sealed class EngineCompaction(LsmEngine engine) : IMachineCompaction
+{
+    public LsmEngine Engine => engine;
+
+    public bool IsDue => engine.Compactor.IsDue;
+
+    public bool NeedsPolling => engine.Compactor.NeedsPolling;
+
+    public bool IsBehind => engine.Compactor.IsBehind;
+
+    public long AppliedBytes => engine.TotalMemtableBytes;
+
+    public long BytesPerStep => engine.Store.Folder.Sizes.SmallBytes;
+
+    public static EngineCompaction? Of(IKeyValueEngine engine) => engine is LsmEngine own ? new(own) : null;
+
+    public void TakeOver() => engine.IsCompactedByOwner = true;
+
+    public void Step(long promisedBytes) => engine.Compactor.Step(promisedBytes);
+
+    public void Refresh() => engine.Refresh();
+
+    public void Cancel() => engine.Compactor.Cancel();
+}
