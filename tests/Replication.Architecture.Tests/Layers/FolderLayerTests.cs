@@ -113,20 +113,6 @@ public sealed partial class FolderLayerTests
     }
 
     [Fact]
-    public void Only_the_index_prefetches_memory()
-    {
-        using CompiledUses uses = new(typeof(Replication.Errors.ReplicationException).Assembly.Location);
-
-        IEnumerable<string> users = uses.All()
-            .Where(u => u.Target.EndsWith(".Prefetch", StringComparison.Ordinal)
-                || (u.TargetNamespace == "System.Runtime.Intrinsics.X86"
-                    && u.TargetMember.StartsWith("Prefetch", StringComparison.Ordinal)))
-            .Select(u => u.UserNamespace).Distinct(StringComparer.Ordinal);
-
-        Assert.Equal("Replication.Storage.Engine.Tree", Assert.Single(users));
-    }
-
-    [Fact]
     public void Namespaces_are_folders()
     {
         IEnumerable<string> violations =

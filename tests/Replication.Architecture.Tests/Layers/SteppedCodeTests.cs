@@ -19,9 +19,15 @@ public sealed class SteppedCodeTests
         "Replication.Kv.KeyValueStore",
         "Replication.Log.ReplicatedLog",
         "Replication.Sessions.ClientSession",
-        "Replication.Storage.Engine.Snapshots.SnapshotGate",
-        "Replication.Storage.Engine.Snapshots.SnapshotUses",
         "Replication.Storage.Identity.DataDirectory",
+    ];
+
+    // Readers and background work share these. The simulator calls them on one thread, where a lock never waits.
+    private static readonly string[] LockingTypes =
+    [
+        "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder",
+        "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
+        "Replication.Storage.Engine.Snapshots.StatePublisher",
     ];
 
     private static readonly string[] BannedTypes =
@@ -111,7 +117,12 @@ public sealed class SteppedCodeTests
                 || use.Target.StartsWith("System.Threading.Lock", StringComparison.Ordinal));
         bool isDeadline = use.UserNamespace.StartsWith("Replication.Kv", StringComparison.Ordinal)
             && use.Target == "System.DateTimeOffset" && DeadlineMembers.Contains(use.TargetMember);
-        if (isFileSystem || isDeadline)
+        bool isEngineLock = use.Target.StartsWith("System.Threading.Lock", StringComparison.Ordinal)
+            && LockingTypes.Any(type => use.User.StartsWith(type, StringComparison.Ordinal));
+
+        // It only chooses a slot of a hash table that is never enumerated.
+        bool isSlotHash = use is { User: "Replication.Storage.Memtables.KeyList", Target: "System.HashCode" };
+        if (isFileSystem || isDeadline || isEngineLock || isSlotHash)
         {
             return false;
         }
