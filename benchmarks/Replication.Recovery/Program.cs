@@ -25,6 +25,7 @@ Command rolling = new("rolling-restart", "Restarts each node in turn under write
 rolling.SetAction(line => RollingRestartReport.PrintAsync(
     NodeOf(line), line.GetValue<int?>("rounds") is int rounds and > 0 ? rounds : 5));
 command.Add(rolling);
+command.Add(CrashRestartReport.CreateCommand(NodeOf));
 return CommandRunner.Run(command, args);
 
 static string NodeOf(ParseResult line) =>
