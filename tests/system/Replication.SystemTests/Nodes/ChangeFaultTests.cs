@@ -26,8 +26,8 @@ public sealed class ChangeFaultTests : IAsyncLifetime
     [Theory]
     [InlineData("EIO", SnapshotFiles.Receiving, SnapshotFiles.Receiving)]
     [InlineData("ENOSPC", SnapshotFiles.Receiving, SnapshotFiles.Receiving)]
-    [InlineData("EIO", "checkpoint", SnapshotFiles.Received)]
-    [InlineData("ENOSPC", "values", SnapshotFiles.Received)]
+    [InlineData("EIO", "manifest", SnapshotFiles.Received)]
+    [InlineData("ENOSPC", "tables", SnapshotFiles.Received)]
     public async Task A_new_node_that_can_not_flush_a_snapshot_or_its_installation_stops(
         string error, string files, string left)
     {

@@ -34,13 +34,13 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
     [InlineData("fsync", "ENOSPC", "wal")]
     [InlineData("fsync", "EIO", ".")]
     [InlineData("fsync", "EIO", "groups")]
-    [InlineData("fsync", "EIO", "values directory")]
+    [InlineData("fsync", "EIO", "state directory")]
     [InlineData("pwrite64", "ENOSPC", "wal/state.tmp")]
     [InlineData("fdatasync", "EIO", "wal/state.tmp")]
     [InlineData("pwrite64", "ENOSPC", "peers.tmp")]
     [InlineData("fdatasync", "EIO", "peers.tmp")]
-    [InlineData("fdatasync", "EIO", "checkpoint")]
-    [InlineData("fdatasync", "EIO", "values state")]
+    [InlineData("fdatasync", "EIO", "manifest")]
+    [InlineData("pwrite64", "ENOSPC", "manifest")]
     public async Task A_node_whose_first_start_meets_a_disk_error_ends_and_starts_once_the_disk_is_well(
         string call, string error, string file)
     {
@@ -62,9 +62,8 @@ public sealed class FirstStartFaultTests : IAsyncLifetime
     private static string PathOf(string file) => file switch
     {
         "." => "",
-        "checkpoint" => $"{Group}/checkpoint.tmp",
-        "values directory" => $"{Group}/values",
-        "values state" => $"{Group}/values/state.tmp",
+        "manifest" => $"{Group}/manifest.tmp",
+        "state directory" => Group,
         _ => file,
     };
 

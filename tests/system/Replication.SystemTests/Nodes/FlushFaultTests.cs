@@ -35,14 +35,14 @@ public sealed class FlushFaultTests : IAsyncLifetime
     [InlineData("fdatasync", "ENOSPC", "log", 10)]
     [InlineData("pwrite64", "EIO", "log state", 1)]
     [InlineData("fdatasync", "ENOSPC", "log state", 1)]
-    [InlineData("pwrite64", "EIO", "checkpoint", 1)]
-    [InlineData("pwrite64", "ENOSPC", "checkpoint", 1)]
-    [InlineData("fdatasync", "EIO", "checkpoint", 1)]
-    [InlineData("fdatasync", "ENOSPC", "checkpoint", 1)]
-    [InlineData("fsync", "EIO", "checkpoint directory", 1)]
-    [InlineData("fsync", "ENOSPC", "checkpoint directory", 1)]
-    [InlineData("pwrite64", "ENOSPC", "values", 2)]
-    [InlineData("fdatasync", "EIO", "values", 2)]
+    [InlineData("pwrite64", "EIO", "manifest", 1)]
+    [InlineData("pwrite64", "ENOSPC", "manifest", 1)]
+    [InlineData("fdatasync", "EIO", "manifest", 1)]
+    [InlineData("fdatasync", "ENOSPC", "manifest", 1)]
+    [InlineData("fsync", "EIO", "state directory", 1)]
+    [InlineData("fsync", "ENOSPC", "state directory", 2)] // The first one is part of the start.
+    [InlineData("pwrite64", "ENOSPC", "tables", 1)]
+    [InlineData("fdatasync", "EIO", "tables", 1)]
     public async Task A_node_with_a_failed_durable_call_stops_says_why_and_the_cluster_goes_on(
         string call, string error, string files, int from)
     {

@@ -82,10 +82,11 @@ internal sealed class LoadedCluster : IAsyncDisposable
         {
             "log" => [.. Enumerable.Range(0, 10).Select(i => $"wal/log.{i}")],
             "log state" => ["wal/state", "wal/state.tmp"],
-            "checkpoint" => [$"groups/{id}/checkpoint.tmp"],
-            "checkpoint directory" => [$"groups/{id}"],
-            "values" => [.. Enumerable.Range(0, 10).Select(i => $"groups/{id}/values/log.{i}"),
-                $"groups/{id}/values/state"],
+            "manifest" => [$"groups/{id}/manifest.tmp"],
+            "state directory" => [$"groups/{id}"],
+
+            // strace takes no patterns. Installing a snapshot starts generation 1.
+            "tables" => [.. Enumerable.Range(0, 4000).Select(i => $"groups/{id}/{i % 2}-{i / 2:D8}.table")],
             SnapshotFiles.Sending or SnapshotFiles.Receiving => [$"snapshots/{id}/{files}"],
             _ => throw new ArgumentOutOfRangeException(nameof(files), files, "No such files."),
         };
