@@ -57,6 +57,12 @@ internal sealed class GroupSettings
 
     public long LogBytesMax { get; init; } = 8L << 30;
 
+    /// <summary>Gets the size of the log above which no entry is kept for a member that does not respond.</summary>
+    public long MaxAbsentLogBytes { get; init; } = long.MaxValue;
+
+    /// <summary>Gets the replay work, as the state machine estimates it, at which a checkpoint starts.</summary>
+    public long MaxReplayBytes { get; init; } = long.MaxValue;
+
     /// <summary>Gets how many entries below a checkpoint are kept for members that are a little behind.</summary>
     public long TrailingEntries { get; init; } = 1024;
 

@@ -23,6 +23,9 @@ internal sealed class HostParts
     // Of many groups most are idle: smaller shares would only slow the busy ones.
     private const int CheckpointSharesMax = 4;
 
+    // A start reads this much log quickly, and less would turn short outages into snapshots.
+    private const long MinAbsentLogBytes = 256L << 20;
+
     public required ReplicaHostOptions Options { get; init; }
 
     public required DataDirectory Directory { get; init; }
@@ -94,6 +97,8 @@ internal sealed class HostParts
         EntryCacheBytesMax = Options.EntryCacheBytesMax,
         CheckpointLogBytes = CheckpointShare(groups),
         LogBytesMax = Options.LogBytesMax,
+        MaxAbsentLogBytes = Math.Max(MinAbsentLogBytes, 4 * Options.CheckpointLogBytes),
+        MaxReplayBytes = Options.CheckpointLogBytes,
         TrailingBytesMax = CheckpointShare(groups) / 8,
         Snapshots = new SnapshotSettings
         {

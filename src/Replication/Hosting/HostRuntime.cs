@@ -354,6 +354,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         }
 
         GroupPlace place = Place(origin, group);
+        origin.Recovered.ReleaseEntries();
         place.Loop.Executor.Add(place.Group);
         _places[group.Id] = place;
     }

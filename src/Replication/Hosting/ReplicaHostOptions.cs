@@ -182,6 +182,8 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets or sets the bytes of retained log from which writes are Rejected(LogFull), because the disk is too
     /// slow to write a checkpoint. From half of it on, entries go although a member needs them: it gets a
     /// snapshot.</summary>
+    /// <remarks>For a member that does not respond, a group keeps at most 256 MiB or four times
+    /// <see cref="CheckpointLogBytes"/>, whichever is more.</remarks>
     /// <value>The default value is 8 GiB. At least four times <see cref="CheckpointLogBytes"/>.</value>
     public long LogBytesMax { get; set; } = 8L << 30;
 

@@ -74,6 +74,10 @@ public interface ICheckpointedStateMachine : IDisposable
     /// keeps its state in memory anyway.</summary>
     internal long UnwrittenBytes => 0;
 
+    /// <summary>Gets the work of applying again what no checkpoint holds, as the bytes that could be written to memory
+    /// in that time; 0 if the size of the log says as much.</summary>
+    internal long ReplayBytes => 0;
+
     /// <summary>Gets the bytes that the newest checkpoint took beside what had changed: the next one takes about as
     /// many, however little changes until then.</summary>
     internal long CheckpointBytes => CheckpointAttachment.Length;

@@ -9,9 +9,15 @@ namespace Replication.StateMachines;
 internal readonly record struct MachineUsage(
     long UnwrittenBytes, long CheckpointBytes, long IndexBytes, bool HasReclaimableSpace, PendingCleanup Cleanup)
 {
+    /// <inheritdoc cref="ICheckpointedStateMachine.ReplayBytes"/>
+    public long ReplayBytes { get; init; }
+
     public static MachineUsage Of(ICheckpointedStateMachine machine) => new(
         machine.UnwrittenBytes, machine.CheckpointBytes, machine.IndexBytes, machine.HasReclaimableSpace,
-        machine.Cleanup);
+        machine.Cleanup)
+    {
+        ReplayBytes = machine.ReplayBytes,
+    };
 }
 
 /// <summary>Deleted data that a state machine frees only when further entries are applied.</summary>

@@ -53,6 +53,8 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public long UnwrittenBytes => _machine.UnwrittenBytes;
 
+    public long ReplayBytes => _machine.ReplayBytes;
+
     /// <inheritdoc/>
     public bool HasIndex => _machine.HasIndex;
 

@@ -21,6 +21,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
     public long UnwrittenBytes => machine.UnwrittenBytes;
 
+    public long ReplayBytes => machine.ReplayBytes;
+
     public ICommandMerger? Merger => machine.Merger;
 
     public long CheckpointBytes => machine.CheckpointBytes;

@@ -25,6 +25,9 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
             || (group.Turn.IsDiskFull && (applier.UnwrittenBytes > 0 || applier.IsLogLargerThanCheckpoint)))
         && Fits && !applier.IsMachineBusy;
 
+    private bool IsReplayLong =>
+        applier.Worker.Usage.ReplayBytes >= group.Settings.MaxReplayBytes && !applier.IsMachineBusy;
+
     private bool Fits => applier.Worker.Usage.CheckpointBytes <= group.Turn.CheckpointSpaceBytes;
 
     /// <summary>Asks for a checkpoint that includes everything applied so far.</summary>
@@ -46,7 +49,8 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
         TurnContext turn = group.Turn;
         long logBytes = group.Settings.CheckpointLogBytes;
         long lateness = applier.CheckpointLateness(logBytes, group.Settings.LogBytesMax / 4);
-        if (lateness >= 0 || (!applier.IsMachineBusy && turn.Memory.MustWrite(applier.UnwrittenBytes)))
+        if (lateness >= 0 || IsReplayLong
+            || (!applier.IsMachineBusy && turn.Memory.MustWrite(applier.UnwrittenBytes)))
         {
             _reclaimAt = turn.Now + ReclaimDelay;
             Start(Math.Max(0, lateness) % logBytes);

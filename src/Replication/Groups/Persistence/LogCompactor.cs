@@ -7,6 +7,7 @@ namespace Replication.Groups.Persistence;
 /// <summary>Drops the entries of a group's log that a checkpoint covers, and tracks whether the log is full.</summary>
 internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitness)
 {
+    private readonly LaggingMembers _lagging = new();
     private bool _isDue;
     private bool _isFull;
 
@@ -44,11 +45,14 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
         (GroupSettings settings, RaftView raft) = (group.Settings, group.Raft);
         bool isFull = CheckFull(checkpoint);
         target = checkpoint;
+        LogIndex unneeded = _lagging.Observe(raft, checkpoint, group.Turn.Now);
         long keptMax = group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax / 2;
         if (!isWitness && log.GivableBytes <= keptMax)
         {
             // While the log is short, keep what lagging members need, so that they catch up without another snapshot.
-            target = LogIndex.Min(target, LogIndex.Min(raft.Status.CompactionFloor, snapshotLimit));
+            bool isLong = log.RecordBytes > settings.MaxAbsentLogBytes;
+            LogIndex floor = LogIndex.Max(raft.Status.CompactionFloor, isLong ? unneeded : LogIndex.Zero);
+            target = LogIndex.Min(target, LogIndex.Min(floor, snapshotLimit));
         }
 
         long trailing = Math.Min(settings.TrailingEntries, settings.TrailingBytesMax / log.MeanEntryBytes);

@@ -17,6 +17,8 @@ internal sealed class WalLoop
     private readonly TimeSpan _hintInterval;
     private readonly StepLoop _loop;
     private readonly StepLoop[] _syncers;
+    private readonly long _segmentBytes;
+    private long _hintedAddress;
     private Instant _hintAt = Instant.Never;
     private LoopInbox[] _executors = [];
 
@@ -24,6 +26,7 @@ internal sealed class WalLoop
     {
         _log = log;
         _hintInterval = options.HintInterval;
+        (_segmentBytes, _hintedAddress) = (1L << options.SegmentSizeBits, log.DurableAddress);
         _clock = clock;
         Inbox = new LoopInbox(clock);
         LoopInbox[] syncers = [.. Enumerable.Range(0, options.BegunFlushesMax).Select(_ => new LoopInbox(clock))];
@@ -76,20 +79,31 @@ internal sealed class WalLoop
             _writer.Flush();
             _hintAt = _writer.FlushesUnderWay == 0 ? _clock.Now + _hintInterval : Instant.Never;
             RunExecutors(mayRun: true);
+            if (_log.DurableAddress - _hintedAddress >= _segmentBytes && _log.Fault is null)
+            {
+                // After a crash, a start bypasses the page cache from the hint on. A busy log is never idle.
+                WriteHint();
+            }
         }
         else if (_clock.Now >= _hintAt)
         {
             // Idle: from now on any damage of what is written is seen as damage, not as a torn tail.
             _hintAt = Instant.Never;
-            _log.WriteHint();
-            if (_log.Fault is { } fault)
-            {
-                // Nothing waits on a hint: without this an idle host would seem well until its next write.
-                throw new StorageFailedException($"The write-ahead log failed: {fault.Message}", fault);
-            }
+            WriteHint();
         }
 
         return _hintAt;
+    }
+
+    private void WriteHint()
+    {
+        _hintedAddress = _log.DurableAddress;
+        _log.WriteHint();
+        if (_log.Fault is { } fault)
+        {
+            // Nothing waits on a hint: without this an idle host would seem well until its next write.
+            throw new StorageFailedException($"The write-ahead log failed: {fault.Message}", fault);
+        }
     }
 
     // Once all batches of the flush are home: what they allow is done by this thread, which is awake, if no batch waits

@@ -90,6 +90,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public long UnwrittenBytes => _engine.UnwrittenBytes;
 
+    public long ReplayBytes => (_engine as LsmEngine)?.ReplayBytes ?? 0;
+
     /// <inheritdoc/>
     public bool HasIndex => true;
 

@@ -11,6 +11,9 @@ internal sealed class AppliedRows
 {
     private const int MaxFetchedRows = 4096;
 
+    // Reading a block that is not cached takes about as long as writing this much to the memtables.
+    private const int ReplayBytesPerRead = 512;
+
     private readonly RowCounts[] _counts;
 
     // What the tables said since the last publication. A write asks whether it would block, reads the row that it
@@ -18,6 +21,7 @@ internal sealed class AppliedRows
     private Dictionary<ulong, byte[]>? _fetched;
     private long _frozenBytes;
     private long _activeBytes;
+    private long _replacedTableRows;
 
     /// <summary>Starts at a durable state, and takes over its pin.</summary>
     public AppliedRows(PinnedManifest tables)
@@ -38,6 +42,12 @@ internal sealed class AppliedRows
     public int LargestValueBytes { get; private set; }
 
     public long MemtableBytes => _frozenBytes + _activeBytes;
+
+    /// <summary>Gets the work of repeating the writes since the last checkpoint began, in memtable bytes; 0 if they
+    /// replaced nothing in a table. A start reads each replaced row again, but soon has a small store cached.</summary>
+    public long ReplayBytes => _replacedTableRows == 0
+        ? 0
+        : _activeBytes + Math.Min(_replacedTableRows * ReplayBytesPerRead, DataBytes / 3);
 
     /// <summary>Gets the memory that all memtables since the start have taken.</summary>
     public long TotalMemtableBytes { get; private set; }
@@ -84,6 +94,7 @@ internal sealed class AppliedRows
                 return;
             }
 
+            _replacedTableRows += isNew || old.IsBorrowed ? 0 : 1;
             Count(ref _counts[tree], isNew ? 1 : mutation.IsDelete ? -1 : 0, key.Length, value.Length - old.ValueBytes);
         }
 
@@ -133,6 +144,7 @@ internal sealed class AppliedRows
         }
 
         (_frozenBytes, _activeBytes, DeletedBytes, _fetched) = (_activeBytes, 0, 0, null);
+        _replacedTableRows = 0;
         return (frozen, [.. _counts]);
     }
 

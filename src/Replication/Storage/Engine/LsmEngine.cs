@@ -52,6 +52,9 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public long UnwrittenBytes => _rows.MemtableBytes;
 
+    /// <inheritdoc cref="AppliedRows.ReplayBytes"/>
+    public long ReplayBytes => _rows.ReplayBytes;
+
     public long IndexBytes => Math.Max(IndexBytesOf(KeySpace.User), IndexBytesOf(KeySpace.Staging));
 
     public bool HasReclaimableSpace => IsCompactedByOwner

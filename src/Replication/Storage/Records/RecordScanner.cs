@@ -82,22 +82,23 @@ internal sealed class RecordScanner
     /// </summary>
     public long TornBytes()
     {
-        long tornBytes = 0;
-        long last = _segments.Segments.Count == 0 ? -1 : _segments.Segments[^1];
-        for (long address = End; address < _geometry.SegmentStart(last + 1);)
+        long limit = _segments.Segments.Count == 0 ? 0 : _segments.Segments[^1] + 1;
+        if (limit > _state.RecycledFrom && IsRecycledContentOld())
         {
-            int room = _geometry.RoomInPage(address);
-            ReadOnlySpan<byte> rest = PageFrom(address);
-            int nonZero = rest.LastIndexOfAnyExcept((byte)0);
-            if (nonZero >= 0 && !IsOldContent(address))
-            {
-                tornBytes = address + nonZero + 1 - End;
-            }
-
-            address += room;
+            limit = _state.RecycledFrom;
         }
 
-        return tornBytes;
+        for (long before = _geometry.SegmentStart(limit); before > End; before -= _geometry.PageBytes)
+        {
+            long address = Math.Max(End, before - _geometry.PageBytes);
+            int nonZero = PageFrom(address).LastIndexOfAnyExcept((byte)0);
+            if (nonZero >= 0)
+            {
+                return address + nonZero + 1 - End;
+            }
+        }
+
+        return 0;
     }
 
     /// <summary>Gets what was found, for who opens the log.</summary>
@@ -114,9 +115,7 @@ internal sealed class RecordScanner
 
     // A recycled segment holds old records past the end. Only what looks like a record of this log's latest flush is
     // torn there.
-    private bool IsOldContent(long address) =>
-        _geometry.SegmentOf(address) >= _state.RecycledFrom
-            && !_foundTornRecord && _geometry.AlignUpToSector(End) == End && !LooksTorn();
+    private bool IsRecycledContentOld() => !_foundTornRecord && _geometry.AlignUpToSector(End) == End && !LooksTorn();
 
     private bool LooksTorn()
     {

@@ -35,6 +35,13 @@ internal sealed class RecoveredGroup
         : BaseMembership.IsEmpty ? founders
         : MembershipCodec.Read(BaseMembership);
 
+    /// <summary>Frees <see cref="Entries"/> once the group has built its own index of them.</summary>
+    public void ReleaseEntries()
+    {
+        Entries.Clear();
+        Entries.TrimExcess();
+    }
+
     /// <summary>Refuses a checkpoint and a log that don't meet.</summary>
     /// <param name="group">The group's name.</param>
     /// <param name="checkpoint">The entry that the checkpoint holds.</param>

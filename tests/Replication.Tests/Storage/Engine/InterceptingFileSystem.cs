@@ -8,6 +8,9 @@ internal sealed class InterceptingFileSystem(InMemoryFileSystem inner, Action<st
     /// <summary>Gets or sets what happens within each read of a file.</summary>
     public Action? Reading { get; set; }
 
+    /// <summary>Gets or sets what is told the path and the size of each completed read.</summary>
+    public Action<string, int>? HasRead { get; set; }
+
     public IFile Open(string path, FileOpenMode mode)
     {
         if (mode != FileOpenMode.Existing)
@@ -62,7 +65,9 @@ internal sealed class InterceptingFileSystem(InMemoryFileSystem inner, Action<st
         public int Read(long offset, Span<byte> destination)
         {
             files.Reading?.Invoke();
-            return inner.Read(offset, destination);
+            int bytes = inner.Read(offset, destination);
+            files.HasRead?.Invoke(path, bytes);
+            return bytes;
         }
 
         public void Write(long offset, ReadOnlySpan<byte> source)

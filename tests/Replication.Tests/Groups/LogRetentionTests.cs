@@ -1,0 +1,121 @@
+using Replication.Groups;
+using Replication.Groups.Persistence;
+using Replication.Raft.Primitives;
+using Replication.Tests.Storage.Engine;
+using Replication.Transport;
+
+namespace Replication.Tests.Groups;
+
+/// <summary>The log that is kept for other members, all of which a start must read.</summary>
+public sealed class LogRetentionTests
+{
+    private const int Limit = 64 << 10;
+    private const int EntryBytes = 4000;
+    private readonly SteppedCluster _cluster;
+    private readonly SteppedNode _leader;
+    private readonly SteppedNode _behind;
+    private long _readBytes;
+
+    public LogRetentionTests()
+    {
+        _cluster = new(
+            settings: boot => new GroupSettings
+            {
+                BootId = boot, CheckpointLogBytes = Limit / 4, TrailingEntries = 1, MaxAbsentLogBytes = Limit,
+            },
+            disks: (_, disk) => new InterceptingFileSystem(disk, _ => { })
+            {
+                HasRead = (path, bytes) => _readBytes += path.StartsWith("wal", StringComparison.Ordinal) ? bytes : 0,
+            });
+        _leader = _cluster.ElectLeader();
+        _behind = _cluster.Follower;
+        _cluster.RunFor(1);
+    }
+
+    private bool CanCatchUpFromLog => _leader.Status.Raft.CompactedIndex <= _behind.Status.Raft.LastLogId.Index;
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_start_reads_a_bounded_log_however_much_an_absent_member_has_missed(bool ofLeader)
+    {
+        StopMember();
+        Write(32 * Limit);
+        SteppedNode node = ofLeader ? _leader : _cluster.Follower;
+        _cluster.Kill(node);
+        _readBytes = 0;
+
+        node.Start();
+
+        // Two segments with entries, two spare ones, and a page that is read again.
+        Assert.InRange(_readBytes, 1, 5 << _cluster.LogOptions.SegmentSizeBits);
+        _behind.Start();
+        Assert.True(_cluster.RunUntil(() => _behind.Machine.Published.Count == 32 * Limit / EntryBytes, 60));
+    }
+
+    [Fact]
+    public void A_short_absence_needs_no_snapshot()
+    {
+        StopMember();
+
+        Write(Limit * 3 / 4);
+
+        Assert.True(_leader.Status.CheckpointId.Index > _behind.Status.Raft.LastLogId.Index + 1);
+        Assert.True(CanCatchUpFromLog);
+    }
+
+    [Fact]
+    public void A_slow_member_keeps_its_entries_until_it_has_been_silent_for_a_while()
+    {
+        _cluster.Loses = (_, to, message) => to == _behind.Id && message is RaftPeerMessage { HasCommands: true };
+        Write(2 * Limit);
+        _cluster.RunFor(2 * LaggingMembers.Grace.TotalSeconds);
+        Write(2 * Limit);
+        Assert.True(CanCatchUpFromLog);
+
+        StopMember();
+        Write(Limit);
+        Assert.True(CanCatchUpFromLog);
+
+        _cluster.RunFor(LaggingMembers.Grace.TotalSeconds);
+        Write(Limit);
+        Assert.False(CanCatchUpFromLog);
+    }
+
+    [Fact]
+    public void One_snapshot_is_enough_when_the_log_outgrows_the_limit_during_the_transfer()
+    {
+        const int Installed = 1047;
+        EventCounter events = new();
+        StopMember();
+        Write(2 * Limit);
+        _behind.Logger = events;
+        _behind.Start();
+        _behind.IsBackgroundStalled = true;
+        Assert.True(_cluster.RunUntil(() => _leader.Group.Snapshots.IsSendingTo(_behind.Id)));
+        _cluster.RunFor(0.5);
+        LogIndex first = _leader.Status.Raft.CompactedIndex;
+
+        Write(4 * Limit);
+        Assert.Equal(first, _leader.Status.Raft.CompactedIndex);
+        _behind.IsBackgroundStalled = false;
+        Write(4 * Limit);
+
+        Assert.True(_cluster.RunUntil(() => _behind.Status.AppliedId == _leader.Status.AppliedId, 60));
+        Assert.Equal(1, events.CountOf(Installed));
+    }
+
+    private void StopMember()
+    {
+        _cluster.Kill(_behind);
+        _cluster.RunFor(5);
+    }
+
+    private void Write(int bytes)
+    {
+        for (int i = 0; i < bytes / EntryBytes; i++)
+        {
+            _cluster.Commit(_leader, new string('x', EntryBytes));
+        }
+    }
+}
