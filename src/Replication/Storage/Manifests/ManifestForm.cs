@@ -77,9 +77,11 @@ internal static class ManifestForm
                 manifest.Trees[i] = ReadTree(ref reader, Open);
             }
 
+            ManifestCheck.Run(manifest);
             return reader.End ? manifest : throw new MessagePackSerializationException("It has trailing bytes.");
         }
-        catch (Exception error) when (error is MessagePackSerializationException or OverflowException)
+        catch (Exception error)
+            when (error is MessagePackSerializationException or OverflowException or InvalidDataException)
         {
             throw new StorageCorruptedException(
                 FilePath.Combine(folder.Directory, FileName),

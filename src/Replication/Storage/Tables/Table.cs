@@ -34,6 +34,9 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
 
     public TableInfo Info => info;
 
+    /// <summary>Gets or sets what its blocks are checked for. Set it before the first read.</summary>
+    public TableContent Content { get; set; }
+
     public string Path => folder.PathOf(generation, info.Number);
 
     /// <summary>Finds the first table of a sorted run that ends at or after a key.</summary>
@@ -61,18 +64,20 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
             : run[at].Find(key, hash, mode, ref entry);
     }
 
-    public BlockLease Read(BlockHandle handle, ReadMode mode)
+    public BlockLease Read(BlockHandle handle, ReadMode mode, BlockKind kind = BlockKind.Value)
     {
-        BlockLease block = mode == ReadMode.Uncached ? default : folder.Cache.Find(file, handle.Offset);
-        if (!block.IsMissing || (mode == ReadMode.MemoryOnly && !info.IsInline))
-        {
-            return block;
-        }
-
         if (handle.Offset < 0 || handle.Length is < TableFormat.TrailerBytes or > TableFormat.MaxBlockBytes
             || handle.Length > info.Length - handle.Offset)
         {
             throw Damaged(handle.Offset, $"a block of {handle.Length} bytes lies outside the file");
+        }
+
+        // A block that was checked as one kind must not be found in the cache as another.
+        int slot = Content == TableContent.Trusted ? handle.Offset : (handle.Offset << 2) | (int)kind;
+        BlockLease block = mode == ReadMode.Uncached ? default : folder.Cache.Find(file, slot);
+        if (!block.IsMissing || (mode == ReadMode.MemoryOnly && !info.IsInline))
+        {
+            return block;
         }
 
         byte[] rented = ArrayPool<byte>.Shared.Rent(handle.Length);
@@ -83,9 +88,14 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
             throw Damaged(handle.Offset, "a block does not match its checksum");
         }
 
+        if (Content != TableContent.Trusted && !BlockCheck.IsValid(block.Bytes, kind, Content, info))
+        {
+            throw Damaged(handle.Offset, "a block is malformed");
+        }
+
         if (mode != ReadMode.Uncached)
         {
-            folder.Cache.Add(file, handle.Offset, block.Bytes);
+            folder.Cache.Add(file, slot, block.Bytes);
         }
 
         return block;
@@ -124,7 +134,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
     {
         if (info.Filter.Pages > 0)
         {
-            using BlockLease page = Read(info.Filter.PageOf(hash), mode);
+            using BlockLease page = Read(info.Filter.PageOf(hash), mode, BlockKind.Filter);
             if (page.IsMissing || !info.Filter.MayContain(page.Bytes, hash))
             {
                 return page.IsMissing ? Lookup.WouldBlock : Lookup.Absent;
@@ -134,7 +144,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
         BlockHandle next = info.Root;
         for (int depth = 0; ; depth++)
         {
-            using BlockLease lease = Read(next, mode);
+            using BlockLease lease = Read(next, mode, TableCursor.KindAt(depth));
             if (lease.IsMissing)
             {
                 return Lookup.WouldBlock;

@@ -21,6 +21,8 @@ internal sealed class TableCursor(Table[] run, bool reverse, ReadMode mode) : Cu
 
     public override ReadOnlySpan<byte> Content => _data.AsSpan(_payloadAt, _end - _payloadAt);
 
+    public static BlockKind KindAt(int depth) => depth == DataDepth ? BlockKind.Data : BlockKind.Index;
+
     public override bool Seek(ReadOnlySpan<byte> key)
     {
         _table = reverse && key.IsEmpty ? run.Length : Table.LowerBound(run, key);
@@ -88,8 +90,22 @@ internal sealed class TableCursor(Table[] run, bool reverse, ReadMode mode) : Cu
     private Block Load(int depth)
     {
         Table table = run[_table];
-        using BlockLease lease = table.Read(
-            depth == 0 ? table.Info.Root : _path[depth - 1].Block.ChildAt(_path[depth - 1].At), mode);
+        BlockHandle handle = depth == 0 ? table.Info.Root : _path[depth - 1].Block.ChildAt(_path[depth - 1].At);
+        Block block = Copy(table, handle, depth);
+        for (int above = 0; above < depth && table.Content != TableContent.Trusted; above++)
+        {
+            if (!BlockCheck.IsWithin(block, _path[above].Block, _path[above].At))
+            {
+                throw table.Damaged(handle.Offset, "a block's keys do not match the index");
+            }
+        }
+
+        return block;
+    }
+
+    private Block Copy(Table table, BlockHandle handle, int depth)
+    {
+        using BlockLease lease = table.Read(handle, mode, KindAt(depth));
         ref Level level = ref _path[depth];
         if (level.Bytes is null || level.Bytes.Length < lease.Bytes.Length)
         {

@@ -15,9 +15,11 @@ internal static class TableFormat
     public const int HeaderBytes = 16;
     public const int TrailerBytes = 1 + sizeof(ulong);
     public const int MaxBlockBytes = 32 << 20;
+    public const int MaxFileBytes = 512 << 20;
 
     private const byte Plain = 0;
     private const byte Lz4 = 1;
+    private const int MaxLz4Ratio = 255;
 
     public static byte[] HeaderOf(long number)
     {
@@ -64,7 +66,8 @@ internal static class TableFormat
         }
 
         int plainBytes = BinaryPrimitives.ReadInt32LittleEndian(rented);
-        if (rented[length] != Lz4 || length <= sizeof(int) || plainBytes is <= 0 or > MaxBlockBytes)
+        if (rented[length] != Lz4 || length <= sizeof(int) || plainBytes is <= 0 or > MaxBlockBytes
+            || plainBytes / MaxLz4Ratio > length)
         {
             return default;
         }
@@ -76,6 +79,6 @@ internal static class TableFormat
     }
 
     // XXH3's own seed would cost a new secret for each block.
-    private static ulong ChecksumOf(ReadOnlySpan<byte> bytes, long number, int offset) =>
+    public static ulong ChecksumOf(ReadOnlySpan<byte> bytes, long number, int offset) =>
         XxHash3.HashToUInt64(bytes) ^ (ulong)((number << 32) + offset);
 }

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
@@ -82,9 +81,10 @@ internal sealed class EngineState(PinnedManifest tables)
         byte[]? entry;
         if (_spaces[index].Bounds.Contains(key))
         {
-            Lookup found = Table.Find(tree.Segments, key, hash, mode, out entry);
-            Invariant.Check(found != Lookup.Absent, "a stream has no gaps");
-            return entry;
+            return Table.Find(tree.Segments, key, hash, mode, out entry) != Lookup.Absent
+                ? entry
+                : throw tree.Segments[Table.LowerBound(tree.Segments.AsSpan(..^1), key)]
+                    .Damaged(0, $"record {StreamBounds.PositionOf(key)} is missing");
         }
 
         foreach (SortedRun run in tree.Runs)
@@ -181,7 +181,15 @@ internal sealed class EngineState(PinnedManifest tables)
     private BlockLease ReadApart(in Row row, ReadMode mode)
     {
         var address = ValueAddress.AtEndOf(row.Stored.Span);
-        return Tables.FileOf(address).Read(address.Block, mode);
+        Table file = Tables.FileOf(address);
+        BlockLease value = file.Read(address.Block, mode);
+        if (value.IsMissing || value.Bytes.Length == row.ValueBytes)
+        {
+            return value;
+        }
+
+        value.Dispose();
+        throw file.Damaged(address.Block.Offset, "a value's length differs from that in its row");
     }
 
     [InlineArray(Manifest.TreeCount)]
