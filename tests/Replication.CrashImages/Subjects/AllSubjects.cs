@@ -20,7 +20,7 @@ internal static class AllSubjects
     ];
 
     /// <summary>Gets the longest programs that are worth their time when all subjects are explored: FasterLog takes
-    /// longer to open than all else.</summary>
+    /// longer to open than all else, and the engine has the most operations.</summary>
     public static int OperationsMax(ISubject subject) =>
-        subject.Name.StartsWith("faster", StringComparison.Ordinal) ? 3 : int.MaxValue;
+        subject is EngineSubject || subject.Name.StartsWith("faster", StringComparison.Ordinal) ? 3 : int.MaxValue;
 }

@@ -1,49 +1,51 @@
-using System.Globalization;
 using System.Text;
+using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Files;
+using Replication.Storage.Manifests;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 using Replication.Testing.Disks;
 
 namespace Replication.CrashImages.Subjects;
 
-/// <summary>The key-value engine's checkpoints and value log: put small (p) and large (P), checkpoint (C),
-/// install a state from another node (I), delete the newest key (D).</summary>
-internal sealed class EngineSubject : ISubject
+/// <summary>The engine: put small (p) and large (P), delete the newest key (D), append to the stream (A), trim both
+/// its ends (T), checkpoint (C), one compaction step (S), install a logical state (I). The next of the last three can
+/// meet a full disk (N), or a failure of its first (X) or its manifest's (Y) flush. The engine then restarts.</summary>
+internal sealed class EngineSubject(Func<IFileSystem, IFileSystem>? wrap = null) : ISubject
 {
-    private readonly LsmEngineFactory _factory = new(TableSizes.Tiny);
-
     public string Name => "engine";
 
-    public string Operations => "pPCID";
+    public string Operations => "pPDATCSINXY";
 
-    // Nothing; a checkpoint; enough overwritten values for the value log to be compacted and truncated.
-    public IReadOnlyList<string> Starts => ["", "pPC", "PPPCPPPCPPPCPPPCpC"];
+    // Nothing; every kind of file; a compaction that is due, with tombstones and overwritten large values.
+    public IReadOnlyList<string> Starts => ["", "pPAAAC", "PPPCpPCSSPDCPAC"];
 
-    public string Sequel => "pC";
+    public string Sequel => "pCS";
 
-    public IOpenSubject Open(SimulatedDisk disk) => new OpenEngine(_factory, disk);
+    public IOpenSubject Open(SimulatedDisk disk) => new OpenEngine(disk, wrap?.Invoke(disk) ?? disk);
 
     private sealed class OpenEngine : IOpenSubject
     {
         private const int Keys = 3;
+        private const int LargeBytes = 300;
 
-        private readonly IKeyValueEngine _engine;
+        private readonly SimulatedDisk _disk;
+        private readonly IFileSystem _files;
         private readonly List<string> _states = [];
+        private LsmEngine _engine;
+        private char? _fault;
         private int _acknowledged;
         private long _applied;
 
-        public OpenEngine(LsmEngineFactory factory, SimulatedDisk disk)
+        public OpenEngine(SimulatedDisk disk, IFileSystem files)
         {
-            _engine = factory.Open(disk, new SegmentRecordLogFactory(), "groups/1/engine", new KeyValueEngineOptions
-            {
-                VersionWindow = TimeSpan.Zero,
-                CompactionDeadRatio = 0.3,
-            });
-            _applied = _engine.CheckpointId.Index.Value;
+            (_disk, _files) = (disk, new WatchedFileSystem(files, Creating));
+            _engine = Recover();
             Content = [State()];
             _states.Add(Content[0]);
         }
@@ -60,22 +62,20 @@ internal sealed class EngineSubject : ISubject
         {
             switch (operation)
             {
+                case 'N' or 'X' or 'Y':
+                    _fault = operation;
+                    break;
                 case 'C':
-                    Checkpoint();
+                    Attempt(Checkpoint);
+                    break;
+                case 'S':
+                    Attempt(Compact);
                     break;
                 case 'I':
-                    Install();
-                    break;
-                case 'D':
-                    var delete = new KeyValueMutation(KeyOf(_applied++), default, IsDelete: true);
-                    _engine.Apply(new ApplyContext(Applied, Now), [delete]);
+                    Attempt(Install);
                     break;
                 default:
-                    _applied++;
-                    byte[] value = new byte[operation == 'P' ? 700 : 30];
-                    value.AsSpan().Fill((byte)_applied);
-                    var mutation = new KeyValueMutation(KeyOf(_applied), value, IsDelete: false);
-                    _engine.Apply(new ApplyContext(Applied, Now), [mutation]);
+                    Apply(operation);
                     break;
             }
         }
@@ -84,25 +84,98 @@ internal sealed class EngineSubject : ISubject
 
         private static byte[] KeyOf(long index) => Encoding.ASCII.GetBytes($"key{index % Keys}");
 
-        // One key, whose entry nobody applied here, instead of all that there were.
+        private LsmEngine Recover()
+        {
+            KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.3, ValueCacheBytesMax = 1 };
+            var engine = (LsmEngine)new LsmEngineFactory(TableSizes.Tiny with { Compresses = false })
+                .Open(_files, new SegmentRecordLogFactory(), "groups/1/engine", options);
+            engine.IsCompactedByOwner = true;
+            _applied = engine.CheckpointId.Index.Value;
+            return engine.Store.Folder.Damage is { } damage ? throw damage : engine;
+        }
+
+        private byte[] Value(int bytes) => [.. Enumerable.Repeat((byte)_applied, bytes)];
+
+        private void Apply(char operation)
+        {
+            using EngineSnapshot before = _engine.CaptureApplied();
+            StreamBounds stream = before.BoundsOf(KeySpace.System);
+            _applied++;
+            _engine.Apply(new ApplyContext(Applied, Now), operation switch
+            {
+                'p' or 'P' => [new(KeyOf(_applied), Value(operation == 'P' ? LargeBytes : 30), IsDelete: false)],
+                'D' => [new(KeyOf(_applied - 1), default, IsDelete: true)],
+                _ => [],
+            });
+            if (operation == 'A')
+            {
+                _engine.Append(KeySpace.System, stream.Next, Value(LargeBytes), default);
+            }
+            else if (operation == 'T')
+            {
+                _engine.Trim(KeySpace.System, stream.First + 1, stream.Next - 1);
+            }
+
+            _engine.Publish();
+        }
+
+        private void Creating(string path)
+        {
+            if (_fault == 'N')
+            {
+                _disk.CapacityBytes -= Math.Max(0, _disk.GetFreeBytes() - 100);
+            }
+            else if (_fault == 'X' || (_fault == 'Y' && path.Contains(ManifestForm.FileName, StringComparison.Ordinal)))
+            {
+                _disk.Faults.Arm(DiskFault.SyncErrorKeepsPages);
+            }
+        }
+
+        private void Attempt(Action work)
+        {
+            (long capacity, bool hasFailed) = (_disk.CapacityBytes, false);
+            try
+            {
+                work();
+            }
+            catch (StorageFailedException) when (_fault is not null)
+            {
+                hasFailed = true;
+            }
+
+            (_disk.CapacityBytes, _fault) = (capacity, null);
+            _disk.Faults.Clear();
+            _engine.Store.Folder.DeleteUnused();
+            if (hasFailed)
+            {
+                _engine.Dispose();
+                _engine = Recover();
+            }
+        }
+
+        private void Compact()
+        {
+            _engine.Compactor.Step();
+            _engine.Refresh();
+        }
+
+        // A key and a record, whose entry nobody applied here, instead of all that there were.
         private void Install()
         {
             _applied++;
-            byte[] value = new byte[700];
-            value.AsSpan().Fill((byte)_applied);
-            _states.Add($"{_applied}: key{_applied % Keys}={(byte)_applied}x{value.Length}");
+            KeyValueRecord row = new(KeyOf(_applied), Value(LargeBytes), Applied.Index, Now);
+            KeyValueRecord[] records = [row, row with { Key = StreamBounds.KeyOf(1), Space = KeySpace.System }];
+            _states.Add(Describe(records));
             IKeyValueInstallation installation = _engine.CaptureInstall();
-            installation.Run(
-                Applied, Now, new byte[5], [new KeyValueRecord(KeyOf(_applied), value, Applied.Index, Now)]);
+            installation.Run(Applied, Now, default, records);
             installation.Completed();
             _acknowledged = _states.Count - 1;
         }
 
         private void Checkpoint()
         {
-            _engine.Publish();
             _states.Add(State());
-            IBackgroundWork work = _engine.CaptureCheckpoint(Applied, new byte[5]);
+            IBackgroundWork work = _engine.CaptureCheckpoint(Applied, default);
             work.Run();
             work.Completed();
             _acknowledged = _states.Count - 1;
@@ -110,16 +183,12 @@ internal sealed class EngineSubject : ISubject
 
         private string State()
         {
-            var text = new StringBuilder();
-            text.Append(CultureInfo.InvariantCulture, $"{_applied}:");
-            using IKeyValueSnapshot snapshot = _engine.CaptureSnapshot();
-            foreach (KeyValueRecord record in snapshot.Scan(default, default))
-            {
-                text.Append(CultureInfo.InvariantCulture, $" {Encoding.ASCII.GetString(record.Key.Span)}=");
-                text.Append(CultureInfo.InvariantCulture, $"{record.Value.Span[^1]}x{record.Value.Length}");
-            }
-
-            return text.ToString();
+            using EngineSnapshot state = _engine.CaptureApplied();
+            return Describe(state.Scan(default, default)
+                .Concat(state.Rows(KeySpace.System, default, default).Select(state.RecordOf)));
         }
+
+        private string Describe(IEnumerable<KeyValueRecord> records) => $"{_applied}: " + string.Join(
+            ' ', records.Select(row => $"{Convert.ToHexString(row.Key.Span)}={row.Value.Span[^1]}x{row.Value.Length}"));
     }
 }

@@ -16,6 +16,9 @@ public enum Carelessness
 
     /// <summary>A file is renamed into place before its bytes are durable.</summary>
     NoSyncBeforeRename,
+
+    /// <summary>The engine's tables are not synced.</summary>
+    NoSyncOfTables,
 }
 
 /// <summary>A file system that leaves out what a careless storage layer would.</summary>
@@ -50,6 +53,7 @@ internal sealed class SkippingFileSystem(IFileSystem inner, Carelessness careles
         Carelessness.NoSync => true,
         Carelessness.NoSyncOfSegments => path.Contains("/log.", StringComparison.Ordinal),
         Carelessness.NoSyncBeforeRename => path.EndsWith(".tmp", StringComparison.Ordinal),
+        Carelessness.NoSyncOfTables => path.EndsWith(".table", StringComparison.Ordinal),
         _ => false,
     };
 

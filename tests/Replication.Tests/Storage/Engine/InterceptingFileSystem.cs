@@ -3,7 +3,7 @@ using Replication.Storage.Files;
 namespace Replication.Tests.Storage.Engine;
 
 /// <summary>Tells of every change before it happens; what the hearer throws takes the place of the change.</summary>
-internal sealed class InterceptingFileSystem(InMemoryFileSystem inner, Action<string> before) : IFileSystem
+internal sealed class InterceptingFileSystem(IFileSystem inner, Action<string> before) : IFileSystem
 {
     /// <summary>Gets or sets what happens within each read of a file.</summary>
     public Action? Reading { get; set; }

@@ -48,6 +48,13 @@ public class CrashImageTests
             files => new SkippingFileSystem(files, Carelessness.NoSyncOfSegments)),
         "hF");
 
+    [Theory]
+    [InlineData(Carelessness.NoSyncOfTables)]
+    [InlineData(Carelessness.NoSyncOfDirectories)]
+    [InlineData(Carelessness.NoSyncBeforeRename)]
+    public void An_engine_that_skips_a_sync_is_found_out(Carelessness carelessness) =>
+        AssertFound(new EngineSubject(files => new SkippingFileSystem(files, carelessness)), "PC");
+
     private static void AssertFound(ISubject careless, string program)
     {
         var explorer = new Explorer(careless, Limits);
