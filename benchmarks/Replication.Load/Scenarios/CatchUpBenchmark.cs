@@ -25,8 +25,8 @@ internal static class CatchUpBenchmark
 
     private static async Task MeasureAsync(ParseResult line, string[] systems)
     {
-        Console.WriteLine("| System | Time | Puts/s before | Puts/s meanwhile | Share |");
-        Console.WriteLine("| --- | ---: | ---: | ---: | ---: |");
+        Console.WriteLine("| System | Time | Puts/s before | Puts/s meanwhile | Share | Term changes |");
+        Console.WriteLine("| --- | ---: | ---: | ---: | ---: | ---: |");
         foreach (string name in systems)
         {
             await Scenario.WithClusterAsync(name, system => MeasureAsync(system, line.GetValue<int>("--keys")));
@@ -35,14 +35,18 @@ internal static class CatchUpBenchmark
 
     private static async Task MeasureAsync(IElectedSystem system, int keys)
     {
+        await Console.Error.WriteLineAsync($"{system.Name}: storing {keys:N0} keys");
         await Scenario.FillAsync(system, "stored", keys, ValueBytes, BatchSize);
         using IClients clients = await system.ConnectAsync(new Workload(StoreCall.Put, new(Writers, 0), 256));
         using CancellationTokenSource limit = new(TimeSpan.FromMinutes(10));
         await WriteDuringAsync(clients, Task.Delay(TimeSpan.FromSeconds(10)));
         (_, double before) = await WriteDuringAsync(clients, Task.Delay(TimeSpan.FromSeconds(5)));
+        await Console.Error.WriteLineAsync($"{system.Name}: adding a learner");
+        long term = await system.TermAsync();
         (double seconds, double during) = await WriteDuringAsync(clients, system.AddLearnerAsync(limit.Token));
         Console.WriteLine(
-            $"| {system.Name} | {seconds:N1} s | {before:N0} | {during:N0} | {100 * during / before:N0}% |");
+            $"| {system.Name} | {seconds:N1} s | {before:N0} | {during:N0} | {100 * during / before:N0}% "
+            + $"| {await system.TermAsync() - term} |");
     }
 
     private static async Task<(double Seconds, double Rate)> WriteDuringAsync(IClients clients, Task action)

@@ -49,8 +49,6 @@ internal static class Scenario
     {
         ClientShape shape = new(Math.Max(4, 512 / batchSize), 4) { BatchSize = batchSize };
         using IClients clients = await system.ConnectAsync(new Workload(StoreCall.Put, shape, valueBytes));
-        byte[] value = new byte[valueBytes];
-        Random.Shared.NextBytes(value);
         await Task.WhenAll(Enumerable.Range(0, shape.Clients).Select(async client =>
         {
             for (int first = client * batchSize; first < keys; first += shape.Clients * batchSize)
@@ -58,7 +56,8 @@ internal static class Scenario
                 KeyValuePair<byte[], byte[]>[] puts =
                 [
                     .. Enumerable.Range(first, Math.Min(batchSize, keys - first))
-                        .Select(number => KeyValuePair.Create(Encoding.ASCII.GetBytes($"{prefix}{number:d8}"), value)),
+                        .Select(number => KeyValuePair.Create(
+                            Encoding.ASCII.GetBytes($"{prefix}{number:d8}"), NewValue())),
                 ];
                 for (int attempt = 1; !await clients.PutAsync(client, puts); attempt++)
                 {
@@ -68,6 +67,14 @@ internal static class Scenario
                 }
             }
         }));
+
+        // Equal values would compress, however random their bytes are.
+        byte[] NewValue()
+        {
+            byte[] value = new byte[valueBytes];
+            Random.Shared.NextBytes(value);
+            return value;
+        }
     }
 
     private static async Task<int> RunAsync(ParseResult line, Func<ParseResult, string[], Task> measure)

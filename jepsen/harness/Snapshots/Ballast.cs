@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using System.Security.Cryptography;
 using Harness.Drivers;
 using Harness.Workloads;
 using Replication.Grpc;
@@ -23,7 +24,9 @@ internal static class Ballast
     // As the name of a stock a piece must fit the first line of an HTTP request.
     private const int PieceBytes = 7000;
     private const int Pieces = LogBytesMax / PieceBytes * 5 / 4;
-    private static readonly string Piece = new('x', PieceBytes);
+
+    // Tables are compressed, and would otherwise be sent in no time.
+    private static readonly string Piece = RandomNumberGenerator.GetHexString(PieceBytes);
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AgainAfter = TimeSpan.FromMilliseconds(50);
 

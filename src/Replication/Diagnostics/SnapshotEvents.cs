@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Replication.Diagnostics;
 
-/// <summary>Log lines of snapshots on their way between members: 1040 to 1049.</summary>
+/// <summary>Log lines of snapshots on their way between members: 1040 to 1049 and 3660 to 3679.</summary>
 internal static partial class SnapshotEvents
 {
     [LoggerMessage(1040, LogLevel.Information, "Group {GroupName}: a snapshot up to entry {Index} with {Bytes} bytes "
@@ -45,4 +45,13 @@ internal static partial class SnapshotEvents
         "Group {GroupName}: a member needs a snapshot that does not fit on this disk: {Reserve} bytes must stay free. "
         + "Free some space, or transfer leadership to a node with more.")]
     public static partial void SnapshotNotWritten(this ILogger logger, string groupName, long reserve);
+
+    [LoggerMessage(3660, LogLevel.Information,
+        "Group {GroupName}: copying {Bytes} bytes of table files. {KeptBytes} bytes were received earlier.")]
+    public static partial void ShipmentPlanned(this ILogger logger, string groupName, long bytes, long keptBytes);
+
+    [LoggerMessage(3661, LogLevel.Warning,
+        "Group {GroupName}: not enough disk space for a snapshot of {Bytes} bytes, because {Reserve} bytes must stay "
+        + "free. Add disk space.")]
+    public static partial void ShipmentHasNoRoom(this ILogger logger, string groupName, long bytes, long reserve);
 }

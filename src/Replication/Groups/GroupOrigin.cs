@@ -7,6 +7,7 @@ using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Wal;
@@ -46,6 +47,12 @@ internal sealed class GroupOrigin
 
     /// <summary>Gets the serial queue for the group's disk work; null for the one that all groups share.</summary>
     public IInbox? Background { get; init; }
+
+    /// <summary>Gets the machine's engine if it is the built-in one.</summary>
+    public LsmEngine? Engine => (Machine.Compaction as EngineCompaction)?.Engine;
+
+    /// <summary>Gets the serial queue for snapshot transfers; null for that of the group's disk work.</summary>
+    public IInbox? Transfers { get; init; }
 
     /// <summary>Gets whether this node is a witness, and leaves the machine as it is.</summary>
     public bool IsWitness { get; init; }

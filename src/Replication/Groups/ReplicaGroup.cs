@@ -74,7 +74,7 @@ internal sealed class ReplicaGroup : IDisposable
                 || _compactions?.CheckStall() == true,
             HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true));
         Snapshots = new GroupSnapshots(
-            _context, origin, _applier, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
+            _context, origin, _applier, Checkpoints, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
 
         GroupRoles.CheckWitness(_context, IsWitness);
         turn.MembersChanged(Id, Raft.Membership);
@@ -318,7 +318,7 @@ internal sealed class ReplicaGroup : IDisposable
     }
 
     /// <summary>Runs an item after all state machine calls and disk work that the group has begun.</summary>
-    public void RunLast(BackgroundItem item) => _applier.Worker.PostWhenIdle(Slot.Background, item);
+    public void RunLast(BackgroundItem item) => _applier.Worker.PostWhenIdle(Snapshots.Queue, Slot.Background, item);
 
     public void Dispose() => _machine.Dispose();
 

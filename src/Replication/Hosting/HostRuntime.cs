@@ -37,6 +37,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly CancellationTokenSource _faulted = new();
     private readonly QueuedLogger _logger;
     private readonly WorkerPool _workers = new();
+    private readonly IInbox _transfers;
     private readonly ThreadPoolWatch _threadPool;
     private readonly HostLinks _links;
     private readonly DiskHealth _disk = new();
@@ -57,6 +58,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         _parts = parts;
         _memory = parts.Memory.CreateAccount();
         _logger = new QueuedLogger(parts.LoggerFactory.CreateLogger("Replication"));
+        _transfers = _workers.CreateQueue();
         _threadPool = new ThreadPoolWatch(_logger);
         _links = new HostLinks(parts, _logger, () => _places.Values.Select(place => place.Hosted));
         _clock = new MonotonicClock(parts.TimeProvider);
@@ -371,6 +373,7 @@ internal sealed class HostRuntime : IAsyncDisposable
         MachineQueue = _workers.CreateQueue(),
         IsUserCode = group.IsUserCode,
         Background = group.IsUserCode ? _workers.CreateQueue() : null,
+        Transfers = group.IsUserCode ? null : _transfers,
         IsWitness = _parts.Directory.Self.IsWitness,
         Files = _parts.Files,
         Recovered = recovered,

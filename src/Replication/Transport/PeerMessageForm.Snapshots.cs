@@ -19,6 +19,12 @@ internal static partial class PeerMessageForm
     {
         switch (message)
         {
+            case SnapshotOffer { ManifestBytes: > 0 } shipment:
+                WriteHead(ref writer, PeerMessageKind.ShipmentOffer, shipment.Group, SnapshotOfferFields + 1);
+                WriteFile(ref writer, shipment.File);
+                writer.Write(shipment.Term.Value);
+                writer.Write(shipment.ManifestBytes);
+                break;
             case SnapshotOffer offer:
                 WriteHead(ref writer, PeerMessageKind.SnapshotOffer, offer.Group, SnapshotOfferFields);
                 WriteFile(ref writer, offer.File);
@@ -55,6 +61,12 @@ internal static partial class PeerMessageForm
         {
             case PeerMessageKind.SnapshotOffer:
                 return new SnapshotOffer(group, ReadTerm(ref reader), file);
+            case PeerMessageKind.ShipmentOffer:
+                Term term = ReadTerm(ref reader);
+                long manifestBytes = ReadNotNegative(ref reader, "manifest's length", Math.Min(1 << 30, length));
+                return manifestBytes > 0
+                    ? new SnapshotOffer(group, term, file) { ManifestBytes = (int)manifestBytes }
+                    : throw new MalformedMessageException("An offer of table files has an empty manifest.");
             case PeerMessageKind.SnapshotRequest:
                 long begin = ReadOffset(ref reader, file);
                 int asked = (int)ReadNotNegative(ref reader, "range's length", Math.Min(int.MaxValue, length - begin));

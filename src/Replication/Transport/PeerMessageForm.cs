@@ -121,6 +121,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.ClockReport => ClockReportFields,
             PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,
+            PeerMessageKind.ShipmentOffer => SnapshotOfferFields + 1,
             PeerMessageKind.SnapshotRequest => SnapshotRequestFields,
             PeerMessageKind.SnapshotChunk => SnapshotChunkFields,
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,

@@ -21,6 +21,7 @@ internal enum PeerMessageKind : byte
     ResourceReport = 38,
     FormatReport = 39,
     Catalog = 40,
+    ShipmentOffer = 41,
     HealthReport = 44,
     ClockReport = 45,
     TracedProposal = 48,

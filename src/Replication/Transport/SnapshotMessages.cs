@@ -6,7 +6,8 @@ namespace Replication.Transport;
 /// <summary>Which snapshot file is meant: two files with equal identities hold the same bytes.</summary>
 /// <param name="Id">The last entry that the state in it holds.</param>
 /// <param name="LengthBytes">The file's length in bytes.</param>
-/// <param name="Digest">The first 8 bytes, little-endian, of the SHA-256 of its bytes.</param>
+/// <param name="Digest">The first 8 bytes, little-endian, of the SHA-256 of its bytes. For table files, the XXH3 hash
+/// of their manifest.</param>
 public readonly record struct SnapshotFileId(LogId Id, long LengthBytes, long Digest);
 
 /// <summary>A leader has a snapshot file for a member that needs entries which are compacted. The member pulls
@@ -35,6 +36,10 @@ public sealed class SnapshotOffer : PeerMessage
 
     /// <inheritdoc/>
     public override int SizeBytes => 64;
+
+    /// <summary>Gets the length of the manifest, if the offer is for a manifest followed by its files; otherwise 0.
+    /// </summary>
+    internal int ManifestBytes { get; init; }
 }
 
 /// <summary>Asks for a range of an offered snapshot file, or for none: the member is still at it.</summary>

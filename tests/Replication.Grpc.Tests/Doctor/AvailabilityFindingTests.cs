@@ -130,9 +130,14 @@ public sealed class AvailabilityFindingTests : DoctorTest
             definition.Options.SnapshotBytesPerSecondMax = 64 << 10;
         };
         await StartAsync();
-        for (int i = 0; i < 16; i++)
+
+        // Values that compress would arrive too soon.
+        byte[] value = new byte[256 << 10];
+        new Random(1).NextBytes(value);
+        for (byte i = 1; i <= 16; i++)
         {
-            await Store.FillAsync($"big{i}", 256 << 10);
+            byte[] key = [i];
+            await LoopbackCluster.UntilAsync(async () => (await Store.PutAsync(key, value)).Revision > 0);
         }
 
         await RestartBehindTheLogAsync(() => Store.FillAsync("big", 256 << 10), "kv");

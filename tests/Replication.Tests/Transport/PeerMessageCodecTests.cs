@@ -173,6 +173,7 @@ public sealed class PeerMessageCodecTests
         else if (expected is SnapshotOffer offer)
         {
             Assert.Equal((offer.File, offer.Term), (((SnapshotOffer)actual).File, ((SnapshotOffer)actual).Term));
+            Assert.Equal(offer.ManifestBytes, ((SnapshotOffer)actual).ManifestBytes);
         }
         else if (expected is ResourceReport or FormatReport or HealthReport or ClockReport or CatalogMessage)
         {

@@ -105,6 +105,7 @@ internal static class PeerMessageSamples
                 ],
                 leaseDuration: TimeSpan.FromSeconds(1))))]));
         yield return ("snapshot-offer", new SnapshotOffer(Group, new Term(6), file));
+        yield return ("shipment-offer", new SnapshotOffer(Group, new Term(6), file) { ManifestBytes = 100 });
         yield return ("snapshot-offer-largest", new SnapshotOffer(Group, new Term(long.MaxValue), largest));
         yield return ("snapshot-request", new SnapshotRequest(Group, file, 600, 400));
         yield return ("snapshot-request-largest", new SnapshotRequest(

@@ -2,6 +2,8 @@ using System.Buffers;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Files;
+using Replication.Storage.Shipping;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Revisions;
@@ -84,11 +86,22 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         machine.CaptureCheckpoint(id, attachment);
 
     public IBackgroundWork CaptureExport(
-        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes) =>
-        machine.CaptureExport(id, attachment, path, reserveBytes);
+        LogId id, ReadOnlyMemory<byte> attachment, string path, long reserveBytes)
+    {
+        replica.Process.Node.Cluster.Probes.Reached(Probe.LogicalSnapshotExported);
+        return machine.CaptureExport(id, attachment, path, reserveBytes);
+    }
 
-    public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null) =>
-        machine.CaptureInstall(path, check);
+    public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null)
+    {
+        SimulatedNode node = replica.Process.Node;
+        if (node.Disk.Files.List(FilePath.Parent(path)).Any(StagedFiles.IsStaged))
+        {
+            node.Cluster.Probes.Reached(Probe.ShippedFilesInstalled);
+        }
+
+        return machine.CaptureInstall(path, check);
+    }
 
     public void Dispose() => machine.Dispose();
 

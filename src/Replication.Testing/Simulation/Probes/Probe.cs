@@ -291,6 +291,12 @@ internal enum Probe
     /// <summary>A node installed a Raft snapshot while its leader was staging a link's snapshot.</summary>
     SnapshotInstalledWhileSeeding,
 
+    /// <summary>A node began to install table files that another had sent.</summary>
+    ShippedFilesInstalled,
+
+    /// <summary>A leader wrote a logical snapshot, because it could not send table files.</summary>
+    LogicalSnapshotExported,
+
     /// <summary>A draining cluster became the standby.</summary>
     SwitchedOver,
 

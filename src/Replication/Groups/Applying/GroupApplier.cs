@@ -280,12 +280,14 @@ internal sealed class GroupApplier
     /// <param name="path">Where to.</param>
     /// <param name="membership">Who belonged to the group at the last applied entry.</param>
     /// <param name="reserveBytes">What must stay free on the disk.</param>
+    /// <param name="isExclusive">Whether other disk work must wait. The built-in engine needs no such wait.</param>
     /// <returns>The work to be done in the background.</returns>
-    public IBackgroundWork CaptureExport(string path, Membership membership, long reserveBytes)
+    public IBackgroundWork CaptureExport(string path, Membership membership, long reserveBytes, bool isExclusive)
     {
-        HasDiskWork = true;
+        HasDiskWork |= isExclusive;
         (LogId id, byte[] attachment) = (AppliedId, Attachment(membership));
-        return new Export(this, Worker.Capture(() => _machine.CaptureExport(id, attachment, path, reserveBytes)));
+        IBackgroundWork work = Worker.Capture(() => _machine.CaptureExport(id, attachment, path, reserveBytes));
+        return isExclusive ? new Export(this, work) : work;
     }
 
     /// <summary>Begins to replace the state by a snapshot; nothing is applied until that is completed.</summary>

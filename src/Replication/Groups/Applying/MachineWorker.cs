@@ -103,9 +103,15 @@ internal sealed class MachineWorker(ICheckpointedStateMachine machine, IInbox? q
         }
     }
 
-    /// <summary>Posts an item once the worker has left the machine, also after <see cref="Fail"/>.</summary>
-    public void PostWhenIdle(IInbox target, InboxItem item)
+    /// <summary>Posts an item once the worker has left the machine, also after <see cref="Fail"/>, and then the work in
+    /// another queue has finished.</summary>
+    public void PostWhenIdle(IInbox other, IInbox target, InboxItem item)
     {
+        if (other != target)
+        {
+            (target, item) = (other, new Relay(home!, target, item));
+        }
+
         if (queue is null)
         {
             target.Post(item);

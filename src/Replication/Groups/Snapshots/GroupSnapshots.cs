@@ -1,11 +1,14 @@
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
+using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Manifests;
 using Replication.Transport;
 
 namespace Replication.Groups.Snapshots;
@@ -16,6 +19,8 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 {
     private readonly GroupContext _group;
     private readonly GroupApplier _applier;
+    private readonly CheckpointScheduler _checkpoints;
+    private readonly LsmEngine? _engine;
     private readonly Action<NodeId> _sendingEnded;
     private readonly Action _installed;
     private readonly SnapshotSender _sender;
@@ -23,17 +28,23 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     private readonly List<ExecutorItem> _deferred = [];
     private ReceivedSnapshot? _received;
     private LogIndex _installedIndex;
+    private LogIndex _logBase;
+    private LogIndex? _requestedAfter;
 
     /// <summary>Resumes from the snapshot files that the last run left.</summary>
     /// <param name="group">The group.</param>
     /// <param name="origin">Where its files are.</param>
     /// <param name="applier">Its state machine.</param>
+    /// <param name="checkpoints">Makes the manifest that is shipped, if the last one is too old.</param>
     /// <param name="sendingEnded">Called when the transfer to a follower has ended, with or without success.</param>
     /// <param name="installed">Called when a snapshot has become the applied state.</param>
     public GroupSnapshots(
-        GroupContext group, GroupOrigin origin, GroupApplier applier, Action<NodeId> sendingEnded, Action installed)
+        GroupContext group, GroupOrigin origin, GroupApplier applier, CheckpointScheduler checkpoints,
+        Action<NodeId> sendingEnded, Action installed)
     {
         (_group, _applier, _sendingEnded, _installed) = (group, applier, sendingEnded, installed);
+        (_checkpoints, _engine) = (checkpoints, origin.Engine);
+        Queue = origin.Transfers is { } transfers && !origin.IsWitness ? transfers : group.Slot.Background;
         SnapshotSettings settings = group.Settings.Snapshots;
         _sender = new SnapshotSender(this, group.Turn, origin.Files, origin.SnapshotDirectory, settings);
         _receiver = new SnapshotReceiver(
@@ -45,6 +56,21 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 
     /// <inheritdoc cref="SnapshotSender.CompactionLimit"/>
     public LogIndex CompactionLimit => _sender.CompactionLimit;
+
+    /// <summary>Gets or sets the oldest state that may replace a damaged one. An installation clears it.</summary>
+    public LogIndex? RepairFrom { get; set; }
+
+    public LogIndex NeededIndex => RepairFrom ?? _applier.AppliedId.Index.Next();
+
+    public IInbox Queue { get; }
+
+    LogIndex ISnapshotOwner.LogBase => _logBase;
+
+    ManifestStore? ISnapshotOwner.Store => _engine?.Store;
+
+    // The upgrade proves that every member has the built-in engine of this release.
+    bool ISnapshotOwner.ShipsFiles =>
+        _engine?.PublishedMetadata?.Format >= GroupFormat.Upgraded && AcceptsFiles(_group.Raft.Self);
 
     string ISnapshotOwner.Name => _group.Name;
 
@@ -64,11 +90,19 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     /// <param name="logBase">The entry after which the log begins.</param>
     public void Send(RaftOutput output, LogIndex logBase)
     {
+        _logBase = logBase;
         foreach (NodeId follower in output.SnapshotsWanted)
         {
             _sender.Send(follower, _group.Raft.Status.CurrentTerm, logBase);
         }
     }
+
+    /// <summary>Sends a member a state that includes a committed entry. Harmless to repeat.</summary>
+    public void Send(NodeId follower, Term term, LogIndex minIndex) =>
+        _sender.Send(follower, term, minIndex > _logBase ? minIndex : _logBase);
+
+    public bool AcceptsFiles(NodeId peer) =>
+        _group.Turn.Transport.ProtocolVersionOf(peer) >= GroupFormat.ProtocolOf(GroupFormat.Upgraded);
 
     /// <summary>Handles a message of a snapshot transfer.</summary>
     /// <returns>False for any other message.</returns>
@@ -139,6 +173,25 @@ internal sealed class GroupSnapshots : ISnapshotOwner
         _deferred.Clear();
     }
 
+    bool ISnapshotOwner.RequireCheckpoint(LogIndex index)
+    {
+        // An older state's membership might name neither the receiver nor this leader.
+        LogIndex membership = _group.Raft.Status.MembershipIndex;
+        LogIndex checkpoint = _applier.CheckpointId.Index;
+        if (checkpoint >= index && checkpoint >= LogIndex.Min(membership, _applier.AppliedId.Index))
+        {
+            return true;
+        }
+
+        if (_requestedAfter != checkpoint)
+        {
+            _requestedAfter = checkpoint;
+            _checkpoints.Request();
+        }
+
+        return false;
+    }
+
     void ISnapshotOwner.AfterMachineCalls(Action then) => _applier.Worker.Then(then);
 
     void ISnapshotOwner.WakeForSnapshots() => _group.Slot.Wake();
@@ -146,7 +199,8 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     SnapshotExport ISnapshotOwner.CaptureExport(string path) => new(
         _applier.AppliedId,
         _applier.CaptureExport(
-            path, _group.Raft.MembershipAt(_applier.AppliedId.Index), _group.Settings.Snapshots.DiskReserveBytes));
+            path, _group.Raft.MembershipAt(_applier.AppliedId.Index), _group.Settings.Snapshots.DiskReserveBytes,
+            isExclusive: _engine is null));
 
     void ISnapshotOwner.SnapshotSendingEnded(NodeId follower) => _sendingEnded(follower);
 
@@ -154,7 +208,7 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 
     private void Install(ReceivedSnapshot snapshot)
     {
-        if (snapshot.Id.Index <= _applier.AppliedId.Index)
+        if (snapshot.Id.Index < NeededIndex)
         {
             // The log caught up while the file was being verified.
             _received = null;
@@ -170,6 +224,7 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     {
         _applier.InstallCompleted();
         _received = null;
+        RepairFrom = null;
         _installed();
         _installedIndex = _applier.AppliedId.Index;
         _group.Turn.Logger.SnapshotInstalled(_group.Name, _installedIndex.Value);

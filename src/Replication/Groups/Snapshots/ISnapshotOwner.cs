@@ -2,6 +2,7 @@ using Replication.Groups.Scheduling;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Manifests;
 
 namespace Replication.Groups.Snapshots;
 
@@ -12,14 +13,36 @@ internal interface ISnapshotOwner
 
     GroupId Id { get; }
 
-    /// <summary>Gets the last applied entry: an offered state must be newer.</summary>
+    /// <summary>Gets the last applied entry.</summary>
     LogId AppliedId { get; }
+
+    /// <summary>Gets the oldest state that this node would install.</summary>
+    LogIndex NeededIndex => AppliedId.Index.Next();
+
+    /// <summary>Gets the entry after which this node's log begins.</summary>
+    LogIndex LogBase { get; }
+
+    /// <summary>Gets the durable state of the built-in engine; null for any other engine or machine.</summary>
+    ManifestStore? Store { get; }
+
+    /// <summary>Gets whether members get the files of <see cref="Store"/> instead of a logical snapshot.</summary>
+    bool ShipsFiles { get; }
+
+    /// <summary>Gets the serial queue for transfers; null for the disk queue that all groups share.</summary>
+    IInbox? Queue => null;
 
     /// <summary>Gets whether the state machine has disk work under way: it does one thing at a time.</summary>
     bool IsMachineBusy { get; }
 
-    /// <summary>Gets the group's slot; null to use the disk queue that all groups share.</summary>
+    /// <summary>Gets the group's slot, which tells when it is removed.</summary>
     GroupSlot? Slot => null;
+
+    /// <summary>Tells whether the durable manifest can serve a follower that needs an entry. If not, it asks for a
+    /// checkpoint, whose end wakes the group.</summary>
+    bool RequireCheckpoint(LogIndex index);
+
+    /// <summary>Tells whether a peer is known to understand an offer of files.</summary>
+    bool AcceptsFiles(NodeId peer) => true;
 
     /// <summary>Continues on the executor once the state machine calls made so far have finished.</summary>
     void AfterMachineCalls(Action then) => then();

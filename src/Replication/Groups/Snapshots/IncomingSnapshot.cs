@@ -1,4 +1,5 @@
 using Replication.Raft.Primitives;
+using Replication.Storage.Shipping;
 using Replication.Transport;
 
 namespace Replication.Groups.Snapshots;
@@ -12,6 +13,9 @@ internal enum IncomingStage
     /// <summary>Its ranges are asked for and written.</summary>
     Pulling,
 
+    /// <summary>Some of its files are staged, and the next offer may be able to use them.</summary>
+    Paused,
+
     /// <summary>All bytes are there and are checked.</summary>
     Checking,
 
@@ -23,6 +27,9 @@ internal enum IncomingStage
 internal sealed class IncomingSnapshot(SnapshotFileId file)
 {
     public SnapshotFileId File { get; } = file;
+
+    /// <summary>Gets where its chunks go if it consists of table files; null for a logical snapshot.</summary>
+    public IncomingShipment? Shipment { get; init; }
 
     public IncomingStage Stage { get; set; }
 
@@ -40,6 +47,10 @@ internal sealed class IncomingSnapshot(SnapshotFileId file)
 
     /// <summary>Gets or sets up to where the half file is durable, or on its way to be.</summary>
     public long NotedBytes { get; set; }
+
+    /// <summary>Tells whether an offer continues this transfer.</summary>
+    public bool Matches(SnapshotOffer offer) =>
+        Stage != IncomingStage.Paused && File == offer.File && (Shipment?.ManifestBytes ?? 0) == offer.ManifestBytes;
 
     /// <summary>Somebody offers this very file: it is taken from there if that leader is the newest.</summary>
     public void Offered(NodeId from, Term term, Instant now)
@@ -63,7 +74,7 @@ internal sealed class IncomingSnapshot(SnapshotFileId file)
     /// <summary>Gets whether another file is to be taken in this one's place: a newer one of a leader as new, or any if
     /// this one's source is gone.</summary>
     public bool IsReplacedBy(SnapshotOffer offer, Instant now, TimeSpan silenceMax) =>
-        Stage is IncomingStage.Opening or IncomingStage.Pulling
+        Stage is IncomingStage.Opening or IncomingStage.Pulling or IncomingStage.Paused
         && offer.Term >= Term
         && (offer.File.Id.Index > File.Id.Index || Source.IsNone || now - HeardAt >= silenceMax);
 }

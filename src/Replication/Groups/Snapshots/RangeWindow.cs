@@ -15,6 +15,7 @@ internal sealed class RangeWindow
     private readonly long _lengthBytes;
     private readonly int _chunkBytes;
     private readonly Slot[] _slots;
+    private readonly Func<long, long>? _nextNeeded;
     private TimeSpan _patience = PatienceMin;
     private Instant _quietSince;
     private long _first;
@@ -25,12 +26,15 @@ internal sealed class RangeWindow
     /// <param name="offset">What is there already; a multiple of a range's length, or all.</param>
     /// <param name="chunkBytes">A range's length.</param>
     /// <param name="inFlightMax">How many ranges may be under way.</param>
-    public RangeWindow(long lengthBytes, long offset, int chunkBytes, int inFlightMax)
+    /// <param name="nextNeeded">Gives the first needed offset at or after another; null if all are needed.</param>
+    public RangeWindow(
+        long lengthBytes, long offset, int chunkBytes, int inFlightMax, Func<long, long>? nextNeeded = null)
     {
         _lengthBytes = lengthBytes;
         _chunkBytes = chunkBytes;
         _slots = new Slot[inFlightMax];
-        _first = (offset + chunkBytes - 1) / chunkBytes;
+        _nextNeeded = nextNeeded;
+        _first = NextNeeded((offset + chunkBytes - 1) / chunkBytes);
     }
 
     private enum State : byte
@@ -55,7 +59,7 @@ internal sealed class RangeWindow
     {
         for (long number = _first; number < _first + _slots.Length && number * _chunkBytes < _lengthBytes; number++)
         {
-            if (SlotOf(number).State == State.Missing)
+            if (SlotOf(number).State == State.Missing && NextNeeded(number) == number)
             {
                 (offset, length) = (number * _chunkBytes, LengthOf(number));
                 return true;
@@ -78,7 +82,8 @@ internal sealed class RangeWindow
     {
         long number = offset / _chunkBytes;
         if (offset % _chunkBytes != 0 || number < _first || number >= _first + _slots.Length
-            || length != LengthOf(number) || SlotOf(number).State is State.Arrived or State.Written)
+            || length != LengthOf(number) || SlotOf(number).State is State.Arrived or State.Written
+            || NextNeeded(number) != number)
         {
             return false;
         }
@@ -102,9 +107,13 @@ internal sealed class RangeWindow
         SlotOf(offset / _chunkBytes) = new Slot(State.Written, default, 0);
         while (!IsComplete && SlotOf(_first).State == State.Written)
         {
-            SlotOf(_first++) = default;
+            SlotOf(_first) = default;
+            _first = NextNeeded(_first + 1);
         }
     }
+
+    /// <summary>Has a range that arrived damaged asked for again.</summary>
+    public void Rejected(long offset) => SlotOf(offset / _chunkBytes) = default;
 
     /// <summary>Gives up what was asked for too long ago.</summary>
     public void Expire(Instant now)
@@ -130,6 +139,10 @@ internal sealed class RangeWindow
             }
         }
     }
+
+    private long NextNeeded(long number) => _nextNeeded is null
+        ? number
+        : Math.Min(_nextNeeded(number * _chunkBytes), _lengthBytes + _chunkBytes - 1) / _chunkBytes;
 
     private ref Slot SlotOf(long number) => ref _slots[number % _slots.Length];
 

@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Shipping;
 using Replication.Storage.Snapshots;
 using Replication.Transport;
 
@@ -12,8 +13,8 @@ namespace Replication.Groups.Snapshots;
 /// whole.</summary>
 /// <remarks>
 /// A received file gets its last name when it is whole, checked and durable: from then on its installation is finished,
-/// also after a crash. Beside a half file lies up to where it is durable. All calls but <see cref="Recover"/> are
-/// background work.
+/// also after a crash. Beside a half file lies up to where it is durable. For a shipment, the received file holds only
+/// the manifest, and <see cref="StagedFiles"/> lie beside it. All calls but <see cref="Recover"/> are background work.
 /// </remarks>
 internal sealed class SnapshotFolder(IFileSystem files, string directory)
 {
@@ -46,20 +47,23 @@ internal sealed class SnapshotFolder(IFileSystem files, string directory)
     {
         IReadOnlyList<string> names = [.. files.List(directory).Where(name =>
             name is SendingName or ReceivingName or ReceivedName or ProgressName
-                or ProgressName + AtomicFile.TemporaryEnding)];
+                or ProgressName + AtomicFile.TemporaryEnding || StagedFiles.IsStaged(name))];
+        bool hasStaged = names.Any(StagedFiles.IsStaged);
         SnapshotLeftovers found = default;
         if (names.Contains(ReceivedName) && ReadId(Received) is var id && id.Index >= checkpoint)
         {
             found = new SnapshotLeftovers(new ReceivedSnapshot(id, Received), null);
         }
-        else if (names.Contains(ReceivingName) && ReadProgress() is ({ } half, _) && half.Id.Index > checkpoint)
+        else if ((hasStaged || names.Contains(ReceivingName))
+            && ReadProgress() is ({ } half, _) && half.Id.Index > checkpoint)
         {
-            found = new SnapshotLeftovers(null, half);
+            found = new SnapshotLeftovers(null, half, hasStaged);
         }
 
         foreach (string name in names)
         {
             if (!(found.Whole is not null && name == ReceivedName)
+                && !(found != default && StagedFiles.IsStaged(name))
                 && !(found.Half is not null && name is ReceivingName or ProgressName))
             {
                 files.Delete(FilePath.Combine(directory, name));
@@ -118,6 +122,27 @@ internal sealed class SnapshotFolder(IFileSystem files, string directory)
         return offset;
     }
 
+    /// <summary>Deletes a half logical snapshot, and keeps staged files.</summary>
+    public void PrepareShipment()
+    {
+        FilePath.CreateDurableDirectory(files, directory);
+        files.Delete(Receiving);
+    }
+
+    /// <summary>Records which shipment the staged files are for.</summary>
+    public void BeginShipment(in SnapshotFileId file, ReadOnlyMemory<byte> manifest)
+    {
+        ShippedManifestFile.Write(files, Receiving, file.Id, manifest);
+        NoteProgress(file, 0);
+    }
+
+    /// <summary>Marks a shipment as complete, after the names of all its files are durable.</summary>
+    public void KeepShipment()
+    {
+        files.SyncDirectory(directory);
+        KeepReceiving();
+    }
+
     public void WriteReceiving(long offset, ReadOnlySpan<byte> bytes)
     {
         using IFile file = files.Open(Receiving, FileOpenMode.Existing);
@@ -153,11 +178,22 @@ internal sealed class SnapshotFolder(IFileSystem files, string directory)
         files.Delete(Progress);
     }
 
-    public void DropReceiving() => Remove(Progress, Receiving);
+    public void DropReceiving() => Remove([Progress, Receiving, .. ListStaged()]);
 
-    public void DropReceived() => Remove(Received);
+    public void DropReceived()
+    {
+        // As long as the file is there, a start needs the staged files.
+        Remove(Received);
+        if (ListStaged() is { Length: > 0 } staged)
+        {
+            Remove(staged);
+        }
+    }
 
     public void DropSending() => Remove(Sending);
+
+    private string[] ListStaged() =>
+        [.. files.List(directory).Where(StagedFiles.IsStaged).Select(name => FilePath.Combine(directory, name))];
 
     private void Remove(params ReadOnlySpan<string> paths)
     {
@@ -216,4 +252,6 @@ internal sealed class SnapshotFolder(IFileSystem files, string directory)
 /// <summary>What a process left of a snapshot that it was receiving.</summary>
 /// <param name="Whole">A whole file whose installation is to be finished.</param>
 /// <param name="Half">A half one that goes on when it is offered again.</param>
-internal readonly record struct SnapshotLeftovers(ReceivedSnapshot? Whole, SnapshotFileId? Half);
+/// <param name="HasStaged">Whether the half one is a shipment with staged files.</param>
+internal readonly record struct SnapshotLeftovers(
+    ReceivedSnapshot? Whole, SnapshotFileId? Half, bool HasStaged = false);

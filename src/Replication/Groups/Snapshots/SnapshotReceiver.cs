@@ -1,7 +1,9 @@
 using Replication.Diagnostics;
+using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
+using Replication.Storage.Shipping;
 using Replication.Transport;
 
 namespace Replication.Groups.Snapshots;
@@ -10,7 +12,8 @@ namespace Replication.Groups.Snapshots;
 /// over.</summary>
 /// <remarks>
 /// What got lost is asked for again; a broken connection, a new leader with the same file or a restart of this node
-/// cost no more than the ranges under way and what was not durable. Stepped by the group's executor.
+/// cost no more than the ranges under way and what was not durable. Of a shipment it pulls the manifest, and then the
+/// files that it lacks, each of which is verified by itself. Stepped by the group's executor.
 /// </remarks>
 internal sealed class SnapshotReceiver
 {
@@ -20,6 +23,7 @@ internal sealed class SnapshotReceiver
     private readonly SnapshotFolder _folder;
     private readonly SnapshotWorker _worker;
     private readonly IFileSystem _files;
+    private readonly string _directory;
     private readonly ByteRate _rate;
     private IncomingSnapshot? _incoming;
 
@@ -37,6 +41,7 @@ internal sealed class SnapshotReceiver
         _owner = owner;
         _turn = turn;
         _files = files;
+        _directory = directory;
         _settings = settings;
         _folder = new SnapshotFolder(files, directory);
         _worker = new SnapshotWorker(owner, turn);
@@ -44,6 +49,10 @@ internal sealed class SnapshotReceiver
         if (leftovers.Whole is { } whole)
         {
             _incoming = new IncomingSnapshot(new SnapshotFileId(whole.Id, 0, 0)) { Stage = IncomingStage.Whole };
+        }
+        else if (leftovers is { Half: { } paused, HasStaged: true })
+        {
+            Pause(paused);
         }
         else if (leftovers.Half is { } half)
         {
@@ -57,7 +66,7 @@ internal sealed class SnapshotReceiver
     /// <summary>A leader offers a snapshot.</summary>
     public void Received(NodeId from, SnapshotOffer offer)
     {
-        if (offer.File.Id.Index <= _owner.AppliedId.Index)
+        if (offer.File.Id.Index < _owner.NeededIndex)
         {
             _turn.Messages.Send(from, new SnapshotRefusal(_owner.Id, offer.File));
             return;
@@ -69,13 +78,20 @@ internal sealed class SnapshotReceiver
         }
 
         if (_incoming is null || (
-            _incoming.File != offer.File && _incoming.IsReplacedBy(offer, _turn.Now, _settings.SilenceMax)))
+            !_incoming.Matches(offer) && _incoming.IsReplacedBy(offer, _turn.Now, _settings.SilenceMax)))
         {
             _turn.Logger.SnapshotBegins(_owner.Name, offer.File.Id.Index.Value, offer.File.LengthBytes, from.Value);
-            Begin(offer.File);
+            if (offer.ManifestBytes > 0)
+            {
+                BeginShipment(offer);
+            }
+            else
+            {
+                Begin(offer.File);
+            }
         }
 
-        if (_incoming!.File == offer.File)
+        if (_incoming!.Matches(offer))
         {
             _incoming.Offered(from, offer.Term, _turn.Now);
         }
@@ -93,17 +109,9 @@ internal sealed class SnapshotReceiver
         }
 
         incoming.HeardAt = _turn.Now;
-        if (ChunkChecksum.Of(chunk.File, chunk.Offset, chunk.Bytes.Span) != chunk.Checksum)
+        if (incoming.Window!.TryTake(chunk.Offset, chunk.Bytes.Length, _turn.Now))
         {
-            _turn.Logger.SnapshotChunkDamaged(_owner.Name, chunk.Offset);
-            incoming.Window!.AskAnew();
-        }
-        else if (incoming.Window!.TryTake(chunk.Offset, chunk.Bytes.Length, _turn.Now))
-        {
-            _worker.Post(
-                "Writing a received snapshot",
-                () => _folder.WriteReceiving(chunk.Offset, chunk.Bytes.Span),
-                () => Written(incoming, chunk.Offset));
+            Write(incoming, chunk);
         }
     }
 
@@ -120,19 +128,23 @@ internal sealed class SnapshotReceiver
     public void Run()
     {
         Deadline = Instant.Never;
-        if (_incoming is not { Stage: IncomingStage.Pulling } incoming)
+        if (_incoming is not { Stage: IncomingStage.Pulling or IncomingStage.Paused } incoming)
         {
             return;
         }
 
         // The log came after all; or the half file takes room that the node needs to go on.
-        if (incoming.File.Id.Index <= _owner.AppliedId.Index || _turn.IsDiskFull)
+        if (incoming.File.Id.Index < _owner.NeededIndex || _turn.IsDiskFull)
         {
             Drop();
             return;
         }
 
-        RangeWindow window = incoming.Window!;
+        if (incoming.Window is not { } window)
+        {
+            return;
+        }
+
         window.Expire(_turn.Now);
         if (incoming.Source.IsNone)
         {
@@ -188,16 +200,134 @@ internal sealed class SnapshotReceiver
         CheckIfComplete(incoming);
     }
 
-    private void Written(IncomingSnapshot incoming, long offset)
+    private void Pause(in SnapshotFileId file) => _incoming = new(file) { Stage = IncomingStage.Paused };
+
+    private void BeginShipment(SnapshotOffer offer)
     {
-        if (_incoming != incoming)
+        IncomingShipment shipment = new(
+            _owner.Store?.Folder ?? throw new NewerFormatException(
+                $"Group {_owner.Name} has been upgraded to a format that a custom engine cannot hold. Use the "
+                + "built-in engine on this node."),
+            _directory, offer.ManifestBytes, _settings.DiskReserveBytes);
+        _incoming = new IncomingSnapshot(offer.File)
         {
-            return;
+            Shipment = shipment,
+            Stage = IncomingStage.Pulling,
+            Window = new RangeWindow(offer.ManifestBytes, 0, _settings.ChunkBytes, _settings.ChunksInFlightMax),
+        };
+        _worker.Post("Beginning to receive a snapshot", _folder.PrepareShipment, () => { });
+    }
+
+    private void Plan(IncomingSnapshot incoming, IncomingShipment shipment)
+    {
+        SnapshotFileId file = incoming.File;
+        incoming.Stage = IncomingStage.Opening;
+        Store(
+            incoming,
+            () =>
+            {
+                bool hasSpace = shipment.Plan(file.Digest, file.LengthBytes);
+                if (hasSpace)
+                {
+                    _folder.BeginShipment(file, shipment.EncodedManifest);
+                }
+
+                return hasSpace;
+            },
+            () =>
+            {
+                long keptBytes = file.LengthBytes - shipment.ManifestBytes - shipment.MissingBytes;
+                _turn.Logger.ShipmentPlanned(_owner.Name, shipment.MissingBytes, keptBytes);
+                incoming.Stage = IncomingStage.Pulling;
+                incoming.Window = new RangeWindow(
+                    file.LengthBytes, 0, _settings.ChunkBytes, _settings.ChunksInFlightMax, shipment.NextNeeded);
+                CheckIfComplete(incoming);
+            });
+    }
+
+    private void Write(IncomingSnapshot incoming, SnapshotChunk chunk)
+    {
+        bool isIntact = false;
+        Store(
+            incoming,
+            () =>
+            {
+                isIntact = ChunkChecksum.Of(chunk.File, chunk.Offset, chunk.Bytes.Span) == chunk.Checksum;
+                return !isIntact || TryWrite(incoming.Shipment, chunk);
+            },
+            () =>
+            {
+                if (isIntact)
+                {
+                    Written(incoming, chunk.Offset);
+                    return;
+                }
+
+                _turn.Logger.SnapshotChunkDamaged(_owner.Name, chunk.Offset);
+                incoming.Window!.Rejected(chunk.Offset);
+            });
+    }
+
+    private bool TryWrite(IncomingShipment? shipment, SnapshotChunk chunk)
+    {
+        if (shipment is not null)
+        {
+            return shipment.Write(chunk.Offset, chunk.Bytes.Span);
         }
 
+        _folder.WriteReceiving(chunk.Offset, chunk.Bytes.Span);
+        return true;
+    }
+
+    // Runs disk work that returns whether there was space, and continues if the transfer can.
+    private void Store(IncomingSnapshot incoming, Func<bool> work, Action then)
+    {
+        bool hasSpace = false;
+        string? damage = null;
+        _worker.Post("Writing a received snapshot", Work, Completed);
+
+        void Work()
+        {
+            try
+            {
+                hasSpace = work();
+            }
+            catch (StorageCorruptedException error)
+            {
+                damage = error.Message;
+            }
+        }
+
+        void Completed()
+        {
+            if (_incoming != incoming)
+            {
+                return;
+            }
+
+            if (damage is not null)
+            {
+                _turn.Logger.SnapshotDamaged(_owner.Name, incoming.File.Id.Index.Value, damage);
+                Pause(incoming.File);
+            }
+            else if (!hasSpace)
+            {
+                _turn.Logger.ShipmentHasNoRoom(_owner.Name, incoming.File.LengthBytes, _settings.DiskReserveBytes);
+                Drop();
+            }
+            else
+            {
+                then();
+            }
+        }
+    }
+
+    private void Written(IncomingSnapshot incoming, long offset)
+    {
         incoming.Window!.Written(offset);
         long written = incoming.Window.WrittenBytes;
-        if (!CheckIfComplete(incoming) && written - incoming.NotedBytes >= _settings.StepBytes)
+        if (!CheckIfComplete(incoming) && incoming.Shipment is null
+            && written - incoming.NotedBytes >= _settings.StepBytes)
         {
             incoming.NotedBytes = written;
             _worker.Post(
@@ -212,7 +342,19 @@ internal sealed class SnapshotReceiver
             return false;
         }
 
+        if (incoming.Shipment is { IsPlanned: false } shipment)
+        {
+            Plan(incoming, shipment);
+            return true;
+        }
+
         incoming.Stage = IncomingStage.Checking;
+        if (incoming.Shipment is not null)
+        {
+            _worker.Post("Keeping a received snapshot", _folder.KeepShipment, HandOver);
+            return true;
+        }
+
         _worker.Post(
             "Making a received snapshot durable",
             _folder.SyncReceiving,
@@ -229,7 +371,7 @@ internal sealed class SnapshotReceiver
                 + "file");
             Drop();
         }
-        else if (file.Id.Index <= _owner.AppliedId.Index)
+        else if (file.Id.Index < _owner.NeededIndex)
         {
             Drop();
         }

@@ -1,19 +1,24 @@
 using Replication.Diagnostics;
+using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
+using Replication.Storage.Manifests;
+using Replication.Storage.Shipping;
 using Replication.Transport;
 
 namespace Replication.Groups.Snapshots;
 
 /// <summary>Gives followers that need compacted entries a snapshot of the applied state: one file for all of them, of
 /// which they ask for ranges.</summary>
-/// <remarks>The file is written when the first one needs it, and goes when nobody has asked for a while; also a node
-/// that no longer leads answers until then. Stepped by the group's executor.</remarks>
+/// <remarks>The file is a shipment of the engine's own files where possible, and otherwise a logical snapshot that is
+/// written when the first follower needs it. It is released when nobody has asked for a while. A node that no longer
+/// leads answers until then. Stepped by the group's executor.</remarks>
 internal sealed class SnapshotSender
 {
     private const int ReadsMax = 256;
+    private const int RenewalsMax = 4;
     private readonly ISnapshotOwner _owner;
     private readonly TurnContext _turn;
     private readonly SnapshotSettings _settings;
@@ -23,10 +28,12 @@ internal sealed class SnapshotSender
     private readonly List<Follower> _followers = [];
     private readonly HashSet<(NodeId Follower, long Offset)> _reads = [];
     private SnapshotFileId? _file;
+    private OutgoingShipment? _shipment;
     private LogIndex? _writing;
     private LogIndex _floor;
     private Term _term;
     private Instant _heardAt;
+    private Instant _readAt;
     private Instant _writeAt;
 
     /// <param name="owner">The group.</param>
@@ -53,6 +60,8 @@ internal sealed class SnapshotSender
     public LogIndex CompactionLimit =>
         _followers.Count == 0 ? new LogIndex(long.MaxValue) : _writing ?? _file?.Id.Index ?? _owner.AppliedId.Index;
 
+    private bool IsDamaged => _owner.Store?.Folder.Damage is not null;
+
     /// <summary>Tells whether a follower is being brought a snapshot.</summary>
     /// <param name="follower">The follower.</param>
     public bool IsSendingTo(NodeId follower) => _followers.Exists(known => known.Id == follower);
@@ -60,10 +69,10 @@ internal sealed class SnapshotSender
     /// <summary>A follower needs a snapshot: the next <see cref="Run"/> sees to it. Harmless to repeat.</summary>
     /// <param name="follower">The follower.</param>
     /// <param name="term">The term in which this node leads.</param>
-    /// <param name="floor">The last entry that this node's log has given up: the snapshot must hold it.</param>
+    /// <param name="floor">A committed entry that the snapshot must hold; at least the log's base.</param>
     public void Send(NodeId follower, Term term, LogIndex floor)
     {
-        (_term, _floor) = (term, floor);
+        (_term, _floor) = (term, floor > _floor ? floor : _floor);
         if (!IsSendingTo(follower))
         {
             _followers.Add(new Follower(follower) { HeardAt = _turn.Now });
@@ -91,6 +100,12 @@ internal sealed class SnapshotSender
         if (_followers.Find(known => known.Id == from) is { } follower)
         {
             follower.HeardAt = _turn.Now;
+            if (follower.Renewals < RenewalsMax && WouldEndBehindLog(request))
+            {
+                follower.Renewals++;
+                _floor = _owner.LogBase > _floor ? _owner.LogBase : _floor;
+                return;
+            }
         }
 
         // What is asked for twice while the disk is busy is answered once.
@@ -118,9 +133,14 @@ internal sealed class SnapshotSender
             return;
         }
 
+        if (_shipment is { IsDamaged: true })
+        {
+            Release();
+        }
+
         if (_followers.Count > 0 && (_file is null || _file.Value.Id.Index < _floor))
         {
-            Write();
+            Prepare();
         }
         else if (_file is { } file)
         {
@@ -129,19 +149,68 @@ internal sealed class SnapshotSender
         }
     }
 
+    // The log keeps what follows a shipment only up to its size limit. Past that, the follower would install the
+    // state and need all of it again. Offered a newer manifest just before the end, it fetches only the new files.
+    private bool WouldEndBehindLog(SnapshotRequest request) =>
+        _shipment is { } shipment && shipment.LengthBytes > _settings.StepBytes
+        && request.Offset + request.Length == shipment.LengthBytes && request.File.Id.Index < _owner.LogBase;
+
     private void Answer(NodeId from, SnapshotRequest request)
     {
         int length = Math.Min(request.Length, SnapshotSettings.ChunkBytesMax);
-        byte[] bytes = [];
+        OutgoingShipment? shipment = _shipment;
+        PeerMessage? answer = null;
+
+        // A receiver without space fetches the manifest again and again, which is no progress.
+        _readAt = request.Offset + length > shipment?.ManifestBytes ? _turn.Now : _readAt;
         _worker.Post(
             "Reading a snapshot to be sent",
-            () => bytes = _folder.ReadSending(request.Offset, length),
+            () =>
+            {
+                (SnapshotFileId file, long offset) = (request.File, request.Offset);
+                byte[]? bytes = shipment is null
+                    ? _folder.ReadSending(offset, length)
+                    : shipment.TryRead(offset, length);
+                answer = bytes is null
+                    ? new SnapshotRefusal(_owner.Id, file)
+                    : new SnapshotChunk(_owner.Id, file, offset, bytes, ChunkChecksum.Of(file, offset, bytes));
+            },
             () =>
             {
                 _reads.Remove((from, request.Offset));
-                uint checksum = ChunkChecksum.Of(request.File, request.Offset, bytes);
-                _turn.Messages.Send(
-                    from, new SnapshotChunk(_owner.Id, request.File, request.Offset, bytes, checksum));
+                _turn.Messages.Send(from, answer!);
+            });
+    }
+
+    private void Prepare()
+    {
+        if (IsDamaged || _owner.AppliedId.Index < _floor)
+        {
+            // Both a repair and an applied entry give the group a turn.
+            Release();
+        }
+        else if (!_owner.ShipsFiles)
+        {
+            Write();
+        }
+        else if (_owner.RequireCheckpoint(_floor))
+        {
+            Release();
+            Ship(_owner.Store!.Pin());
+        }
+    }
+
+    private void Ship(PinnedManifest pinned)
+    {
+        OutgoingShipment? shipment = null;
+        _writing = pinned.Manifest.Id.Index;
+        _worker.Post(
+            "Listing the files to be sent",
+            () => shipment = new OutgoingShipment(pinned),
+            () =>
+            {
+                _shipment = shipment!;
+                Ready(new SnapshotFileId(pinned.Manifest.Id, _shipment.LengthBytes, _shipment.Digest));
             });
     }
 
@@ -168,16 +237,32 @@ internal sealed class SnapshotSender
     private void Write(SnapshotExport export)
     {
         bool isWritten = false;
+        bool isDamaged = false;
         _worker.Post(
             "Writing a snapshot to be sent",
             () =>
             {
                 _folder.PrepareSending();
-                export.Work.Run();
-                isWritten = _folder.HasSending;
+                try
+                {
+                    export.Work.Run();
+                    isWritten = _folder.HasSending;
+                }
+                catch (StorageCorruptedException) when (_owner.Store is not null)
+                {
+                    // The table has recorded it.
+                    isDamaged = true;
+                    _folder.DropSending();
+                }
             },
             () =>
             {
+                if (isDamaged)
+                {
+                    (_writing, _writeAt) = (null, _turn.Now + _settings.OfferInterval);
+                    return;
+                }
+
                 export.Work.Completed();
                 if (isWritten)
                 {
@@ -198,13 +283,13 @@ internal sealed class SnapshotSender
         _turn.Logger.SnapshotNotWritten(_owner.Name, _settings.DiskReserveBytes);
     }
 
-    private void Written(SnapshotFileCheck check)
+    private void Written(SnapshotFileCheck check) => Ready(check.File ?? throw new StorageFailedException(
+        $"A snapshot of group {_owner.Name} can't be read back right after it was written: {check.Damage}"));
+
+    private void Ready(SnapshotFileId file)
     {
-        _writing = null;
-        _heardAt = _turn.Now;
-        _file = check.File ?? throw new Errors.StorageFailedException(
-            $"A snapshot of group {_owner.Name} can't be read back right after it was written: {check.Damage}");
-        _turn.Logger.SnapshotOffered(_owner.Name, _file.Value.Id.Index.Value, _file.Value.LengthBytes);
+        (_file, _writing, _heardAt, _readAt) = (file, null, _turn.Now, _turn.Now);
+        _turn.Logger.SnapshotOffered(_owner.Name, file.Id.Index.Value, file.LengthBytes);
         foreach (Follower follower in _followers)
         {
             (follower.HeardAt, follower.OfferAt) = (_turn.Now, default);
@@ -227,9 +312,12 @@ internal sealed class SnapshotSender
             // One that asks needs no offer.
             if (follower.OfferAt <= _turn.Now)
             {
-                if (follower.OfferAt == default || _turn.Now - follower.HeardAt >= _settings.OfferInterval)
+                if ((follower.OfferAt == default || _turn.Now - follower.HeardAt >= _settings.OfferInterval)
+                    && (_shipment is null || _owner.AcceptsFiles(follower.Id)))
                 {
-                    _turn.Messages.Send(follower.Id, new SnapshotOffer(_owner.Id, _term, file));
+                    _turn.Messages.Send(
+                        follower.Id,
+                        new SnapshotOffer(_owner.Id, _term, file) { ManifestBytes = _shipment?.ManifestBytes ?? 0 });
                 }
 
                 follower.OfferAt = _turn.Now + _settings.OfferInterval;
@@ -242,14 +330,29 @@ internal sealed class SnapshotSender
     private void GiveUpIfIdle()
     {
         Instant idleAt = _heardAt + _settings.SilenceMax;
-        if (_followers.Count > 0 || _turn.Now < idleAt)
-        {
-            Deadline = Instant.Min(Deadline, idleAt);
-            return;
-        }
 
-        _file = null;
-        _worker.Post("Removing a sent snapshot", _folder.DropSending, () => { });
+        // A replaced manifest keeps files on disk that nothing else needs. Followers are offered the current one.
+        bool wastesSpace = _shipment is not null && !ReferenceEquals(_shipment.Manifest, _owner.Store!.Current)
+            && (_turn.IsDiskFull || _turn.Now - _readAt >= _settings.SilenceMax);
+        if (wastesSpace || (_followers.Count == 0 && _turn.Now >= idleAt))
+        {
+            Release();
+        }
+        else if (_followers.Count == 0)
+        {
+            Deadline = idleAt;
+        }
+    }
+
+    // Runs behind the reads that are queued.
+    private void Release()
+    {
+        if (_file is not null)
+        {
+            Action release = _shipment is null ? _folder.DropSending : _shipment.Dispose;
+            (_file, _shipment) = (null, null);
+            _worker.Post("Removing a sent snapshot", release, () => { });
+        }
     }
 
     private sealed class Follower(NodeId id)
@@ -259,5 +362,7 @@ internal sealed class SnapshotSender
         public Instant HeardAt { get; set; }
 
         public Instant OfferAt { get; set; }
+
+        public int Renewals { get; set; }
     }
 }

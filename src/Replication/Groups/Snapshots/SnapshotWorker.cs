@@ -11,7 +11,7 @@ internal sealed class SnapshotWorker(ISnapshotOwner owner, TurnContext turn)
     /// <param name="work">The disk work. An error of the disk stops the node.</param>
     /// <param name="completed">Called on the executor when it is done.</param>
     public void Post(string name, Action work, Action completed) =>
-        (owner.Slot?.Background ?? turn.Background).Post(new Item(turn.Home, owner, name, work, completed));
+        (owner.Queue ?? turn.Background).Post(new Item(turn.Home, owner, name, work, completed));
 
     /// <summary>Has a snapshot file read to its end, in steps that let other work pass.</summary>
     /// <param name="check">The file.</param>

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Storage.Files;
+using Replication.Storage.Shipping;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Manifests;
@@ -65,7 +66,8 @@ internal sealed class ManifestStore
         // The last process may have been killed between the rename and its sync.
         files.SyncDirectory(folder.Directory);
         ManifestStore store = new(folder, manifest);
-        SortedSet<string> unlisted = new(files.List(folder.Directory).Where(IsTable), StringComparer.Ordinal);
+        IReadOnlyList<string> names = files.List(folder.Directory);
+        SortedSet<string> unlisted = new(names.Where(IsTable), StringComparer.Ordinal);
         foreach (Table table in manifest.AllTables.Where(table => !table.Info.IsInline))
         {
             if (!unlisted.Remove(FilePath.Name(table.Path)))
@@ -74,6 +76,7 @@ internal sealed class ManifestStore
             }
         }
 
+        StagedFiles.UndoInstall(folder, names, unlisted);
         foreach (string name in unlisted)
         {
             files.Delete(FilePath.Combine(folder.Directory, name));

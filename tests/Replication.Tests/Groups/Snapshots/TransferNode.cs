@@ -7,6 +7,7 @@ using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Manifests;
 using Replication.Storage.Snapshots;
 using Replication.Transport;
 
@@ -36,6 +37,15 @@ internal sealed class TransferNode : ISnapshotOwner, ITransport
     public GroupId Id { get; } = GroupId.FromName("test");
 
     public LogId AppliedId { get; set; }
+
+    public LogIndex LogBase { get; set; }
+
+    public ManifestStore? Store { get; set; }
+
+    public bool ShipsFiles => Store is not null && Exporter is null;
+
+    /// <summary>Gets or sets what writes a logical snapshot to a path, instead of <see cref="State"/>.</summary>
+    public Func<string, IBackgroundWork>? Exporter { get; set; }
 
     public bool IsMachineBusy => false;
 
@@ -138,12 +148,16 @@ internal sealed class TransferNode : ISnapshotOwner, ITransport
         Receiver.Installed();
     }
 
+    public bool RequireCheckpoint(LogIndex index) => Store!.Current.Id.Index >= index;
+
     public void WakeForSnapshots() => _isWoken = true;
 
     public SnapshotExport CaptureExport(string path)
     {
         Exports++;
-        return new SnapshotExport(AppliedId, new Export(_files, path, AppliedId, State, _settings.DiskReserveBytes));
+        return new SnapshotExport(
+            AppliedId,
+            Exporter?.Invoke(path) ?? new Export(_files, path, AppliedId, State, _settings.DiskReserveBytes));
     }
 
     public void SnapshotSendingEnded(NodeId follower) => Ended.Add(follower);

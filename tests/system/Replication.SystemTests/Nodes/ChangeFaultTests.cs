@@ -31,7 +31,8 @@ public sealed class ChangeFaultTests : IAsyncLifetime
     public async Task A_new_node_that_can_not_flush_a_snapshot_or_its_installation_stops(
         string error, string files, string left)
     {
-        MemberChange change = await BeginWithSnapshotAsync();
+        // Shipped files are renamed. Only a logical snapshot is written as new tables.
+        MemberChange change = await BeginWithSnapshotAsync(isLogical: files == "tables");
 
         Stop stop = await FailAsync(change, [change.Added!.Value], error, files);
 
@@ -45,7 +46,7 @@ public sealed class ChangeFaultTests : IAsyncLifetime
     [InlineData("ENOSPC")]
     public async Task A_leader_that_can_not_flush_the_snapshot_that_it_exports_stops_and_offers_none(string error)
     {
-        MemberChange change = await BeginWithSnapshotAsync();
+        MemberChange change = await BeginWithSnapshotAsync(isLogical: true);
 
         // Whichever leads by then.
         Stop stop = await FailAsync(change, change.Before, error, SnapshotFiles.Sending);
@@ -84,9 +85,11 @@ public sealed class ChangeFaultTests : IAsyncLifetime
         await _cluster.MoreWritesAsync(20);
     }
 
-    private async Task<MemberChange> BeginWithSnapshotAsync()
+    private async Task<MemberChange> BeginWithSnapshotAsync(bool isLogical)
     {
-        await StartAsync("--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB");
+        await StartAsync(
+            "--checkpoint-log-bytes", "64KiB", "--log-bytes-max", "64MiB",
+            "--hold-upgrade", isLogical ? "true" : "false");
         await LoadedCluster.EventuallyAsync("all logs are compacted", _cluster.Client.AreLogsCompactedAsync);
 
         // The other keys reach the new node by the snapshot alone.

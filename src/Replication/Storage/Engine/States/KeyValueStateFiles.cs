@@ -3,7 +3,10 @@ using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Files;
+using Replication.Storage.Manifests;
+using Replication.Storage.Shipping;
 using Replication.Storage.Snapshots;
+using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine.States;
 
@@ -55,6 +58,12 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
             $"The installation of {path}",
             () => SnapshotFile.Read(files, path, (id, attachment, state) =>
             {
+                if (ShippedManifestFile.TryRead(attachment, state) is { } manifest)
+                {
+                    InstallFiles(installation, path, manifest, check);
+                    return;
+                }
+
                 check?.Invoke(id, attachment);
                 KeyValueStateReader reader = new(state, path, kind, id);
                 if (reader.Metadata is { } encoded)
@@ -71,5 +80,22 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
                 installation.Completed();
                 completed?.Invoke();
             });
+    }
+
+    private void InstallFiles(
+        IKeyValueInstallation installation, string path, byte[] encoded, Action<LogId, ReadOnlyMemory<byte>>? check)
+    {
+        if (engine is not LsmEngine { Store.Folder: TableFolder folder } || installation is not StateInstallation next)
+        {
+            throw new NewerFormatException($"{path} lists table files. Use the built-in engine on this node.");
+        }
+
+        Manifest manifest = ManifestForm.Read(encoded, folder, next.Generation);
+        next.Metadata = manifest.Metadata.IsEmpty ? null : DecodeMetadata!(manifest.Metadata);
+        StagedFiles.Install(folder, FilePath.Parent(path), manifest, () =>
+        {
+            check?.Invoke(manifest.Id, AttachmentTables.Read(manifest.Attachment));
+            next.Commit(manifest);
+        });
     }
 }
