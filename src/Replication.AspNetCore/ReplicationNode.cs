@@ -11,7 +11,7 @@ namespace Replication;
 public sealed class ReplicationNode
 {
     internal const string NotStarted = "The replication node has not started. It starts with the application; an "
-        + "empty node then waits for 'replication bootstrap'.";
+        + "empty node then waits for 'replication bootstrap', and an upgraded one converts its data directory.";
 
     private readonly TaskCompletionSource<ReplicaHost> _host = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly LeadershipWatch _leadership;

@@ -35,7 +35,7 @@ namespace Replication.Grpc;
 /// Clients are answered with status Unavailable until <see cref="Serve(ReplicaHost)"/> names the host. Callable from
 /// any thread.
 /// </remarks>
-public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
+public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy, ILivenessServer
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -189,7 +189,22 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
         }
     }
 
-    internal Task<bool> IsReadyAsync() => _health.IsServing ? _host!.IsReadyAsync() : Task.FromResult(false);
+    async Task ILivenessServer.ServeDuringAsync(string phase, Func<Task> work, CancellationToken cancellationToken)
+    {
+        string usualPhase = _errors.StartPhase;
+        (_errors.StartPhase, _health.IsServing) = (phase, true);
+        await ListenAsync(new ServiceTable(), peers: null, cancellationToken).ConfigureAwait(false);
+
+        // After a failure, disposing the transport closes the listener.
+        await work().ConfigureAwait(false);
+        await _listener!.StopAsync(TimeSpan.Zero).ConfigureAwait(false);
+        await _listener.DisposeAsync().ConfigureAwait(false);
+        await (_certificateMonitor?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
+        (_listener, _certificateMonitor, _errors.StartPhase, _health.IsServing) = (null, null, usualPhase, false);
+    }
+
+    internal Task<bool> IsReadyAsync() =>
+        _health.IsServing && _host is { } host ? host.IsReadyAsync() : Task.FromResult(false);
 
     /// <summary>Collects the reports of all members with this node's credentials; no nodes while it starts. The result
     /// has all groups of this node, so filter it before showing it to a caller.</summary>
@@ -217,11 +232,11 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             Viewer.AdmitAsync(http, _gate, _options.UsesTls ? _certificates.Current : null, _time);
     }
 
-    private async Task ListenAsync(ServiceTable services, ConnectionFilter peers, CancellationToken cancellationToken)
+    private async Task ListenAsync(ServiceTable services, ConnectionFilter? peers, CancellationToken cancellationToken)
     {
         bool needsOperator = _options.UsesTls && _gate is null;
         services
-            .Add(new HealthService(_health, () => _host!.IsReadyAsync(), _time))
+            .Add(new HealthService(_health, IsReadyAsync, _time))
             .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, needsOperator))
             .Add(new DiagnosticsService(_reporter, _errors, needsOperator, _time))
             .Add(new KeyValueService(_keyValue, _time, _logger))

@@ -7,6 +7,7 @@ using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Migration;
 
 namespace Replication.Lifetime;
 
@@ -17,6 +18,8 @@ internal sealed class NodeLifetime(
     IHostApplicationLifetime application, ILoggerFactory loggers, TimeProvider time)
     : IHostedLifecycleService, IAsyncDisposable
 {
+    private static readonly TimeSpan ConversionWait = TimeSpan.FromSeconds(10);
+
     private readonly ReplicationNodeOptions _options = options.Value;
     private readonly ILogger _logger = loggers.CreateLogger("Replication.Node");
     private readonly CancellationTokenSource _stopping = new();
@@ -33,7 +36,8 @@ internal sealed class NodeLifetime(
         {
             if (OpenDirectory() is not { } founding)
             {
-                await StartHostAsync(cancellationToken).ConfigureAwait(false);
+                bool converts = DirectoryConversion.ListPending(services.GetRequiredService<IFileSystem>()).Any();
+                await (converts ? StartWithConversionAsync() : StartHostAsync(cancellationToken)).ConfigureAwait(false);
                 return;
             }
 
@@ -119,6 +123,33 @@ internal sealed class NodeLifetime(
             _logger.WaitingForBootstrap(
                 _options.NodeId, _options.Host.ClusterId, _options.DataDirectory, directory.Planned.Self.Address);
             listening.SetResult();
+        }
+    }
+
+    // A long conversion continues in the background, so that the application can answer health probes. Stopping does
+    // not cancel it, or an application that cannot start without its node would never get through it.
+    private async Task StartWithConversionAsync()
+    {
+        Task start = StartHostAsync(CancellationToken.None);
+        try
+        {
+            await start.WaitAsync(ConversionWait, time, CancellationToken.None).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            _waiting = FinishAsync();
+        }
+
+        async Task FinishAsync()
+        {
+            try
+            {
+                await start.ConfigureAwait(false);
+            }
+            catch (Exception e)
+            {
+                Fail(e);
+            }
         }
     }
 

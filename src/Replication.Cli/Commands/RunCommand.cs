@@ -40,7 +40,16 @@ internal static partial class RunCommand
             return ExitCode.Stopped;
         }
 
-        ReplicaHost host = await StartAsync(settings, loggers, reload, operations, signals.Requested);
+        ReplicaHost host;
+        try
+        {
+            host = await StartAsync(settings, loggers, reload, operations, signals.Requested);
+        }
+        catch (OperationCanceledException) when (signals.Requested.IsCancellationRequested)
+        {
+            return ExitCode.Stopped;
+        }
+
         EarlyCollections.Start();
         return await RunAsync(host, settings, signals, loggers.CreateLogger(Tool.IsKvNode ? "KvNode" : "Replication"));
     }

@@ -46,7 +46,8 @@ internal sealed class GroupKindEvidence
         IReadOnlyList<string> names = Files.List(directory);
         SortedSet<GroupKind> kinds = [.. _commands.Of(group)];
         KeyShapes keys = new();
-        if (_definition.Engines is not LsmEngineFactory)
+        using StoredTables stored = new(Files, directory);
+        if (!StorageConversion.IsBuiltIn(_definition, directory))
         {
             if (!names.All(name => SnapshotFileFormat.IsSnapshot(name) || SnapshotFileFormat.IsUnfinished(name)))
             {
@@ -59,9 +60,16 @@ internal sealed class GroupKindEvidence
                 kinds.Add(GroupKind.StateMachine);
             }
         }
-        else if (new CheckpointFiles(Files, directory).ReadNewest() is { } checkpoint)
+        else if (LegacyState.Find(Files, directory) is { } old)
         {
-            RecordLogCheck.Run(Files, ValuesOf(directory), _ => new CheckpointedKeys(checkpoint.EndAddress, keys));
+            old.Scan((_, _, key, value) => keys.Add(key, value));
+        }
+        else if (stored.ReadManifest() is { } manifest)
+        {
+            foreach (KeyValueRecord record in StoredTables.ReadRows(manifest))
+            {
+                keys.Add(record.Key.Span, record.Value.Span);
+            }
         }
         else if (kinds.Count > 0)
         {
@@ -77,8 +85,6 @@ internal sealed class GroupKindEvidence
 
         return kinds;
     }
-
-    private static string ValuesOf(string directory) => FilePath.Combine(directory, "values");
 
     // Only the engine can read its own files.
     private void ReadCustomEngine(string directory, KeyShapes keys)
@@ -115,18 +121,6 @@ internal sealed class GroupKindEvidence
             _hasBounds |= isBounds;
             _hasRecord |= isRecord;
             _hasOther |= !isBounds && !isRecord;
-        }
-    }
-
-    private sealed class CheckpointedKeys(long endAddress, KeyShapes keys) : IRecordVisitor
-    {
-        public void Visit(long address, ReadOnlySpan<byte> payload)
-        {
-            if (address < endAddress && ValueRecord.TryRead(payload, out ValueRecord record))
-            {
-                ReadOnlySpan<byte> rest = payload[record.KeyAt..];
-                keys.Add(rest[..record.KeyBytes], rest[record.KeyBytes..]);
-            }
         }
     }
 

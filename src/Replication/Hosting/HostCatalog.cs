@@ -17,14 +17,15 @@ internal sealed class HostCatalog
 
     /// <summary>Reads what is noted, and finishes what a crash interrupted.</summary>
     /// <param name="directory">The data directory.</param>
+    /// <param name="isReadOnly">Whether to leave interrupted work unfinished.</param>
     /// <exception cref="Errors.StorageCorruptedException">A file is damaged.</exception>
-    public HostCatalog(DataDirectory directory)
+    public HostCatalog(DataDirectory directory, bool isReadOnly = false)
     {
         _files = directory.Files;
         foreach (GroupRecord found in GroupCatalog.Read(_files))
         {
             GroupRecord record = found;
-            if (directory.IsRecoveryDue && found.Founders is not null)
+            if (!isReadOnly && directory.IsRecoveryDue && found.Founders is not null)
             {
                 // This node goes on alone, also in a group that nothing was written to yet.
                 record = found with { Founders = new Membership(directory.Founders.Select(self => self.InGroup())) };
@@ -34,7 +35,11 @@ internal sealed class HostCatalog
             Note(record);
         }
 
-        GroupCatalog.DeleteStates(_files, _removed.Values);
+        if (!isReadOnly)
+        {
+            GroupCatalog.DeleteStates(_files, _removed.Values);
+        }
+
         Vote = CatalogVote.Read(_files, directory.Incarnation);
     }
 

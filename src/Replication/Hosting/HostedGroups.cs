@@ -138,6 +138,11 @@ internal sealed class HostedGroups : IDisposable
             return new HostedGroup(record, new SessionedStateMachine(checkpoints)) { Own = own };
         }
 
+        if (_definition.Engines is LsmEngineFactory)
+        {
+            _definition.Directory.UpgradeFormat();
+        }
+
         // Values are written by checkpoints alone, on one thread: FasterLog's pages in memory, 8 MiB for each group,
         // would gain nothing. The bytes on the disk are the same.
         IKeyValueEngine engine = _definition.Engines.Open(
@@ -212,7 +217,7 @@ internal sealed class HostedGroups : IDisposable
         }
     }
 
-    private static GroupRecord[] RecordsOf(ReplicaHostDefinition definition, HostCatalog catalog)
+    public static GroupRecord[] RecordsOf(ReplicaHostDefinition definition, HostCatalog catalog)
     {
         Dictionary<GroupId, GroupRecord> records = catalog.Groups.ToDictionary(record => record.Id);
         HashSet<string> defined = new(StringComparer.Ordinal);

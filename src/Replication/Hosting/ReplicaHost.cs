@@ -95,6 +95,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         try
         {
             Check(definition);
+            await new StorageConversion(definition, cancellationToken).RunAsync().ConfigureAwait(false);
             HostCatalog catalog = new(definition.Directory);
             HostedGroups groups = new(definition, catalog);
             runtime = CreateRuntime(definition, catalog, groups);

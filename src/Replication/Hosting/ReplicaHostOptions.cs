@@ -77,10 +77,16 @@ public sealed class ReplicaHostOptions
     public double ClockDriftMax { get; set; } = 0.1;
 
     /// <summary>Gets or sets whether this node keeps its groups in the formats of release 0.2, so that any node can be
-    /// rolled back. Features that need newer formats are refused meanwhile.</summary>
+    /// replaced by one of that release. Features that need newer formats are refused meanwhile.</summary>
     /// <value>The default is false: a group upgrades once all its members run this release. That cannot be undone.
     /// </value>
     public bool HoldUpgrade { get; set; }
+
+    /// <summary>Gets or sets whether this node may convert a data directory of release 0.1 or 0.2 although
+    /// <see cref="HoldUpgrade"/> is set or revisions are disabled. Those releases cannot open it afterwards.</summary>
+    /// <value>The default is false: such a node refuses to start, and changes nothing. Other nodes always convert.
+    /// </value>
+    public bool ConvertStorage { get; set; }
 
     /// <summary>Gets or sets where the leader of a group must know an entry to be durable before it commits it, besides
     /// on a majority. The setting of the node that leads counts: give all nodes the same.</summary>

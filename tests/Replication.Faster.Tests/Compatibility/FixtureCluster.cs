@@ -40,6 +40,8 @@ internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
         ["small-machine"] = GroupKind.StateMachine,
     };
 
+    public Action<ReplicaHostOptions>? Configure { get; init; }
+
     public List<ReplicaHost> Hosts { get; } = [];
 
     public List<DataDirectory> Directories { get; } = [];
@@ -164,6 +166,7 @@ internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
             }
         }
 
+        Configure?.Invoke(definition.Options);
         return definition;
     }
 

@@ -5,11 +5,16 @@ using System.Text.Json;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
+using Replication.Storage.Engine;
+using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
+using Replication.Storage.Migration;
+using Replication.Storage.Records;
 using static Replication.Faster.Tests.Compatibility.FixtureCluster;
 
 namespace Replication.Faster.Tests.Compatibility;
@@ -104,6 +109,74 @@ public sealed class ReleasedDataTests : IDisposable
         }
 
         Assert.Equal(before, HashFiles());
+    }
+
+    [Theory]
+    [InlineData("ec0e7bde.tar.gz", false)]
+    [InlineData("9b31b873.tar.gz", true)]
+    public async Task A_node_that_holds_a_gate_converts_only_when_told_to(string fixture, bool hasRevisions)
+    {
+        FixtureManifest manifest = Extract(fixture);
+        bool converts = false;
+        await using FixtureCluster cluster = new(_root, day: 1)
+        {
+            Configure = options =>
+            {
+                options.HoldUpgrade = options.StoreDefaults.EnableRevisions = hasRevisions;
+                options.ConvertStorage = converts;
+            },
+        };
+        string[] before = HashFiles();
+
+        Exception error = await Assert.ThrowsAsync<DataDirectoryException>(cluster.StartAsync);
+
+        Assert.Matches("--convert-storage true", error.Message);
+        Assert.Empty(DataDirectoryInspection.Read(cluster.FilesOf(Nodes[0])).Findings);
+        Assert.Equal(before, HashFiles());
+        converts = true;
+        await cluster.StartAsync();
+        await AssertContentsAsync(cluster, manifest.Contents);
+    }
+
+    [Fact]
+    public void A_quorum_recovery_leaves_a_released_directory_in_its_format()
+    {
+        Extract("9b31b873.tar.gz");
+        PhysicalFileSystem files = new FixtureCluster(_root, day: 1).FilesOf(Nodes[0]);
+
+        QuorumRecovery.Execute(files, ClusterId, "test");
+
+        Assert.Equal(1, IdentityFile.Read(files).Version);
+        Assert.Equal(5, DirectoryConversion.ListPending(files).Count());
+    }
+
+    [Fact]
+    public async Task A_snapshot_whose_installation_was_interrupted_is_installed_after_the_conversion()
+    {
+        Extract("9b31b873.tar.gz");
+        await using FixtureCluster cluster = new(_root, day: 1);
+        PhysicalFileSystem files = cluster.FilesOf(Nodes[0]);
+        GroupId group = GroupId.FromName("created-store");
+        string state = DirectoryLayout.StateOf(group);
+        string received = $"{DirectoryLayout.SnapshotsOf(group)}/{DirectoryLayout.ReceivedSnapshot}";
+        files.CreateDirectory(DirectoryLayout.SnapshotsOf(group));
+        LsmEngineFactory engines = new();
+        new GroupConversion(engines.FolderOf(files, state, new()), isLog: false).Run();
+        using (KvStateMachine store = new(engines.Open(files, new SegmentRecordLogFactory(), state, new()), files))
+        {
+            store.CaptureExport(store.CheckpointId, store.CheckpointAttachment, received, reserveBytes: 0).Run();
+        }
+
+        // The old engine has written the snapshot's values, but not yet their checkpoint.
+        files.DeleteDirectory(state);
+        FixtureManifest manifest = Extract("9b31b873.tar.gz");
+        files.Delete($"{state}/{CheckpointFiles.NameOf(1)}");
+
+        await cluster.StartAsync();
+
+        await AssertContentsAsync(cluster, manifest.Contents);
+        using StoredTables stored = new(files, state);
+        Assert.Equal(1, stored.ReadManifest()!.Generation);
     }
 
     [Fact]
@@ -202,7 +275,7 @@ public sealed class ReleasedDataTests : IDisposable
     private FixtureManifest Extract(string fixture)
     {
         using GZipStream archive = new(File.OpenRead(Path.Combine(Folder, fixture)), CompressionMode.Decompress);
-        TarFile.ExtractToDirectory(archive, _root, overwriteFiles: false);
+        TarFile.ExtractToDirectory(archive, _root, overwriteFiles: true);
         return JsonSerializer.Deserialize<FixtureManifest>(File.ReadAllText(Path.Combine(_root, ManifestName)))!;
     }
 }

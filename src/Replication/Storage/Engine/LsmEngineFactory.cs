@@ -1,6 +1,7 @@
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
 using Replication.Storage.Manifests;
+using Replication.Storage.Migration;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
 
@@ -24,6 +25,7 @@ internal sealed class LsmEngineFactory(TableSizes? sizes = null) : IKeyValueEngi
         ArgumentNullException.ThrowIfNull(records);
         ArgumentException.ThrowIfNullOrEmpty(directory);
         ArgumentNullException.ThrowIfNull(options);
+        LegacyState.RequireNone(files, directory);
         TableFolder folder = FolderOf(files, directory, options);
         try
         {

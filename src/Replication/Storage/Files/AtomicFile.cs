@@ -25,7 +25,7 @@ internal static class AtomicFile
         Replace(files, path, bytes);
     }
 
-    /// <summary>Writes a file for others to read, without the frame that <see cref="Read"/> expects.</summary>
+    /// <summary>Writes a file for others to read, without the frame that <c>Read</c> expects.</summary>
     public static void Replace(IFileSystem files, string path, ReadOnlySpan<byte> bytes)
     {
         string temporary = path + TemporaryEnding;
@@ -43,7 +43,11 @@ internal static class AtomicFile
     /// <summary>Reads a file's content.</summary>
     /// <exception cref="DataDirectoryException">It has another format version.</exception>
     /// <exception cref="StorageCorruptedException">It is damaged.</exception>
-    public static byte[] Read(IFileSystem files, string path, params ReadOnlySpan<int> formatVersions)
+    public static byte[] Read(IFileSystem files, string path, params ReadOnlySpan<int> formatVersions) =>
+        Read(files, path, out _, formatVersions);
+
+    /// <summary>Reads a file's content, and tells which of the versions it has.</summary>
+    public static byte[] Read(IFileSystem files, string path, out int found, params ReadOnlySpan<int> formatVersions)
     {
         using IFile file = files.Open(path, FileOpenMode.Existing);
         byte[] bytes = new byte[file.Length];
@@ -65,7 +69,7 @@ internal static class AtomicFile
             throw Damaged(path, 8, "its checksum does not match its content");
         }
 
-        int found = BinaryPrimitives.ReadInt32LittleEndian(bytes);
+        found = BinaryPrimitives.ReadInt32LittleEndian(bytes);
         return formatVersions.Contains(found)
             ? bytes[HeaderBytes..]
             : throw new DataDirectoryException(

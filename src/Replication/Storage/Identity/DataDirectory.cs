@@ -189,6 +189,22 @@ public sealed class DataDirectory : IDisposable
     /// <summary>Gets whether the node found out that the directory is an older copy.</summary>
     internal bool IsRolledBack => _content.IsRolledBack;
 
+    /// <summary>Gets whether releases 0.1 and 0.2 still accept the identity file.</summary>
+    internal bool HasOldFormat => _content.Version < IdentityFile.TablesVersion;
+
+    /// <summary>Durably makes those releases refuse the directory. Call it before writing what they would overlook.
+    /// </summary>
+    internal void UpgradeFormat()
+    {
+        lock (_gate)
+        {
+            if (HasOldFormat)
+            {
+                Rewrite(_content with { Version = IdentityFile.TablesVersion });
+            }
+        }
+    }
+
     /// <summary>Enters the incarnation of a peer, durably, if this node joins and knows none yet.</summary>
     /// <param name="incarnation">The peer's; 0 if it joins too.</param>
     /// <returns>Whether this node is of the peer's incarnation, or the peer may enter this node's.</returns>
@@ -215,7 +231,10 @@ public sealed class DataDirectory : IDisposable
         lock (_gate)
         {
             ClusterMember[] self = [Self];
-            Rewrite(new IdentityContent(Identity, self, self, Boots, Incarnation + 1, IsRecoveryDue: true));
+            Rewrite(new IdentityContent(Identity, self, self, Boots, Incarnation + 1, IsRecoveryDue: true)
+            {
+                Version = _content.Version,
+            });
         }
     }
 

@@ -24,6 +24,10 @@ internal static class IdentityFile
 
     public const int FormatVersion = 1;
 
+    /// <summary>The same content in a directory that may hold tables. Releases 0.1 and 0.2 refuse this version; they
+    /// would take such groups for empty ones.</summary>
+    public const int TablesVersion = 2;
+
     private const int GuidBytes = 16;
 
     private const int BootBytes = 8;
@@ -51,18 +55,18 @@ internal static class IdentityFile
             writer.Write(id);
         }
 
-        AtomicFile.Write(files, Name, FormatVersion, stream.ToArray());
+        AtomicFile.Write(files, Name, content.Version, stream.ToArray());
     }
 
     public static IdentityContent Read(IFileSystem files)
     {
-        ReadOnlySpan<byte> content = AtomicFile.Read(files, Name, FormatVersion);
+        ReadOnlySpan<byte> content = AtomicFile.Read(files, Name, out int version, FormatVersion, TablesVersion);
         Guid cluster = TakeGuid(ref content);
         var node = new NodeId(TakeInt32(ref content));
         var identity = new NodeIdentity(cluster, node, TakeGuid(ref content));
         ClusterMember[] founders = TakeMembers(ref content);
         ClusterMember[] members = founders.Length > 0 ? founders : TakeMembers(ref content);
-        var found = new IdentityContent(identity, founders, members, BootHistory.None);
+        var found = new IdentityContent(identity, founders, members, BootHistory.None) { Version = version };
         if (!content.IsEmpty)
         {
             found = found with { Incarnation = TakeInt32(ref content), IsRecoveryDue = TakeBoolean(ref content) };
@@ -218,4 +222,7 @@ internal sealed record IdentityContent(
 
     /// <summary>Of a node that joins and has not met a member yet.</summary>
     public const int UnknownIncarnation = 0;
+
+    /// <summary>Gets the format version of the file.</summary>
+    public int Version { get; init; } = IdentityFile.TablesVersion;
 }

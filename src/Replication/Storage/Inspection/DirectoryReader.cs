@@ -2,7 +2,6 @@ using System.Globalization;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
-using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
@@ -19,8 +18,6 @@ namespace Replication.Storage.Inspection;
 /// <param name="files">The directory, locked.</param>
 internal sealed class DirectoryReader(IFileSystem files)
 {
-    private const string ValuesName = "values";
-
     private readonly List<FileFinding> _findings = [];
 
     /// <summary>Gets what was found so far.</summary>
@@ -44,7 +41,8 @@ internal sealed class DirectoryReader(IFileSystem files)
         WalReplay? replay = null;
         Collect(() =>
         {
-            ReadRecords(DirectoryLayout.Log, options => replay = new WalReplay(options, removed));
+            NoteTornTail(
+                RecordLogCheck.Run(files, DirectoryLayout.Log, options => replay = new WalReplay(options, removed)));
             replay?.Finish();
         });
         return replay?.Recovered ?? [];
@@ -67,7 +65,8 @@ internal sealed class DirectoryReader(IFileSystem files)
         {
             checkpoint = ReadSnapshot(FilePath.Combine(directory, newest));
         }
-        else if (names.Contains(ManifestForm.FileName))
+        else if (LegacyState.HasFiles(names) || names.Contains(ManifestForm.FileName)
+            || names.Any(name => name.EndsWith(TableFolder.Extension, StringComparison.Ordinal)))
         {
             Collect(() => checkpoint = ReadEngine(directory));
         }
@@ -130,20 +129,30 @@ internal sealed class DirectoryReader(IFileSystem files)
 
     private LogId ReadEngine(string directory)
     {
-        TableFolder folder = new LsmEngineFactory().FolderOf(files, directory, new());
-        return ManifestStore.Read(folder)!.Id;
+        if (LegacyState.Find(files, directory) is { } old)
+        {
+            NoteTornTail(old.Verify());
+            ListLeftovers(old.ValuesDirectory);
+            return old.Checkpoint.Id;
+        }
+
+        using StoredTables stored = new(files, directory);
+        Manifest manifest = stored.ReadManifest() ?? new();
+        foreach (Table table in manifest.AllTables)
+        {
+            Collect(() => stored.CheckHash(table));
+        }
+
+        return manifest.Id;
     }
 
-    private RecordLogCheck? ReadRecords(string directory, Func<RecordLogOptions, IRecordVisitor> visitor)
+    private void NoteTornTail(RecordLogCheck? log)
     {
-        RecordLogCheck? log = RecordLogCheck.Run(files, directory, visitor);
         if (log is { Report: { CutFile: { } file } report })
         {
             _findings.Add(new FileFinding(
                 FileFindingKind.TornTail, file, report.CutOffset,
                 $"up to {report.CutBytes} bytes of the last write; only if the disk is damaged was it confirmed"));
         }
-
-        return log;
     }
 }

@@ -13,9 +13,6 @@ internal static class CheckpointForm
     /// <summary>The format of the file and of the records in the value log.</summary>
     public const uint FormatVersion = 1;
 
-    /// <summary>The format of a store with revisions.</summary>
-    public const uint RevisionsVersion = 2;
-
     /// <summary>The format of a group with links.</summary>
     public const uint LinksVersion = 3;
 
@@ -25,38 +22,6 @@ internal static class CheckpointForm
     private const int SumOffset = 4;
     private const int BodyOffset = 8;
     private const int FixedBytes = BodyOffset + (7 * sizeof(long)) + (2 * sizeof(int));
-
-    public static byte[] Write(Checkpoint checkpoint)
-    {
-        byte[] file = new byte[FixedBytes + (checkpoint.Voids.Count * 2 * sizeof(long)) + checkpoint.Attachment.Length
-            + checkpoint.Metadata.Length + (checkpoint.Format >= LinksVersion ? 1 : 0)];
-        file[^1] = checkpoint.IsSwapped ? (byte)1 : (byte)0;
-        BinaryPrimitives.WriteInt32LittleEndian(file, checkpoint.Format);
-        long[] numbers =
-        [
-            checkpoint.Sequence, checkpoint.Id.Term.Value, checkpoint.Id.Index.Value, checkpoint.Timestamp.Value,
-            checkpoint.EndAddress, checkpoint.LastRecordAddress, checkpoint.LiveKeys,
-        ];
-        Span<byte> rest = file.AsSpan(BodyOffset);
-        foreach (long number in numbers)
-        {
-            PutLong(ref rest, number);
-        }
-
-        BinaryPrimitives.WriteInt32LittleEndian(rest, checkpoint.Voids.Count);
-        BinaryPrimitives.WriteInt32LittleEndian(rest[sizeof(int)..], checkpoint.Attachment.Length);
-        rest = rest[(2 * sizeof(int))..];
-        foreach (AddressRange range in checkpoint.Voids)
-        {
-            PutLong(ref rest, range.From);
-            PutLong(ref rest, range.To);
-        }
-
-        checkpoint.Attachment.Span.CopyTo(rest);
-        checkpoint.Metadata.Span.CopyTo(rest[checkpoint.Attachment.Length..]);
-        BinaryPrimitives.WriteUInt32LittleEndian(file.AsSpan(SumOffset), Sum(file));
-        return file;
-    }
 
     public static Checkpoint Read(ReadOnlySpan<byte> file, string path)
     {
@@ -118,12 +83,6 @@ internal static class CheckpointForm
 
     private static uint Sum(ReadOnlySpan<byte> file) =>
         ~Crc32C.Append(Crc32C.Append(~0u, file[..SumOffset]), file[BodyOffset..]);
-
-    private static void PutLong(ref Span<byte> rest, long number)
-    {
-        BinaryPrimitives.WriteInt64LittleEndian(rest, number);
-        rest = rest[sizeof(long)..];
-    }
 
     private static long TakeLong(ref ReadOnlySpan<byte> rest)
     {

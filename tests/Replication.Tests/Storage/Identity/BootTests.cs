@@ -151,7 +151,7 @@ public class BootTests
 
     private static void Cut(InMemoryFileSystem disk, string name, int bytes) => AtomicFile.Write(
         disk, name, IdentityFile.FormatVersion,
-        AtomicFile.Read(disk, name, IdentityFile.FormatVersion).AsSpan(..^bytes));
+        AtomicFile.Read(disk, name, IdentityFile.FormatVersion, IdentityFile.TablesVersion).AsSpan(..^bytes));
 
     private static InMemoryFileSystem Initialized(NodeId node)
     {

@@ -21,7 +21,7 @@ public class IncarnationTests
         }
 
         // As it was written before there were incarnations.
-        byte[] content = AtomicFile.Read(disk, IdentityFile.Name, IdentityFile.FormatVersion);
+        byte[] content = AtomicFile.Read(disk, IdentityFile.Name, IdentityFile.TablesVersion);
         AtomicFile.Write(disk, IdentityFile.Name, IdentityFile.FormatVersion, content.AsSpan(..^14));
         using DataDirectory old = Open(disk, 1);
         Assert.Equal(1, old.Incarnation);

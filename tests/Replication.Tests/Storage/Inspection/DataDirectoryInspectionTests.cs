@@ -5,6 +5,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
+using Replication.Storage.Migration;
 using Replication.Storage.Records;
 using Replication.Transport.InMemory;
 using static Replication.Tests.Hosting.HostCluster;
@@ -36,7 +37,15 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
         });
         for (int i = 0; i < Puts; i++)
         {
-            await host.KeyValueStore(Store).PutAsync(Bytes($"key{i}"), new byte[10_000]);
+            byte[] value = new byte[10_000];
+            new Random(i).NextBytes(value);
+            await host.KeyValueStore(Store).PutAsync(Bytes($"key{i}"), value);
+        }
+
+        using CancellationTokenSource limit = new(Patience);
+        while (host.Status(Store).CheckpointId.Index.Value < Puts / 2)
+        {
+            await Task.Delay(5, limit.Token);
         }
 
         Assert.Contains("locked", Assert.Throws<DataDirectoryException>(
@@ -68,8 +77,7 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
     public void It_finds_a_changed_byte_in_every_file_that_counts()
     {
         string state = $"groups/{Group}";
-        string checkpoint = _killed.List(state).Last(name => name.StartsWith("checkpoint-", StringComparison.Ordinal));
-        foreach (string file in new[] { "wal/log.0", $"{state}/values/log.0", $"{state}/{checkpoint}" })
+        foreach (string file in TablesOf(_killed).Concat(["wal/log.0", $"{state}/manifest"]))
         {
             InMemoryFileSystem damaged = _killed.CrashClone();
             Flip(damaged, file, 80);
@@ -108,25 +116,18 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
             () => DataDirectoryInspection.Read(_killed)).Message, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData("/values", "log", "")]
-    [InlineData("/values", "", "records below address")]
-    [InlineData("", "checkpoint-", "but no checkpoint")]
-    public void A_state_of_which_a_part_is_missing_is_damage(string directory, string prefix, string what)
+    [Fact]
+    public void Each_missing_or_damaged_table_is_reported_and_so_is_a_missing_manifest()
     {
-        string place = $"groups/{Group}{directory}";
-        foreach (string name in _killed.List(place))
-        {
-            if (name.StartsWith(prefix, StringComparison.Ordinal))
-            {
-                _killed.Delete(FilePath.Combine(place, name));
-            }
-        }
+        string[] tables = TablesOf(_disk);
+        _disk.Delete(tables[0]);
+        Flip(_disk, tables[1], 80);
 
-        FileFinding finding = Assert.Single(DataDirectoryInspection.Read(_killed, Store).Findings);
+        Assert.Equal(tables[..2], DataDirectoryInspection.Read(_disk).Findings.Select(found => found.File));
 
-        Assert.Equal(FileFindingKind.Damage, finding.Kind);
-        Assert.Contains(what, finding.Description, StringComparison.Ordinal);
+        _disk.Delete($"groups/{Group}/manifest");
+        FileFinding finding = Assert.Single(DataDirectoryInspection.Read(_disk).Findings);
+        Assert.Equal((FileFindingKind.Damage, $"groups/{Group}/manifest"), (finding.Kind, finding.File));
     }
 
     [Fact]
@@ -156,6 +157,12 @@ public sealed class DataDirectoryInspectionTests : IAsyncLifetime
         Assert.Contains("not an initialized data directory", Assert.Throws<DataDirectoryException>(
             () => DataDirectoryInspection.Read(empty)).Message, StringComparison.Ordinal);
         Assert.Empty(empty.List(string.Empty));
+    }
+
+    private static string[] TablesOf(InMemoryFileSystem disk)
+    {
+        using StoredTables stored = new(disk, $"groups/{Group}");
+        return [.. stored.ReadManifest()!.AllTables.Where(table => !table.Info.IsInline).Select(table => table.Path)];
     }
 
     private static void Flip(InMemoryFileSystem disk, string path, long offset)

@@ -25,7 +25,7 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     private string Backups => Path.Combine(Folder, "backups");
 
     [Fact]
-    public async Task Nothing_is_lost_and_release_0_2_reads_everything_until_the_gate_opens()
+    public async Task Nothing_is_lost_and_release_0_2_can_replace_a_node_until_the_gate_opens()
     {
         await ReleasedProgramChecks.RunAsync(Commit, Released);
         await using NodeCluster standby = await NodeCluster.InitializeAsync(new NodeClusterOptions
@@ -46,16 +46,18 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         }
 
         await UseEverythingAsync("released", copy, Released);
-        await UpgradeAndRollBackAsync(copy);
+        int old = await UpgradeAndRollBackAsync(copy);
 
-        await RestartAsync(3, Current);
+        await RestartAsync(old, Current);
         await LoadedCluster.EventuallyAsync("only the standby is missing", async () =>
             (await RunAsync(Current, PutWithDeadline)).Error.Contains("linked cluster"));
         await UseEverythingAsync("upgraded", copy, Current);
         await AssertReleaseCannotOpenAsync(1);
-        await AssertNothingLostAsync(inserts, 3);
+        await AssertNothingLostAsync(inserts, old);
         Assert.NotEqual(0, (await RestoreAsync(Released, "too-new")).ExitCode);
         AssertSuccess(await RestoreAsync(Current, "chain"));
+        string[] verify = ["verify", "--data-directory", Path.Combine(Folder, "chain")];
+        Assert.Matches("identity has format version 2", (await RunToolAsync(Released, verify)).Error);
 
         // Either release can be the primary of the other.
         using ReplicationClient client = Connect(1);
@@ -77,8 +79,8 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     private static Task<ProgramResult> RunToolAsync(string build, string[] arguments) => KvNodeProgram.RunAsync(
         arguments, LoadedCluster.Patience, Path.Combine(Path.GetDirectoryName(build)!, "Replication.Cli.dll"));
 
-    // Ends with node 3 on the release and the others on this build.
-    private async Task UpgradeAndRollBackAsync(ReplicationClient copy)
+    // Returns the node of the release that has replaced node 3. The others end on this build.
+    private async Task<int> UpgradeAndRollBackAsync(ReplicationClient copy)
     {
         await RestartAsync(1, Current, needsSnapshot: true);
         await StopAsync(2);
@@ -87,8 +89,7 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await StartAsync(2, Current);
         await UseEverythingAsync("mixed", copy, Current);
 
-        await StopAsync(3);
-        await StartAsync(3, Current, Hold);
+        await UpgradeWithHeldGateAsync(3, Hold);
         await UseEverythingAsync("held", copy, Current);
         ProgramResult refused = await RunAsync(Current, PutWithDeadline);
         Assert.True(refused.ExitCode != 0 && refused.Error.Contains("waiting for node 3"), $"{refused}");
@@ -96,9 +97,10 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         Assert.Matches(@"(?s)upgrade-pending.*waits for node 3\.", doctor.Output);
         AssertSuccess(await RestoreAsync(Released, "held"));
 
-        // The release opens what this build wrote, and installs its snapshot.
-        await RestartAsync(3, Released, needsSnapshot: true);
+        // The release installs the snapshots of this build.
+        int old = await RollBackAsync(3);
         await UseEverythingAsync("rolled-back", copy, Released);
+        return old;
     }
 
     // Writes through each feature, and checks this and all earlier rounds in both clusters.

@@ -36,25 +36,19 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
         await CommitWithAsync(leader: first, follower: last);
         await StartAsync(second, Current);
 
-        // Rollback of one node: the release must open what this build wrote.
-        await RestartAsync(first, Released);
-
-        // Every node has now announced support once, but that of the rolled-back node must no longer count.
-        await RestartAsync(last, Current);
-        await AssertRevisionsWaitForAsync(first, asked: second);
+        await AssertRevisionsWaitForAsync(last, asked: second);
         await using LoadedCluster standby = await LoadedCluster.InitializeWithAsync(Current, []);
         await standby.Nodes.StartAllAsync();
-        Assert.Matches($"nodes?:? {first}", (await Assert.ThrowsAnyAsync<Exception>(() => LinkAsync(standby))).Message);
-        await AssertCatalogWaitsForAsync(first, asked: second);
+        Assert.Matches($"nodes?:? {last}", (await Assert.ThrowsAnyAsync<Exception>(() => LinkAsync(standby))).Message);
+        await AssertCatalogWaitsForAsync(last, asked: second);
 
         // One node that disables revisions keeps rollback possible.
-        await StopAsync(last);
-        await StartAsync(last, Current, "--enable-revisions", "false");
-        await RestartAsync(first, Current);
+        await UpgradeWithHeldGateAsync(last, "--enable-revisions", "false");
         await AssertRevisionsWaitForAsync(last, asked: second);
 
         // Both running nodes are new, so a new leader sends the snapshot to the old build.
-        await RestartAsync(last, Released, needsSnapshot: true);
+        last = await RollBackAsync(last);
+        await AssertRevisionsWaitForAsync(last, asked: second);
         await RestartAsync(last, Current);
         await LoadedCluster.EventuallyAsync("revisions are on", async () =>
             (await Cluster.Client.Store.GetAsync(new byte[1])).Revision > 0);
@@ -112,7 +106,6 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
         });
     }
 
-    // The later rollback of another node shows that the refusal left its directory usable.
     private async Task AssertCatalogWaitsForAsync(int node, int asked)
     {
         using ReplicationClient client =
@@ -124,19 +117,10 @@ public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestB
 
     private async Task AssertCatalogWorksAsync(int node)
     {
-        using (ReplicationClient client =
-            new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, DiscoverMembers = false }))
-        {
-            await client.CreateStoreAsync("new");
-            await client.KeyValueStore("new").PutAsync("k", "v");
-        }
-
-        await StopAsync(node);
-        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
-            () => Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Released }));
-        Output.WriteLine(error.Message);
-        Assert.Matches("catalog/[0-9a-f]+ has format version 2", error.Message);
-        await Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
+        using ReplicationClient client =
+            new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, DiscoverMembers = false });
+        await client.CreateStoreAsync("new");
+        await client.KeyValueStore("new").PutAsync("k", "v");
     }
 
     private async Task AssertHistoryAsync(int node, KeyValuePage start)

@@ -67,13 +67,49 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
         return inserted;
     }
 
+    /// <summary>Upgrades a node with options that hold a gate, for which the conversion must be confirmed.</summary>
+    protected async Task UpgradeWithHeldGateAsync(int node, params string[] hold)
+    {
+        await StopAsync(node);
+        NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(() => StartAsync(node, Current, hold));
+        Assert.Matches("--convert-storage true", error.Message);
+        await StartAsync(node, Released);
+        await StopAsync(node);
+        await StartAsync(node, Current, [.. hold, "--convert-storage", "true"]);
+    }
+
+    /// <summary>Replaces a node with an empty one of the release, which needs a snapshot. Returns its id.</summary>
+    protected async Task<int> RollBackAsync(int node)
+    {
+        await LoadedCluster.EventuallyAsync("the logs are compacted", Cluster.Client.AreLogsCompactedAsync);
+        await StopAsync(node);
+        await Cluster.Nodes.RetireAsync(node);
+        string endpoints = string.Join(',', Cluster.Nodes.Addresses.Values.Select(address => address.Authority));
+        int added = await Cluster.Nodes.StartNewAsync();
+        string[] replace =
+        [
+            "members", "--endpoints", endpoints, "--remove", $"{node}",
+            "--add", $"{added}={Cluster.Nodes.Addresses[added].Authority}",
+        ];
+
+        // An election interrupts the command, which is idempotent.
+        await LoadedCluster.EventuallyAsync($"node {added} replaces node {node}", async () =>
+        {
+            ProgramResult result = await KvNodeProgram.RunAsync(replace, 2 * LoadedCluster.Patience, Current);
+            output.WriteLine($"{result}");
+            return result.ExitCode == 0;
+        });
+        await CatchUpAsync(added);
+        return added;
+    }
+
     protected async Task AssertReleaseCannotOpenAsync(int node)
     {
         await StopAsync(node);
         NodeStartException error = await Assert.ThrowsAsync<NodeStartException>(
             () => Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Released }));
         output.WriteLine(error.Message);
-        Assert.Matches("(format|version) [34]", error.Message);
+        Assert.Matches("identity has format version 2", error.Message);
         await StartAsync(node, Current);
     }
 
@@ -92,7 +128,8 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
 
         Assert.NotNull(await attempt);
         output.WriteLine((await attempt)!.Message);
-        Assert.Equal([1, 2, 3], (await Cluster.Client.MembersAsync(1))!.Voters);
+        int[] voters = [.. Cluster.Nodes.NodeIds.Except([node])];
+        Assert.Equal(voters, (await Cluster.Client.MembersAsync(voters[0]))!.Voters);
         await StopAsync(node);
         await Cluster.Nodes.StartAsync(node, launch => launch with { Assembly = Current });
         await LoadedCluster.EventuallyAsync("the upgraded node joins", async () => await TryAddAsync(default) is null);
@@ -172,6 +209,11 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     {
         await Cluster.Nodes.StartAsync(
             node, launch => launch with { Assembly = assembly, Options = [.. launch.Options, .. options] });
+        await CatchUpAsync(node);
+    }
+
+    private async Task CatchUpAsync(int node)
+    {
         long committed = await CommitNewEntriesAsync();
         await LoadedCluster.EventuallyAsync($"node {node} applies entry {committed}", async () =>
             (await Cluster.Client.ViewAsync(node))?.AppliedIndex >= committed);
