@@ -156,7 +156,7 @@ public sealed class ReleasedDataTests : IDisposable
         Extract("9b31b873.tar.gz");
         await using FixtureCluster cluster = new(_root, day: 1);
         PhysicalFileSystem files = cluster.FilesOf(Nodes[0]);
-        GroupId group = GroupId.FromName("created-store");
+        GroupId group = GroupCatalog.Read(files).Single(record => record.Name == "created-store").Id;
         string state = DirectoryLayout.StateOf(group);
         string received = $"{DirectoryLayout.SnapshotsOf(group)}/{DirectoryLayout.ReceivedSnapshot}";
         files.CreateDirectory(DirectoryLayout.SnapshotsOf(group));
