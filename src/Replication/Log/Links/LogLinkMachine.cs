@@ -56,7 +56,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
 
         foreach (ShippedChange record in records)
         {
-            Engine.Append(space, record.Revision, record.Value.Span, LogKeys.CopiedAt(record.Timestamp));
+            LogRecords.Add(Engine, space, record.Revision, record.Value.Span, LogKeys.CopiedAt(record.Timestamp));
         }
 
         return true;

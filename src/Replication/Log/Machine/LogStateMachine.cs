@@ -16,9 +16,8 @@ namespace Replication.Log.Machine;
 /// <summary>The replicated log as a state machine over an ordered engine: dense positions from 1, trimmed from the
 /// front.</summary>
 /// <remarks>
-/// Stepped by the group's applier. A trim takes effect at once; the records before it are removed by this and the
-/// following
-/// entries, a bounded number by each.
+/// Stepped by the group's applier. A trim hides records at once. From format 4 on it also drops them at once; before,
+/// each entry removes a bounded number.
 /// </remarks>
 internal sealed class LogStateMachine : ICheckpointedStateMachine
 {
@@ -113,7 +112,8 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public bool ReadsDisk(ReadOnlyMemory<byte> command) => LinkCommand.IsOne(command.Span)
         ? Engine.HasValuesOnDiskOnly || LinkCommand.MayBlock(command.Span)
-        : Engine.HasValuesOnDiskOnly && Engine.AppliedNeedsDisk(LogKeys.Bounds.Span);
+        : Engine.HasValuesOnDiskOnly && (Engine.AppliedNeedsDisk(LogKeys.Bounds.Span)
+            || (LinkEngine is not null && !LogRecords.AreInStream(LinkEngine, _state.FirstStored, _state.Next)));
 
     /// <inheritdoc/>
     public bool AddsKeys(ReadOnlyMemory<byte> command) => AddsData(command);
@@ -242,9 +242,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     {
         bool trimsAtOnce = _head is { IsUpgraded: true };
         long first = trimsAtOnce ? _state.First : Math.Min(_state.First, _state.FirstStored + RemovalsPerEntry);
+        LogRecords.Remove(engine, _state.FirstStored, first);
         _state = _state with { FirstStored = first };
         _state.Write(_bounds);
-        engine.Trim(KeySpace.User, first);
         engine.Write(KeySpace.User, new KeyValueMutation(LogKeys.Bounds, _bounds, IsDelete: false), default);
         _head?.Bounds = _state;
     }
@@ -265,7 +265,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     {
         if (LinkEngine is not null)
         {
-            LinkEngine.Append(KeySpace.User, _state.Next, record, default);
+            LogRecords.Add(LinkEngine, KeySpace.User, _state.Next, record, default);
             return;
         }
 

@@ -49,6 +49,8 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// <seealso cref="Manifests.StreamBounds"/>
     void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers);
 
+    Manifests.StreamBounds BoundsOf(KeySpace space);
+
     /// <summary>Drops the records of a stream outside a range of positions, in constant time.</summary>
     void Trim(KeySpace space, long from, long before = long.MaxValue);
 

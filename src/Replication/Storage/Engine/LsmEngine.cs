@@ -120,6 +120,8 @@ internal sealed class LsmEngine : IRevisionEngine
     public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers) =>
         _rows.Append(space, position, value, numbers);
 
+    public StreamBounds BoundsOf(KeySpace space) => State[State.TreeOf(space)].Bounds;
+
     public void Trim(KeySpace space, long from, long before = long.MaxValue) => _rows.Keep(space, from, before);
 
     public void SwapStaging() => State.IsSwapped = !State.IsSwapped;

@@ -81,7 +81,7 @@ public sealed class RevisionGateTests
     }
 
     /// <summary>Implements only what the first release required.</summary>
-    private sealed class CustomEngine(IKeyValueEngine inner) : IKeyValueEngine
+    internal sealed class CustomEngine(IKeyValueEngine inner) : IKeyValueEngine
     {
         public LogId CheckpointId => inner.CheckpointId;
 
