@@ -1,4 +1,5 @@
 using Replication.Kv.History;
+using Replication.Kv.Leases;
 
 namespace Replication.Kv;
 
@@ -28,6 +29,8 @@ public sealed class KeyValueStoreOptions
     public long MaxHeldHistoryBytes { get; set; } = 4L << 30;
 
     /// <summary>Gets or sets the most leases. Each key with a time to live has one.</summary>
+    /// <remarks>Leases live on disk. The limit bounds the memory and time of a failover, a quorum recovery or the
+    /// seeding of a standby, which rewrite every lease in one log entry.</remarks>
     /// <value>The default value is 1,000,000. At least 0.</value>
     public int MaxLeases { get; set; } = 1_000_000;
 
@@ -37,6 +40,9 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>Gets or sets the size of history chunks. Simulations use small ones.</summary>
     internal int ChunkBytes { get; set; } = StoreHead.MaxChunkBytes;
+
+    /// <summary>Gets or sets <see cref="LeaseTimers.Capacity"/>. Tests use a small one.</summary>
+    internal int LeasesInMemory { get; set; } = LeaseTimers.DefaultCapacity;
 
     /// <summary>Lists the invalid settings.</summary>
     internal IEnumerable<string> Problems(string path)

@@ -134,6 +134,7 @@ internal sealed class KeyValueSubject : SimulationSubject
             MaxHistoryBytes = config.MaxHistoryBytes,
             MaxHeldHistoryBytes = config.MaxHeldHistoryBytes,
             MaxLeases = config.MaxLeases,
+            LeasesInMemory = config.Seed % 2 == 0 ? 4 : Kv.Leases.LeaseTimers.DefaultCapacity,
         };
         RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
         StoreEnvironment environment = new(new NodeId(node.Number), entropy.Below(long.MaxValue))

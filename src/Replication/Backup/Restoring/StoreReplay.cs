@@ -23,7 +23,6 @@ internal sealed class StoreReplay
     private readonly StoreHead _head;
     private readonly RestoreOptions _options;
     private readonly Func<HybridTimestamp, ReadOnlyMemory<byte>> _attachmentAt;
-    private readonly LeaseTimers _timers = new();
     private readonly LeaseTable _leases;
     private readonly HistoryWriter _history;
     private readonly ShippedChangeWriter _shipped;
@@ -38,7 +37,7 @@ internal sealed class StoreReplay
         Func<HybridTimestamp, ReadOnlyMemory<byte>> attachmentAt)
     {
         (_engine, _head, _options, _attachmentAt, _id) = (engine, head, options, attachmentAt, engine.CheckpointId);
-        _leases = new LeaseTable(engine, head, _timers);
+        _leases = new LeaseTable(engine, head, timers: null);
         _history = new HistoryWriter(engine, head, _leases);
         _shipped = new(engine, head, _history, _leases, new RevisionWriter(engine, head, _history, _leases));
     }
@@ -115,7 +114,7 @@ internal sealed class StoreReplay
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
         _head.BeginEpoch(Random.Shared.NextInt64(), isEdge ? HistoryEpoch.AfterPrefix : new(long.MaxValue));
         _leases.BeginEpoch();
-        foreach (LeaseRow lease in _leases.ReadAll())
+        foreach (LeaseRow lease in _leases.Scan())
         {
             bool keepsTime = lease.IsUnrenewed && lease.RenewedBy > _balancesAfter && !mayLackRenewals;
 
@@ -124,8 +123,20 @@ internal sealed class StoreReplay
             {
                 _leases.Renew(lease, _id.Index);
             }
+
+            // Indexing here spares the first start a rebuild, for which its requests would wait.
+            if (_leases.Find(lease.Id) == lease)
+            {
+                LeaseIndex.Put(_engine, lease);
+            }
+
+            if (_engine.UnwrittenBytes > CheckpointBytes)
+            {
+                Publish(withCheckpoint: true);
+            }
         }
 
+        LeaseIndex.MarkComplete(_engine);
         Publish(withCheckpoint: true);
         return new StorePosition(0, _head.HistoryId, _head.Revision, _engine.AppliedTimestamp);
     }
@@ -193,8 +204,6 @@ internal sealed class StoreReplay
 
     private void Publish(bool withCheckpoint)
     {
-        // Nothing expires here, but the timers' queue would grow with every change.
-        _timers.Update(default);
         _engine.Metadata = _head with { };
         _engine.Publish();
         if (withCheckpoint)

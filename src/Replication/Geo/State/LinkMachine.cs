@@ -66,7 +66,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
     protected void DeleteRows(SystemTable table, long from = 0, long before = long.MaxValue) =>
         Delete(KeySpace.System, state => state.Rows(table, from, before));
 
-    /// <summary>Lists keys of the applied state, so that the caller can write while it goes through them.</summary>
+    /// <summary>Lists a few rows of the applied state.</summary>
     protected Row[] Select(Func<EngineSnapshot, IEnumerable<Row>> query)
     {
         using EngineSnapshot state = engine.CaptureApplied();
@@ -147,7 +147,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     private void Delete(KeySpace space, Func<EngineSnapshot, IEnumerable<Row>> query)
     {
-        foreach (Row version in Select(query))
+        using EngineSnapshot state = engine.CaptureApplied();
+        foreach (Row version in query(state))
         {
             engine.Write(space, new KeyValueMutation(version.Key, default, IsDelete: true), default);
         }

@@ -29,6 +29,13 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
         applier.UnwrittenBytes / GroupSettings.UnwrittenCheckpointsMax > group.Settings.CheckpointLogBytes
         || (pending.HasExpired && applier.AppliedId.Index < ApplicableIndex);
 
+    /// <summary>Gets whether <see cref="Maintain"/> may be called.</summary>
+    public bool CanMaintain => !applier.IsInstalling;
+
+    /// <summary>Gets whether maintenance should write nothing until a checkpoint has freed memory.</summary>
+    public bool AwaitsCheckpoint => applier.UnwrittenBytes / 2 > group.Settings.CheckpointLogBytes
+        || (applier.HasDiskWork && group.Turn.Memory.MustWrite(applier.UnwrittenBytes));
+
     /// <summary>Gets when the running batch must be interrupted.</summary>
     public Instant Deadline => applier.Batch.Deadline;
 
@@ -97,6 +104,19 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
         refuse(new QuorumUnavailableException(
             $"Group {group.Name}: {GroupSettings.WaitingMax} queries already wait for the state machine. Retry later.",
             RejectReason.Overloaded, group.Raft.Status.Leader));
+    }
+
+    /// <summary>Runs a call that may read the disk between two batches, then continues on the executor.</summary>
+    public void Maintain(Action call, Action done)
+    {
+        if (applier.Worker.CanOffload)
+        {
+            applier.Worker.Offload(call, done);
+            return;
+        }
+
+        call();
+        done();
     }
 
     /// <summary>Interrupts a batch whose time slice is over, and reports one that is stuck.</summary>

@@ -20,7 +20,7 @@ internal sealed class DeadlineExpiry(KvStateMachine machine)
     private readonly LeaderProposer _proposer = new() { GoesFirst = true };
     private Term _clearedTerm;
     private (Term Term, long Time) _cutoff;
-    private (int Count, Instant Until) _progress;
+    private (long Count, Instant Until) _progress;
     private LogIndex? _clearedBy;
     private bool _isHolding;
 
@@ -77,27 +77,27 @@ internal sealed class DeadlineExpiry(KvStateMachine machine)
         }
 
         machine.Timers.Update(turn.Now);
-        (long? next, int count) = (machine.Timers.Deadlines.Next, machine.Timers.Deadlines.Count);
+        long count = machine.Timers.DeadlineProgress;
         if (group.AppliedId.Term != term)
         {
             // After a restart, the entries that are still to be replayed may have deadlines.
-            return _clearedTerm == Term.Zero || next <= turn.UtcUnixMilliseconds;
+            return _clearedTerm == Term.Zero || machine.Timers.MayHaveDeadlineBy(turn.UtcUnixMilliseconds);
         }
 
         if (_cutoff.Term != term)
         {
-            (_cutoff, _progress) = ((term, turn.UtcUnixMilliseconds), (int.MaxValue, turn.Now + MaxFollowerWait));
+            (_cutoff, _progress) = ((term, turn.UtcUnixMilliseconds), (-1, turn.Now + MaxFollowerWait));
             _clearedBy = LogIndex.Zero;
         }
 
         // Only the leader's clock decides what is due, so only the leader waits for as long as the deletes proceed.
-        if (count < _progress.Count && group.Raft.Role == RaftRole.Leader)
+        if (count > _progress.Count && group.Raft.Role == RaftRole.Leader)
         {
             _progress = (count, turn.Now + MaxStall);
         }
 
         // The timers learn of a delete before it is published.
-        _clearedBy = next <= _cutoff.Time ? null : _clearedBy ?? group.Raft.CommitIndex;
+        _clearedBy = machine.Timers.MayHaveDeadlineBy(_cutoff.Time) ? null : _clearedBy ?? group.Raft.CommitIndex;
         if (group.AppliedId.Index >= _clearedBy || turn.Now >= _progress.Until)
         {
             _clearedTerm = term;

@@ -52,7 +52,8 @@ internal sealed class ExactExpiry(LeaseTimers timers)
     {
         timers.Update(turn.Now);
         Instant now = timers.Clock.Now;
-        if (timers.Deadlines.Next <= turn.UtcUnixMilliseconds || (now != _clearedAt && timers.HasExpired()))
+        if (!timers.HasAllTimers || timers.MayHaveDeadlineBy(turn.UtcUnixMilliseconds)
+            || (now != _clearedAt && timers.HasExpired()))
         {
             _clearedBy = null;
             return true;

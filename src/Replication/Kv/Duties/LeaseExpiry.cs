@@ -55,7 +55,7 @@ internal sealed class LeaseExpiry(LeaseTimers timers)
         }
 
         return Instant.Min(
-            timers.Deadline == Instant.Never ? Instant.Never : Tick(group, head, now),
+            timers.Deadline == Instant.Never && timers.HasAllTimers ? Instant.Never : Tick(group, head, now),
             now < _expiries.ReadyAt ? _expiries.ReadyAt : clock.When(timers.Deadline));
     }
 

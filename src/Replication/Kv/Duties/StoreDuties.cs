@@ -17,6 +17,7 @@ internal sealed class StoreDuties : IGroupDuties
     private readonly EpochFloorDuty _floor;
     private readonly HistoryRetention _retention;
     private readonly LeaseExpiry _leases;
+    private readonly LeaseLoader _loader;
     private readonly DeadlineExpiry _deadlines;
     private readonly ExactExpiry? _exact;
 
@@ -26,11 +27,15 @@ internal sealed class StoreDuties : IGroupDuties
         machine.Timers.Drift = environment.ClockDrift;
         _retention = new HistoryRetention(options, environment);
         _leases = new LeaseExpiry(machine.Timers);
+        _loader = new LeaseLoader(machine);
         _deadlines = new DeadlineExpiry(machine);
         machine.Timers.Clock.Replacement = environment.TestClock;
         _exact = environment.TestClock is null ? null : new ExactExpiry(machine.Timers);
         _floor = new EpochFloorDuty(machine, environment);
         Gate = new RevisionGate(machine, options, environment, _retention);
+
+        // A test's clock does not advance the lease clock, so the index does not tell which lease ends next.
+        machine.Timers.Capacity = _exact is null ? options.LeasesInMemory : int.MaxValue;
     }
 
     public KvStateMachine Machine { get; }
@@ -54,6 +59,7 @@ internal sealed class StoreDuties : IGroupDuties
                 deadline,
                 _exact?.Run(group, turn, head, leads) ?? _leases.Run(group, head, turn.Now, leads, isWritable));
             deadline = Instant.Min(deadline, _deadlines.Run(group, turn, leads && head.IsPrimary));
+            _loader.Run(group);
 
             // Nothing wakes an idle group when it regains its arbiter's lease.
             bool awaitsArbiter = leads && head.IsPrimary && !isWritable;

@@ -8,8 +8,8 @@ namespace Replication.Kv.Leases;
 /// <summary>Maintains the rows of leases and of their keys. Called by the state machine only.</summary>
 /// <param name="engine">Holds the rows.</param>
 /// <param name="head">The machine's head.</param>
-/// <param name="timers">Is told of every grant, renewal and end.</param>
-internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTimers timers)
+/// <param name="timers">Is told of every grant, renewal and end; null if nothing expires.</param>
+internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTimers? timers)
 {
     /// <summary>The largest step of the lease clock, and its only step before format 4.</summary>
     public const int TickMilliseconds = 5000;
@@ -18,6 +18,8 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     internal const int IdBits = 44;
     private const int RowBytes = 320;
     private const int TimerBytes = 128;
+
+    private bool _isRewriting;
 
     public LeaseRow? Find(long id) => engine.Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : null;
 
@@ -35,14 +37,38 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         return state.Rows(SystemTable.LeasedKeys, id, id + 1).Any();
     }
 
-    public LeaseRow[] ReadAll(long from = 0, long before = long.MaxValue)
+    /// <summary>Streams the leases as they are now. The caller may write meanwhile.</summary>
+    public IEnumerable<LeaseRow> Scan(long from = 0, long before = long.MaxValue)
     {
         using EngineSnapshot state = engine.CaptureApplied();
-        return [.. state.Rows(SystemTable.Leases, from, before).Select(LeaseRow.Of)];
+        foreach (Row row in state.Rows(SystemTable.Leases, from, before))
+        {
+            yield return LeaseRow.Of(row);
+        }
+    }
+
+    /// <summary>Runs a change that restarts or ends every lease, and tells the timers once instead of for each.
+    /// </summary>
+    public void RewriteAll(LogIndex index, Action<LeaseRow> change, Action? then = null)
+    {
+        _isRewriting = true;
+        foreach (LeaseRow lease in Scan())
+        {
+            change(lease);
+        }
+
+        then?.Invoke();
+        _isRewriting = false;
+        timers?.Reload(index, head.Leases > 0);
     }
 
     public void Grant(long id, long ttl, bool isKeyTtl, LogIndex index, bool isUnrenewed = false)
     {
+        if (head.Leases == 0)
+        {
+            LeaseIndex.MarkComplete(engine);
+        }
+
         if (head is { Leases: 0, IsUpgraded: true })
         {
             head.LeaseStep = FirstStepMilliseconds;
@@ -58,6 +84,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     {
         if (lease.Deadline is null)
         {
+            LeaseIndex.Delete(engine, lease);
             Write(lease with { IsUnrenewed = false }, lease.Ttl, index);
         }
     }
@@ -68,6 +95,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         if (Find(balance.Id) is { } lease && lease.Term == balance.Term)
         {
             head.LeaseStep = Math.Min(head.LeaseStep, FirstStepMilliseconds);
+            LeaseIndex.Delete(engine, lease);
             Write(lease with { IsUnrenewed = balance.IsUnrenewed }, balance.Remaining, index);
         }
     }
@@ -76,7 +104,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     public void Adopt(long from, long before, LeaseBalance[] balances, LogIndex index)
     {
         HashSet<long> kept = [.. balances.Select(balance => balance.Id)];
-        foreach (LeaseRow ended in ReadAll(from, before).Where(row => !kept.Contains(row.Id) && !HasKeys(row.Id)))
+        foreach (LeaseRow ended in Scan(from, before).Where(row => !kept.Contains(row.Id) && !HasKeys(row.Id)))
         {
             Remove(ended.Id);
         }
@@ -95,11 +123,16 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
     public void Remove(long id)
     {
+        if (Find(id) is { } lease)
+        {
+            LeaseIndex.Delete(engine, lease);
+        }
+
         head.Leases--;
         LeaseOwners.Remove(engine, head, id);
         head.LeaseBytes -= RowBytes + TimerBytes;
         engine.DeleteRow(SystemRows.KeyOf(SystemTable.Leases, id));
-        timers.Notify(new LeaseRow { Id = id });
+        Notify(new LeaseRow { Id = id });
     }
 
     /// <summary>Lists the deletes of a lease's keys, in key order.</summary>
@@ -149,6 +182,15 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         // The next tick may follow immediately, so it does not count.
         lease = lease with { ExpiresAt = head.LeaseClock + head.LeaseStep + remaining, RenewedBy = index.Value };
         engine.PutRow(SystemRows.KeyOf(SystemTable.Leases, lease.Id), lease.Fields);
-        timers.Notify(lease);
+        LeaseIndex.Put(engine, lease);
+        Notify(lease);
+    }
+
+    private void Notify(in LeaseRow lease)
+    {
+        if (!_isRewriting)
+        {
+            timers?.Notify(lease);
+        }
     }
 }

@@ -3,8 +3,10 @@ using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
+using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.Links;
 
@@ -73,10 +75,39 @@ internal sealed class StoreLinkMachine(
     protected override void Switched(in ApplyContext context, LinkPosition position)
     {
         history.Restart(context with { Timestamp = new(position.Closed) });
-        Array.ForEach(Select(state => state.Rows(SystemTable.Leases)), row => leases.Remove(SystemRows.NumberOf(row)));
+        LogIndex index = context.Id.Index;
+        leases.RewriteAll(index, lease => leases.Remove(lease.Id), then: () => AttachStagedKeys(index));
+    }
+
+    protected override void Promoted(in ApplyContext context, bool keepsLeases)
+    {
+        leases.BeginEpoch();
+        if (keepsLeases)
+        {
+            return;
+        }
+
+        LogIndex index = context.Id.Index;
+        leases.RewriteAll(index, lease =>
+        {
+            if (!_shipped.RemoveIfUnused(lease.Id))
+            {
+                leases.Renew(lease, index);
+            }
+        });
+    }
+
+    protected override void EpochRaised() => leases.BeginEpoch();
+
+    protected override bool Merge(in ApplyContext context, LinkCommand command) =>
+        writer.Merges.Execute(context, command);
+
+    private void AttachStagedKeys(LogIndex index)
+    {
         DeleteRows(SystemTable.LeasedKeys);
         _head.LeaseBytes = 0;
-        foreach (Row row in Select(state => state.Rows(SystemTable.StagedLeases)))
+        using EngineSnapshot state = Engine.CaptureApplied();
+        foreach (Row row in state.Rows(SystemTable.StagedLeases))
         {
             ShippedChange key = new()
             {
@@ -84,28 +115,11 @@ internal sealed class StoreLinkMachine(
                 Lease = SystemRows.NumberOf(row),
                 LeaseTerm = row.Revisions.Create,
             };
-            leases.Move(_shipped.Prepare(key, before: null, context.Id.Index), context.Id.Index);
+            leases.Move(_shipped.Prepare(key, before: null, index), index);
         }
 
         DeleteRows(SystemTable.StagedLeases);
     }
-
-    protected override void Promoted(in ApplyContext context, bool keepsLeases)
-    {
-        leases.BeginEpoch();
-        foreach (LeaseRow lease in keepsLeases ? [] : leases.ReadAll())
-        {
-            if (!_shipped.RemoveIfUnused(lease.Id))
-            {
-                leases.Renew(lease, context.Id.Index);
-            }
-        }
-    }
-
-    protected override void EpochRaised() => leases.BeginEpoch();
-
-    protected override bool Merge(in ApplyContext context, LinkCommand command) =>
-        writer.Merges.Execute(context, command);
 
     private bool IsValid(ShippedChange change) => change is
     {

@@ -6,6 +6,7 @@ using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.Kv.Transactions;
 using Replication.Primitives;
+using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -34,12 +35,8 @@ internal sealed class RevisionMachine
         Writer = new RevisionWriter(engine, head, _history, _leases);
         Links = new StoreLinkMachine(engine, head, _history, _leases, Writer);
 
-        timers.Notify(default);
         using EngineSnapshot state = engine.CaptureApplied();
-        foreach (Row row in state.Rows(SystemTable.Leases))
-        {
-            timers.Notify(LeaseRow.Of(row));
-        }
+        timers.Reload(state.Id.Index, head.Leases > 0);
     }
 
     public StoreHead Head { get; }
@@ -224,9 +221,10 @@ internal sealed class RevisionMachine
             _leases.BeginEpoch();
 
             // The lost majority may have acknowledged keep-alives.
-            foreach (LeaseRow lease in Head.IsUpgraded ? _leases.ReadAll() : [])
+            if (Head.IsUpgraded)
             {
-                _leases.Renew(lease, context.Id.Index);
+                LogIndex index = context.Id.Index;
+                _leases.RewriteAll(index, lease => _leases.Renew(lease, index));
             }
         }
 
