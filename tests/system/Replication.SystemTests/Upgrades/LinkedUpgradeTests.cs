@@ -56,8 +56,8 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await AssertNothingLostAsync(inserts, old);
         Assert.NotEqual(0, (await RestoreAsync(Released, "too-new")).ExitCode);
         AssertSuccess(await RestoreAsync(Current, "chain"));
-        string[] verify = ["verify", "--data-directory", Path.Combine(Folder, "chain")];
-        Assert.Matches("identity has format version 2", (await RunToolAsync(Released, verify)).Error);
+        string[] inspect = ["inspect", "--data-directory", Path.Combine(Folder, "chain")];
+        Assert.Matches("identity has format version 2", (await RunToolAsync(Released, inspect)).Error);
 
         // Either release can be the primary of the other.
         using ReplicationClient client = Connect(1);
