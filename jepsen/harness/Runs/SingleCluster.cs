@@ -15,6 +15,11 @@ internal sealed class SingleCluster : IDeployment
         Workload = WorkloadTable.Make(
             options.Workload, new WorkloadSettings(options.Level, options.Client == "sound", options.Driver));
         NodeProgram program = Workload.Program with { Assembly = options.Program ?? Workload.Program.Assembly };
+        if (options.BulkMebibytes is not null)
+        {
+            program = program with { Options = [.. program.Options, .. BulkData.NodeOptions] };
+        }
+
         _spec = new ClusterSpec(options.Nodes, directory, program)
         {
             Witnesses = options.Witnesses,

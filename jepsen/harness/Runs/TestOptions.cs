@@ -43,6 +43,8 @@ internal sealed record TestOptions
 
     public int Rate { get; init; } = 400;
 
+    public int? BulkMebibytes { get; init; }
+
     public int? OkMinimum { get; init; }
 
     public string? Program { get; init; }
@@ -56,6 +58,7 @@ internal sealed record TestOptions
         + $" --workload {Workload}{(HasArbiter ? " --arbiter" : "")}"
         + $" --level {Level} --client {Client} --nemesis {NemesisText}"
         + $" --time {Seconds} --seed {Seed} --clients {Clients} --rate {Rate}"
+        + $"{(BulkMebibytes is null ? "" : " --bulk ")}{BulkMebibytes}"
         + $"{(OkMinimum is null ? "" : " --ok-minimum ")}{OkMinimum}{(Program is null ? "" : " --program ")}{Program}");
 
     /// <summary>Gets the names of the nemeses as the command line takes them.</summary>
@@ -92,6 +95,8 @@ internal sealed record TestOptions
         Symbols.Number("--rate", "Maximum operations per second over all clients.", 1, 100_000, Defaults.Rate),
         Symbols.OptionalNumber(
             "--ok-minimum", "Successful operations needed for a verdict (default: 83 per second).", 1, int.MaxValue),
+        Symbols.OptionalNumber("--bulk", "MiB of other rows that are read and rewritten throughout, on nodes with a "
+            + $"cache of {BulkData.CacheMebibytes} MiB.", 1, 16 << 10),
         Symbols.Text("--program", "file", "The node's assembly (default: the one beside the harness)."),
         Symbols.Text("--output", "directory", "Receives history, logs and result (default: a temporary directory)."),
     };
@@ -120,6 +125,7 @@ internal sealed record TestOptions
             Seconds = line.GetValue<int>("--time"),
             Clients = line.GetValue<int>("--clients"),
             Rate = line.GetValue<int>("--rate"),
+            BulkMebibytes = line.GetValue<int?>("--bulk"),
             OkMinimum = line.GetValue<int?>("--ok-minimum"),
             Program = line.GetValue<string>("--program") is { } program ? Path.GetFullPath(program) : null,
             Output = line.GetValue<string>("--output"),
@@ -134,6 +140,10 @@ internal sealed record TestOptions
             ? throw new FormatException($"--output is \"{Output}\": a path without blanks is expected.")
         : HasArbiter && Workload != "geo"
             ? throw new FormatException($"--arbiter needs --workload geo, not {Workload}.")
+        : BulkMebibytes is not null && (Workload is "log" or "sizes" or "state-machine" || Driver is "etcd" or "redis"
+            || DeploymentTable.Workloads.Contains(Workload) || HasSnapshots || Nemeses.Any(NemesisTable.NeedsDisks))
+            ? throw new FormatException("--bulk needs one Replication cluster, a store workload other than sizes, "
+                + "and no snapshot, disk-full or power loss nemesis.")
         : !DeploymentTable.Workloads.Contains(Workload) ? CheckedForOneCluster()
         : DeploymentTable.ProblemOf(this) is { } problem
             ? throw new FormatException($"The workload {Workload} {problem}.")

@@ -4,6 +4,7 @@ using Harness.Nemeses;
 using Harness.Snapshots;
 using Harness.Workloads;
 using KvProcesses.Workloads;
+using Replication.Testing.Checkers;
 using Replication.Testing.Histories;
 
 namespace Harness.Runs;
@@ -29,8 +30,12 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
         return new TestResult
         {
             Options = options,
-            Verdicts = new Judgement(options, workload)
-                .Of(history, observed.Faults, observed.Aftermath, observed.Snapshots),
+            Verdicts =
+            [
+                .. new Judgement(options, workload)
+                    .Of(history, observed.Faults, observed.Aftermath, observed.Snapshots),
+                .. observed.Bulk,
+            ],
             History = history,
             Faults = observed.Faults,
             Snapshots = observed.Snapshots,
@@ -56,18 +61,24 @@ internal sealed class TestRun(TestOptions options, string directory, Action<stri
 
         NemesisLoop nemesis = new([.. options.Nemeses.Select(deployment.MakeNemesis)], recorder, new(_random.Next()));
         using Load load = new(options, deployment, recorder, _random);
+        using BulkData? bulk = options.BulkMebibytes is { } size ? new(deployment.Clusters[0], size) : null;
+        await (bulk?.FillAsync(interrupted) ?? Task.CompletedTask).ConfigureAwait(false);
         await deployment.Workload.PrepareAsync(load.Reader, interrupted).ConfigureAwait(false);
-        await load.RunAsync(nemesis, interrupted).ConfigureAwait(false);
+        Task loading = load.RunAsync(nemesis, interrupted);
+        await Task.WhenAll(loading, bulk?.ChurnAsync(loading, (int)options.Seed) ?? loading).ConfigureAwait(false);
         interrupted.ThrowIfCancellationRequested();
         long loadedUntil = recorder.Now;
         Aftermath aftermath = await Aftermath.OfAsync(deployment, load, nemesis)
             .WaitAsync(interrupted).ConfigureAwait(false);
         SnapshotCount? snapshots = options.HasSnapshots
             ? SnapshotCount.Of(new SnapshotTraces(deployment.Clusters[0]).CountInstalled(), nemesis.Faults) : null;
-        return new Observed(deployment.Workload, nemesis.Faults, aftermath, loadedUntil, snapshots);
+        NamedVerdict[] ofBulk = bulk is null || aftermath.Recovery.Validity != Validity.Valid
+            ? []
+            : [new("bulk", await bulk.CheckAsync(interrupted).ConfigureAwait(false))];
+        return new Observed(deployment.Workload, nemesis.Faults, aftermath, loadedUntil, snapshots, ofBulk);
     }
 
     private sealed record Observed(
         IWorkload Workload, IReadOnlyList<FaultRecord> Faults, Aftermath Aftermath, long LoadedUntil,
-        SnapshotCount? Snapshots);
+        SnapshotCount? Snapshots, NamedVerdict[] Bulk);
 }
