@@ -34,6 +34,32 @@ tests:
 
   - interval: 15s
     input_series:
+      - {series: 'replication_storage_damaged{instance="bad", replication_group_name="kv"}', values: 1x40}
+      - {series: 'replication_storage_damaged{instance="good", replication_group_name="kv"}', values: 1x4 0x35}
+    alert_rule_test:
+      - alertname: ReplicationReplicaDamaged
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: bad still has a damaged replica of kv.
+              runbook_url: docs/operate/troubleshooting.md#a-replica-is-damaged
+
+  - interval: 15s
+    input_series:
+      - {series: 'replication_storage_damage_found{instance="bad", replication_group_name="kv"}', values: 0 1x39}
+      - {series: 'replication_storage_damage_found{instance="good", replication_group_name="kv"}', values: 0x40}
+    alert_rule_test:
+      - alertname: ReplicationDamageFound
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, replication_group_name: kv}
+            exp_annotations:
+              summary: bad found a damaged file of kv.
+              runbook_url: docs/operate/troubleshooting.md#a-replica-is-damaged
+
+  - interval: 15s
+    input_series:
       - {series: 'replication_raft_spare_voters{instance="bad", replication_group_name="kv"}', values: 0x20}
       - {series: 'replication_raft_follower_active{instance="bad", replication_group_name="kv", replication_peer_id="2"}', values: 0x20}
       - {series: 'replication_raft_spare_voters{instance="five-voters", replication_group_name="kv"}', values: 1x20}

@@ -19,6 +19,23 @@ groups:
           summary: "{{ $labels.instance }} knows no leader of {{ $labels.replication_group_name }}."
           runbook_url: docs/operate/troubleshooting.md#a-group-has-no-leader
 
+      - alert: ReplicationReplicaDamaged
+        expr: replication_storage_damaged == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} still has a damaged replica of {{ $labels.replication_group_name }}."
+          runbook_url: docs/operate/troubleshooting.md#a-replica-is-damaged
+
+      - alert: ReplicationDamageFound
+        expr: |
+          replication_storage_damage_found > 0
+          unless replication_storage_damage_found == replication_storage_damage_found offset 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found a damaged file of {{ $labels.replication_group_name }}."
+          runbook_url: docs/operate/troubleshooting.md#a-replica-is-damaged
+
       - alert: ReplicationNoSpareVoter
         expr: |
           replication_raft_spare_voters < 1

@@ -27,6 +27,10 @@ public sealed record RemoteGroupStatus
     /// <summary>Gets the size of the node's log in bytes.</summary>
     public required long LogBytes { get; init; }
 
+    /// <summary>Gets which file of this replica is damaged, and how; null if none is known to be. Until it is
+    /// repaired, the replica neither serves nor leads.</summary>
+    public string? Damage { get; init; }
+
     /// <summary>Gets which region losses the group survives; empty without regions, or from an older node.</summary>
     public IReadOnlyList<RegionLoss> RegionLosses { get; init; } = [];
 }

@@ -170,6 +170,12 @@ public sealed class RaftCore
             case SnapshotEnded failed when _state.Role == RaftRole.Leader:
                 _leader.OnSnapshotEnded(failed.Peer);
                 break;
+            case LeadershipSuspended suspended:
+                OnLeadershipSuspended(suspended);
+                break;
+            case CommittedEntriesReceived committed when _state.Leader.IsNone:
+                _follower.OnCommittedEntries(committed.Message);
+                break;
             case Compacted compacted:
                 _state.Log.CompactTo(compacted.UpTo);
                 break;
@@ -312,6 +318,25 @@ public sealed class RaftCore
         else
         {
             _state.Outbox.Output.Proposal = ProposalResult.NotLeader;
+        }
+    }
+
+    private void OnLeadershipSuspended(LeadershipSuspended suspended)
+    {
+        if (suspended.Member != _state.Self)
+        {
+            _state.Peers.Find(suspended.Member)?.SuspendedUntil = suspended.Until;
+            return;
+        }
+
+        _candidate.SuspendedUntil = suspended.Until;
+        if (_state.Now < suspended.Until && _state.Role == RaftRole.Leader)
+        {
+            _leader.Resign();
+        }
+        else if (_state.Now < suspended.Until && _state.Role != RaftRole.Follower)
+        {
+            _state.BecomeFollower(NodeId.None);
         }
     }
 

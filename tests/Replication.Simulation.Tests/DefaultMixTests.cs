@@ -169,6 +169,7 @@ public sealed class DefaultMixTests
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
         >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
         >= Probe.VoterReplaced and <= Probe.HealingDryRun => config.SelfHealing != SelfHealingMode.Off,
+        >= Probe.ReplicaDamaged and <= Probe.ReplicaRepaired => config.TableDamageMilliseconds > 0,
         Probe.TwoNodeCluster => config.Nodes == 2,
         Probe.DeepAckChecked => config.IsDeep,
         _ => true,

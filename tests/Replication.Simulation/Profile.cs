@@ -3,6 +3,7 @@ using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 
@@ -58,6 +59,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("elections", FeatureProfiles.Elections), 2),
         (History, 3), (Mesh, 1), (Geo, 1),
         (new("healing", HealingProfile.Draw), 2),
+        (new("repair", TableFaults.Draw), 3),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

@@ -47,6 +47,8 @@ internal static class StatusCommand
         string[] problems =
         [
             .. nodes.Where(node => node.Error is not null).Select(node => $"Node {node.Id}: {node.Error}"),
+            .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
+                group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
             .. views.GroupBy(group => group.Group)
                 .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader))
                 .Select(replicas => $"No leader of '{replicas.Key}' responded."),
@@ -90,7 +92,8 @@ internal static class StatusCommand
     private static string[] Row(SurveyedNode node, Replica? group) =>
     [
         $"{node.Id}", AddressOf(node), group?.Status.Group ?? "-",
-        node.Report is null ? "unreachable" : node.Error is null ? group?.Role ?? "" : "faulted",
+        node.Report is null ? "unreachable" : node.Error is not null ? "faulted"
+            : group?.Status.Damage is not null ? "damaged" : group?.Role ?? "",
         $"{group?.Status.Term}", $"{group?.Status.CommitIndex}", $"{group?.Status.AppliedIndex}",
         $"{group?.KeyCount}", group?.DataBytes is { } bytes ? Amounts.Bytes(bytes) : "",
     ];
@@ -141,6 +144,7 @@ internal static class StatusCommand
             commitIndex = group.Status.CommitIndex,
             appliedIndex = group.Status.AppliedIndex,
             logBytes = group.Status.LogBytes,
+            damage = group.Status.Damage,
             keyCount = group.KeyCount,
             dataBytes = group.DataBytes,
             regionLosses = group.Status.RegionLosses.Select(loss => new

@@ -127,6 +127,8 @@ internal static class SettingTable
             (s, t) => s.Host.MemoryLimitBytes = Size(t)),
         new("SnapshotBytesPerSecondMax", "SIZE", "how fast this node may receive a snapshot (512MiB)",
             (s, t) => s.Host.SnapshotBytesPerSecondMax = Size(t)),
+        new("ScrubInterval", "DURATION", "how often stored files are verified; 0s turns it off (24h)",
+            (s, t) => s.Host.ScrubInterval = Duration(t)),
         new("SessionTimeout", "DURATION", "idle log time after which a client session expires (1h)", (s, t) =>
             s.Host.SessionTimeout = Duration(t)),
         new("Seed", "NUMBER", "random seed; 0 generates one (0)", (s, t) => s.Host.Seed = (ulong)Size(t)),

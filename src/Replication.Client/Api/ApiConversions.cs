@@ -141,6 +141,7 @@ internal static class ApiConversions
         DurableIndex = status.Raft.DurableIndex.Value,
         CompactedIndex = status.Raft.CompactedIndex.Value,
         LogBytes = status.LogBytes,
+        Damage = status.Damage ?? "",
         RegionLosses =
         {
             status.GetRegionLosses().Select(loss => new RegionLossStatus

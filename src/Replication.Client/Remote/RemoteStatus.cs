@@ -46,6 +46,7 @@ internal static class RemoteStatus
         CommitIndex = group.CommitIndex,
         AppliedIndex = group.Applied?.Index ?? 0,
         LogBytes = group.LogBytes,
+        Damage = group.Damage.Length > 0 ? group.Damage : null,
         RegionLosses = [.. group.RegionLosses.Select(LossOf)],
     };
 

@@ -25,6 +25,10 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     public bool IsUpgradeHeld => _earlier is { UpgradeWaitsFor.Length: > 0 } && view.UpgradeWaitsFor.Length > 0
         && KnowsLeader(view) && Members.All(member => ProblemOf(member) is null);
 
+    /// <summary>Gets the damage that a member reports in its replica; null if none.</summary>
+    public string? DamageOf(int node) =>
+        after.Find(node)?.Group(Name)?.Status.Damage is { Length: > 0 } damage ? damage : null;
+
     /// <summary>Tells whether the leader hears from a member.</summary>
     public bool IsHeard(int node) => view.Status.Leader?.NodeId == node || PeerOf(view, node) is { IsActive: true };
 
@@ -59,6 +63,7 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
         null or { Report: null, State: NodeState.Unreachable } => IsHeard(member.NodeId) ? null : "is unreachable",
         { Report: null } => PeerOf(view, member.NodeId) is { IsActive: false } ? "is cut off" : null,
         { Report: var report } when NodeRules.IsDiskHanging(report) => "has a hanging disk",
+        _ when DamageOf(member.NodeId) is not null => "is damaged",
         _ => IsCutOff(member.NodeId) ? "is cut off" : LagOf(member) is not null ? "is behind" : null,
     };
 

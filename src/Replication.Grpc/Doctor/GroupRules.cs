@@ -94,7 +94,11 @@ internal static class GroupRules
                 { Nodes = [node] };
             }
 
-            if (group.LagOf(member) is var (reached, committed, age))
+            if (group.DamageOf(node) is { } damage)
+            {
+                yield return DataRules.Damage(node, damage);
+            }
+            else if (group.LagOf(member) is var (reached, committed, age))
             {
                 bool needsSnapshot = group.View.Peers.Any(peer => peer.NodeId == node && peer.NeedsSnapshot);
                 yield return new(

@@ -78,6 +78,12 @@ internal sealed class ReadinessProbe(
             return "it is a witness, was removed, or has not been added yet";
         }
 
+        // No node serves a damaged group without a leader, so it must not take the others out of service.
+        if (groups.Any(group => group.Damage is null))
+        {
+            groups = Array.FindAll(groups, group => group.Damage is null || !group.Raft.Leader.IsNone);
+        }
+
         if (groups.FirstOrDefault(group => group.Raft.Leader.IsNone) is { } leaderless)
         {
             return $"it knows no leader of group '{leaderless.Name}'";

@@ -25,6 +25,9 @@ internal sealed class PeerProgress(NodeId id, RaftConfig config)
     /// <summary>Gets whether it may be elected in a configuration that is in force.</summary>
     public bool MayLead { get; set; }
 
+    /// <summary>Gets or sets until when it has said that it cannot lead.</summary>
+    public Instant SuspendedUntil { get; set; }
+
     /// <summary>Gets whether it is a witness.</summary>
     public bool IsWitness { get; set; }
 

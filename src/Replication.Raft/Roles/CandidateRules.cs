@@ -7,7 +7,11 @@ namespace Replication.Raft.Roles;
 internal sealed class CandidateRules(RaftState state, LeaderRules leader)
 {
     /// <summary>Gets whether this node is, or may still be needed as, a voter of the group.</summary>
-    public bool MayStand => state.Log.Memberships.MayStand(state.Self, state.CommitIndex);
+    public bool MayStand => state.Log.Memberships.MayStand(state.Self, state.CommitIndex)
+        && state.Now >= SuspendedUntil;
+
+    /// <summary>Gets or sets until when this node cannot lead.</summary>
+    public Instant SuspendedUntil { get; set; }
 
     /// <summary>Asks whether an election could be won; no term changes.</summary>
     public void StartPreVote()

@@ -36,6 +36,26 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
         });
     }
 
+    /// <summary>Takes committed entries from a member that does not lead.</summary>
+    /// <param name="message">A message of any term.</param>
+    /// <remarks>Every leader from the sender's term on has these entries, so once this node is in that term, no
+    /// leader can contradict them or count on an entry that they replace.</remarks>
+    public void OnCommittedEntries(AppendEntries message)
+    {
+        if (message.Term > state.CurrentTerm)
+        {
+            state.EnterTerm(message.Term, NodeId.None);
+        }
+
+        LogIndex last = message.PrevLogId.Index + message.Entries.Length;
+        if (last > state.CommitIndex && Matches(message.PrevLogId))
+        {
+            state.BecomeFollower(NodeId.None);
+            TakeOver(message);
+            state.CommitTo(last);
+        }
+    }
+
     /// <summary>Notes the leader's sign of life.</summary>
     /// <param name="message">A message of the current term.</param>
     public void OnHeartbeat(Heartbeat message)

@@ -25,7 +25,8 @@ internal sealed class HandOver(RaftState state)
     public void Begin(NodeId target)
     {
         NodeId chosen = target.IsNone ? MostUpToDate() : target;
-        if (state.Peers.Find(chosen) is not { IsVoter: true } || chosen == state.Transfer.Target)
+        if (state.Peers.Find(chosen) is not { IsVoter: true } peer || chosen == state.Transfer.Target
+            || state.Now < peer.SuspendedUntil)
         {
             return;
         }
@@ -71,7 +72,8 @@ internal sealed class HandOver(RaftState state)
         foreach (PeerProgress peer in state.Peers.All)
         {
             bool isCaughtUp = peer.Mode == ProgressMode.Replicate && peer.MatchIndex >= state.CommitIndex;
-            if (peer.IsVoter && peer.Priority > priority && isCaughtUp && peer.IsActive(state.Now))
+            if (peer.IsVoter && peer.Priority > priority && isCaughtUp && peer.IsActive(state.Now)
+                && state.Now >= peer.SuspendedUntil)
             {
                 chosen = peer.Id;
                 priority = peer.Priority;
@@ -104,7 +106,7 @@ internal sealed class HandOver(RaftState state)
         LogIndex match = new(-1);
         foreach (PeerProgress peer in state.Peers.All)
         {
-            if (peer.IsVoter && peer.IsActive(state.Now) && peer.MatchIndex > match)
+            if (peer.IsVoter && peer.IsActive(state.Now) && peer.MatchIndex > match && state.Now >= peer.SuspendedUntil)
             {
                 best = peer.Id;
                 match = peer.MatchIndex;

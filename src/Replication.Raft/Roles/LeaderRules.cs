@@ -167,6 +167,15 @@ internal sealed class LeaderRules(RaftState state)
         }
     }
 
+    /// <summary>Steps down at once, and asks the best voter to take over.</summary>
+    public void Resign()
+    {
+        // The followers of an idle group would otherwise wait long for the next heartbeat.
+        Wake();
+        SendHeartbeats();
+        _handOver.Resign();
+    }
+
     /// <summary>Begins to find out whether the disk of another voter does better.</summary>
     public void OnDiskHung()
     {

@@ -10,6 +10,7 @@ using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
@@ -52,6 +53,7 @@ internal sealed class SimulatedCluster
         Injector = new FaultInjector(this, run.Plan);
         Upgrade = new RollingUpgrade(this);
         Healing = new HealingOracle(this, run.Plan);
+        Repairs = new RepairOracle(this);
     }
 
     /// <summary>Gets a node as it belongs to the groups.</summary>
@@ -81,6 +83,8 @@ internal sealed class SimulatedCluster
     public RollingUpgrade Upgrade { get; }
 
     public HealingOracle Healing { get; }
+
+    public RepairOracle Repairs { get; }
 
     /// <summary>Gets the groups that all nodes host.</summary>
     public SimulatedGroup[] Groups { get; }

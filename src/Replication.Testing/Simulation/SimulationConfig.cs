@@ -203,6 +203,12 @@ internal sealed record SimulationConfig
     /// <summary>Gets how many nodes may lose or damage their disks for good: always a minority.</summary>
     public int DamagedNodesMax { get; init; }
 
+    /// <summary>Gets the mean time between two damaged files of an engine, in milliseconds; 0 for none.</summary>
+    public long TableDamageMilliseconds { get; init; }
+
+    /// <summary>Gets how long a pass of the scrub takes, in milliseconds.</summary>
+    public long ScrubIntervalMilliseconds { get; init; } = 60_000;
+
     /// <summary>Gets which classes of faults a plan draws from.</summary>
     public FaultClasses Faults { get; init; } = FaultClasses.All;
 

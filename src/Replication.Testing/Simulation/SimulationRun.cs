@@ -6,6 +6,7 @@ using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
@@ -85,12 +86,14 @@ internal static class SimulationRun
         cluster.Injector.Begin();
         cluster.Upgrade.Begin();
         cluster.Healing.Begin();
+        new TableFaults(cluster).ScheduleNext();
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);
         cluster.Write("heal");
         cluster.Recording?.Healed(cluster.Now);
         cluster.Injector.HealAll();
         cluster.Workload.Stop();
         cluster.Healing.AwaitRest();
+        cluster.Repairs.AwaitRepairs();
         if (!CatchUp(cluster))
         {
             cluster.Violate("catch-up", "replicas did not catch up while nobody wrote: " + Rows(cluster));

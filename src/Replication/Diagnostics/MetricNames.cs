@@ -46,6 +46,12 @@ public static class MetricNames
     /// <summary>Gauge, entries: how far the applied entry is behind the commit index.</summary>
     public const string ApplyLag = "replication.raft.apply.lag";
 
+    /// <summary>Gauge: 1 while this node's replica of a group is damaged.</summary>
+    public const string Damaged = "replication.storage.damaged";
+
+    /// <summary>Gauge: how often damage was found in a group's files since the node started.</summary>
+    public const string DamageFound = "replication.storage.damage_found";
+
     /// <summary>Counter: proposals that were rejected.</summary>
     public const string RejectedProposals = "replication.raft.rejected_proposals";
 

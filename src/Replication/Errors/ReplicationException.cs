@@ -28,7 +28,8 @@ public sealed class StorageFailedException : ReplicationException
     }
 }
 
-/// <summary>A file holds something else than what was written durably: the node refuses to start or to go on.</summary>
+/// <summary>A file holds something else than what was written durably. If it holds the state of a store or
+/// log, the node repairs that replica from a peer. Otherwise the node refuses to start or to go on.</summary>
 public sealed class StorageCorruptedException : ReplicationException
 {
     /// <summary>The last sentence of a report of damage: no member can be replaced, nor start on a copy.</summary>
@@ -51,6 +52,12 @@ public sealed class StorageCorruptedException : ReplicationException
 
     /// <summary>Gets the place in the file, in bytes.</summary>
     public long Offset { get; }
+
+    /// <inheritdoc/>
+    public override bool IsSafeToRetry => IsInTable;
+
+    /// <summary>Gets whether the damage is in a table of the built-in engine, and so affects one replica.</summary>
+    internal bool IsInTable { get; init; }
 }
 
 /// <summary>A data directory can't be used as asked: not initialized, in use, of another node or cluster, or put back

@@ -38,6 +38,14 @@ internal sealed class GroupOrigin
 
     public IWriteGuard? Guard { get; init; }
 
+    /// <summary>Gets the machine's engine if the group scrubs and repairs it.</summary>
+    public LsmEngine? Repairable => !IsWitness && Engine is { IsRepairedByOwner: true } own ? own : null;
+
+    /// <summary>Gets whether a repair must replace the manifest. An engine without any file opens as a new one, so
+    /// only the compacted log shows that loss.</summary>
+    public bool HasLostManifest => Repairable is { } engine
+        && (engine.Store.IsStandIn || (engine.CheckpointId == LogId.Zero && Recovered.Base != LogId.Zero));
+
     /// <summary>Gets the serial queue for state machine calls that may block; null to make them on the
     /// executor.</summary>
     public IInbox? MachineQueue { get; init; }
@@ -75,7 +83,9 @@ internal sealed class GroupOrigin
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public void FinishInstallation(WriteAheadLog log)
     {
-        Leftovers = new SnapshotFolder(Files, SnapshotDirectory).Recover(Machine.CheckpointId.Index);
+        // Without a manifest it is unknown whether the file is outdated.
+        LogIndex checkpoint = HasLostManifest ? new(long.MaxValue) : Machine.CheckpointId.Index;
+        Leftovers = new SnapshotFolder(Files, SnapshotDirectory).Recover(checkpoint);
         if (Leftovers.Whole is not { } snapshot)
         {
             return;

@@ -63,6 +63,8 @@ internal sealed class GroupSettings
     /// <summary>Gets the replay work, as the state machine estimates it, at which a checkpoint starts.</summary>
     public long MaxReplayBytes { get; init; } = long.MaxValue;
 
+    public TimeSpan ScrubInterval { get; init; }
+
     /// <summary>Gets how many entries below a checkpoint are kept for members that are a little behind.</summary>
     public long TrailingEntries { get; init; } = 1024;
 

@@ -29,6 +29,10 @@ public sealed record GroupStatus
     /// <summary>Gets the bytes of payload in the retained log.</summary>
     public required long LogBytes { get; init; }
 
+    /// <summary>Gets which file of this replica is damaged, and how; null if none is known to be. Until it is
+    /// repaired, the replica neither serves nor leads.</summary>
+    public string? Damage { get; init; }
+
     internal CopyRule CommitRule { get; init; } = CopyRule.Majority;
 
     /// <summary>Tells which region losses the group survives, by this node's membership and commit rule.</summary>

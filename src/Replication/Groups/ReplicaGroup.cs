@@ -4,6 +4,7 @@ using Replication.Groups.Clocks;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
+using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Snapshots;
@@ -50,7 +51,15 @@ internal sealed class ReplicaGroup : IDisposable
         _applier = GroupApplier.Open(origin, settings, turn.Home);
         Resources = new MemberResources(Id, origin.Config.NodeId, turn);
         Resources.Account(_applier.Worker.Usage, isWriting: false);
-        origin.Recovered.CheckFits(Name, CheckpointId);
+        if (origin.HasLostManifest)
+        {
+            origin.Repairable!.Store.ReportLost();
+        }
+        else
+        {
+            origin.Recovered.CheckFits(Name, CheckpointId);
+        }
+
         _log.RaiseTimestamp(_applier.AppliedTimestamp);
 
         _coreDeadline = origin.StartsAt ?? turn.Now;
@@ -67,8 +76,10 @@ internal sealed class ReplicaGroup : IDisposable
         Applying = new ApplyScheduler(_context, _log, _applier, pending);
         Checkpoints = new CheckpointScheduler(_context, _applier, _compactor);
         _compactions = _machine.Compaction is { } compaction ? new(_context, _applier, compaction) : null;
+        Repair = origin.Repairable is { } engine ? new(this, _context, _log, _applier, engine) : null;
         Reads = new GroupReads(_context);
         Proposals = new GroupProposals(_context, origin, LogWriter, pending, Resources, new ProposalBackpressure(
+            IsDamaged: () => IsDamaged,
             IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
             IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax
                 || _compactions?.CheckStall() == true,
@@ -111,11 +122,14 @@ internal sealed class ReplicaGroup : IDisposable
 
     public MemberResources Resources { get; }
 
+    /// <summary>Gets the scrub and repair of the group's files; null unless the built-in engine holds them.</summary>
+    public GroupRepair? Repair { get; }
+
     /// <summary>Gets what other threads need to read under this node's lease.</summary>
     public LeaseBoard Lease { get; } = new();
 
     /// <summary>Gets the status after the last turn. Thread-safe.</summary>
-    public GroupStatus Status => _board.Read();
+    public GroupStatus Status => _board.Read(Repair?.Damage?.Message);
 
     /// <summary>Gets whether any call was in progress after the last turn. Thread-safe.</summary>
     public bool HasCalls => _hasCalls;
@@ -147,10 +161,13 @@ internal sealed class ReplicaGroup : IDisposable
     /// <summary>Gets whether a leader rejects writes for lack of disk space.</summary>
     public bool IsOutOfSpace => _turn.IsDiskFull || Resources.IsQuorumOutOfSpace(Raft.Membership, Peers);
 
+    private bool IsDamaged => Repair is { IsActive: true };
+
     /// <summary>The first half of a turn: steps the core with completed flushes, the time, proposals and
     /// reads.</summary>
     public void StepCore()
     {
+        Repair?.Check();
         if (LogWriter.TryAdvanceDurable())
         {
             Step(new Persisted(LogWriter.DurableSequence));
@@ -195,6 +212,7 @@ internal sealed class ReplicaGroup : IDisposable
             Proposals.Queue.EntriesApplied();
         }
 
+        Repair?.Run();
         Applying.EvictApplied();
         Reads.Serve(!Reads.IsEmpty && _duties?.HoldsReads(this, _turn) == true ? LogId.Zero : AppliedId);
         Proposals.Settle();
@@ -211,9 +229,10 @@ internal sealed class ReplicaGroup : IDisposable
             _cleanup.Run(_applier.Worker.Usage.Cleanup);
         }
 
-        Instant dutiesAt = _duties?.Run(this, _turn) ?? Instant.Never;
+        Instant dutiesAt = IsDamaged ? Instant.Never : _duties?.Run(this, _turn) ?? Instant.Never;
         Publish();
         Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));
+        Deadline = Instant.Min(Deadline, Repair?.Deadline ?? Instant.Never);
         Deadline = Instant.Min(Deadline, _compactions?.Deadline ?? Instant.Never);
         Deadline = Instant.Min(
             Instant.Min(Deadline, Applying.Deadline), Instant.Min(Checkpoints.Deadline, Snapshots.Deadline));
@@ -227,7 +246,7 @@ internal sealed class ReplicaGroup : IDisposable
         {
             case var _ when _duties?.Intercept(this, _turn, from, message) == true:
                 break;
-            case RaftPeerMessage { HasCommands: true } when _turn.IsDiskExhausted:
+            case RaftPeerMessage { HasCommands: true } when _turn.IsDiskExhausted || Repair?.RefusesCommands() == true:
                 // To Raft this is a lost message. A write to a full disk would stop the node.
                 _turn.Metrics.Dropped();
                 break;
@@ -235,6 +254,9 @@ internal sealed class ReplicaGroup : IDisposable
                 AcknowledgedLog.Check(Name, raft.Message, Raft);
                 Proposals.Forwarder.Observe(raft.Message);
                 Step(new MessageReceived(raft.Message), raft.EntrySpan);
+                break;
+            case RepairReport or RepairEntries:
+                Repair?.Received(from, message);
                 break;
             case ResourceReport report:
                 Resources.Received(from, report, Raft.Membership);
@@ -343,7 +365,7 @@ internal sealed class ReplicaGroup : IDisposable
     }
 
     // The core reuses its output, so nothing may step it again until the output is consumed.
-    private ProposalResult Step(RaftInput input, ReadOnlySpan<LogEntry> arrived = default)
+    public ProposalResult Step(RaftInput input, ReadOnlySpan<LogEntry> arrived = default)
     {
         RaftStatus before = Raft;
         RaftOutput output = _core.Step(input, _turn.Now);
@@ -362,6 +384,11 @@ internal sealed class ReplicaGroup : IDisposable
         _outlet.SendWhenDurable(output, LogWriter.DurableSequence);
         Snapshots.Send(output, _log.Base.Index);
         Reads.RoundsEnded(output);
+        if (before.CurrentTerm != Raft.CurrentTerm)
+        {
+            Repair?.Peers.TermChanged(output.PersistSequence);
+        }
+
         if (before.Role != Raft.Role || before.Leader != Raft.Leader || before.CurrentTerm != Raft.CurrentTerm)
         {
             LeadershipChanged(before);

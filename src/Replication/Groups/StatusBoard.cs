@@ -45,8 +45,9 @@ internal sealed class StatusBoard
     }
 
     /// <summary>Reads the status; callable from any thread.</summary>
+    /// <param name="damage">Why the replica does not serve, if so.</param>
     /// <returns>A copy.</returns>
-    public GroupStatus Read()
+    public GroupStatus Read(string? damage)
     {
         while (true)
         {
@@ -66,6 +67,7 @@ internal sealed class StatusBoard
                     AppliedTimestamp = fields.AppliedTimestamp,
                     CheckpointId = fields.CheckpointId,
                     LogBytes = fields.LogBytes,
+                    Damage = damage,
                 };
             }
         }

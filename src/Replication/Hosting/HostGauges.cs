@@ -21,6 +21,9 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
         new EngineGauges(metrics, groups).Register();
         PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
         PerGroup(MetricNames.Watchers, "{watch}", "Open watches.", group => group.Store?.WatchCount);
+        PerStatus(MetricNames.Damaged, null, "1 while this replica is damaged.", s => s.Damage is null ? 0 : 1);
+        PerGroup(MetricNames.DamageFound, "{event}", "How often damage was found since the start.",
+            group => group.Client.Repair?.Count);
         PerGroup(MetricNames.WatcherLimit, "{watch}", "The most watches that a store accepts.",
             group => group.Store?.Replica.Options.MaxWatchers);
         PerNode(MetricNames.LogSpan, "Disk that the write-ahead log of all groups takes.", () => log.RetainedBytes);

@@ -99,6 +99,7 @@ internal sealed class HostParts
         LogBytesMax = Options.LogBytesMax,
         MaxAbsentLogBytes = Math.Max(MinAbsentLogBytes, 4 * Options.CheckpointLogBytes),
         MaxReplayBytes = Options.CheckpointLogBytes,
+        ScrubInterval = Options.ScrubInterval,
         TrailingBytesMax = CheckpointShare(groups) / 8,
         Snapshots = new SnapshotSettings
         {

@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
@@ -41,6 +42,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly ThreadPoolWatch _threadPool;
     private readonly HostLinks _links;
     private readonly DiskHealth _disk = new();
+    private readonly ScrubBudget _scrubs = new();
     private readonly NodeMemory _memory;
     private readonly HostHealing? _healing;
 
@@ -332,6 +334,7 @@ internal sealed class HostRuntime : IAsyncDisposable
                 Compactions = compactions[i % compactions.Length],
                 Memory = _memory,
                 Disk = _disk,
+                Scrubs = _scrubs,
                 Clock = WallClock.Guard,
                 Home = inbox,
                 Metrics = _parts.Metrics,

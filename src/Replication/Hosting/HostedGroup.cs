@@ -94,6 +94,11 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         metrics.GroupStarted(Name);
         client.IdBase = record.IdBase;
         client.RequireUpgrade = new UpgradeEvidence(this).RequireAsync;
+        client.Repair?.Started += () =>
+        {
+            Log?.WakeSubscriptions();
+            Store?.WakeWatches();
+        };
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }

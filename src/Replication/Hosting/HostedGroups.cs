@@ -37,6 +37,7 @@ internal sealed class HostedGroups : IDisposable
         Floors = EpochFloors.Read(definition.Directory.Files);
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _engineOptions = new MemoryBudget(definition.Options).CreateEngineOptions();
+        _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         GroupRecord[] records = RecordsOf(definition, catalog);
         foreach (GroupRecord record in records.Where(record => definition.StateMachines.ContainsKey(record.Name)))
         {

@@ -209,6 +209,12 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 512 MiB. At least 64 KiB.</value>
     public long SnapshotBytesPerSecondMax { get; set; } = 512L << 20;
 
+    /// <summary>Gets or sets about how often each file of a store or log is read back from disk and verified.</summary>
+    /// <remarks>A node reads at most 16 MiB per second for this, so a pass over much data may take longer. Reads verify
+    /// their data, and damage is repaired, whatever this value is.</remarks>
+    /// <value>The default value is 1 day. At most 365 days; zero turns the scrub off.</value>
+    public TimeSpan ScrubInterval { get; set; } = TimeSpan.FromDays(1);
+
     /// <summary>Gets or sets after how much log time without a write a client session expires by default.</summary>
     /// <value>The default value is 1 h. From 1 s to 365 days.</value>
     public TimeSpan SessionTimeout { get; set; } = TimeSpan.FromHours(1);

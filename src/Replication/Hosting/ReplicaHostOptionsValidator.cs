@@ -140,6 +140,7 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
     private static void CheckEngine(ReplicaHostOptions options, List<string> failures)
     {
         Within("Engine.VersionWindow", options.Engine.VersionWindow, TimeSpan.Zero, TimeSpan.FromHours(1), failures);
+        Within(nameof(options.ScrubInterval), options.ScrubInterval, TimeSpan.Zero, TimeSpan.FromDays(365), failures);
         AtLeast("Engine.ValueCacheBytesMax", options.Engine.ValueCacheBytesMax, 16 * Mebi, failures);
         if (options.Engine.CompactionDeadRatio is not (>= 0.1 and <= 0.9))
         {

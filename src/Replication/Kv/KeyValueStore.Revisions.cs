@@ -168,6 +168,8 @@ public sealed partial class KeyValueStore
     /// <summary>Ends all watches, because the host stops or the store was removed.</summary>
     internal void EndWatches(Exception reason) => _watches.Idle.End(reason);
 
+    internal void WakeWatches() => _watches.Idle.WakeAll();
+
     private LeaseInfo Renewed(long id, long ttl) => new LeaseReader(_replica).Renewed(id, ttl);
 
     private ValueTask<long> LeaseAsync(StoreCommandKind kind, long argument, CancellationToken cancellationToken) =>

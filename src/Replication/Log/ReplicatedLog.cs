@@ -187,6 +187,8 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <summary>Ends all subscriptions with an error: the host stops or has failed.</summary>
     internal void EndSubscriptions(Exception reason) => _published.End(reason);
 
+    internal void WakeSubscriptions() => _published.Raise();
+
     internal void CheckRecord(ReadOnlyMemory<byte> record)
     {
         if (record.IsEmpty || record.Length > _recordBytesMax)
@@ -258,6 +260,11 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <inheritdoc cref="LogPages.Read"/>
     internal LogCursor ReadPage(long from, long end, List<LogRecord> page, LogCursor cursor)
     {
+        if (_group.Repair?.Damage is not null)
+        {
+            _group.ThrowIfUnreadable();
+        }
+
         try
         {
             return _pages.Read(from, end, page, cursor);

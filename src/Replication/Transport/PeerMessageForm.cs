@@ -31,6 +31,12 @@ internal static partial class PeerMessageForm
             case ClockReport clock:
                 WriteClockReport(ref writer, clock);
                 break;
+            case RepairReport repair:
+                WriteRepairReport(ref writer, repair);
+                break;
+            case RepairEntries entries:
+                WriteRepairEntries(ref writer, entries);
+                break;
             case HealthReport health:
                 WriteHealthReport(ref writer, health);
                 break;
@@ -77,6 +83,10 @@ internal static partial class PeerMessageForm
                 };
             case PeerMessageKind.ClockReport:
                 return ReadClockReport(ref reader, group);
+            case PeerMessageKind.RepairReport:
+                return ReadRepairReport(ref reader, group);
+            case PeerMessageKind.RepairEntries:
+                return ReadRepairEntries(ref reader, group);
             case PeerMessageKind.HealthReport:
                 return ReadHealthReport(ref reader, group);
             case PeerMessageKind.ForwardedProposalReply:
@@ -118,6 +128,8 @@ internal static partial class PeerMessageForm
             PeerMessageKind.ForwardedProposal => ProposalFields,
             PeerMessageKind.TracedProposal => ProposalFields + 1,
             PeerMessageKind.ForwardedProposalReply => ProposalReplyFields,
+            PeerMessageKind.RepairReport => RepairReportFields,
+            PeerMessageKind.RepairEntries => RepairEntriesFields,
             PeerMessageKind.ClockReport => ClockReportFields,
             PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,

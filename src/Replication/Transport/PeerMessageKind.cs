@@ -25,4 +25,6 @@ internal enum PeerMessageKind : byte
     HealthReport = 44,
     ClockReport = 45,
     TracedProposal = 48,
+    RepairReport = 49,
+    RepairEntries = 50,
 }

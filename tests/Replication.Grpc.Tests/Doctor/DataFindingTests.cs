@@ -5,7 +5,6 @@ using Replication.Grpc.Tests.Stores;
 using Replication.Kv;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
-using Replication.Storage.Files;
 using Replication.Testing.Files;
 using static Replication.Grpc.Doctor.FindingKind;
 using static Replication.Grpc.Doctor.Severity;
@@ -89,31 +88,6 @@ public sealed class DataFindingTests : DoctorTest
         await Cluster.StartAsync(1);
 
         Assert.All((await Client.ExpectHealthyAsync()).Comparisons, group => Assert.Equal([1, 2, 3], group.Equal));
-    }
-
-    [Fact]
-    public async Task A_value_that_has_rotted_on_disk_is_found()
-    {
-        Define = definition => definition.Options.CheckpointLogBytes = 64 << 10;
-        await StartAsync();
-        await Store.FillAsync("big", 256 << 10);
-        await RestartWithValuesOnDiskAsync();
-
-        // This check must not fill the cache.
-        await Client.ExpectHealthyAsync();
-
-        FileCall values = FaultsOf(3).Calls.First(call => call.Path.Contains("/values/log.", StringComparison.Ordinal));
-        using (IFile file = FilesOf(3).Open(values.Path, FileOpenMode.Existing))
-        {
-            for (long offset = 10_000; offset < file.Length; offset += 10_000)
-            {
-                file.Write(offset, "rot"u8);
-            }
-        }
-
-        Diagnosis diagnosis = await Client.ExpectAsync([DamagedData], d => d.IsComplete);
-        Assert.True(diagnosis.Has(DamagedData, Critical, 3));
-        Assert.Equal([1, 2], Assert.Single(diagnosis.Comparisons).Equal);
     }
 
     [Fact]

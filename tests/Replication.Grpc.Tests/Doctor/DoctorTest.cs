@@ -6,6 +6,7 @@ using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Testing.Files;
+using Replication.Transport;
 
 namespace Replication.Grpc.Tests.Doctor;
 
@@ -22,6 +23,8 @@ public abstract class DoctorTest : IAsyncLifetime
     protected Action<ReplicaHostDefinition> Define { get; set; } = _ => { };
 
     protected Action<int, GrpcTransportOptions> Configure { get; set; } = (_, _) => { };
+
+    protected Func<ITransport, ITransport> Decorate { get; set; } = transport => transport;
 
     protected ReplicationClientOptions ClientOptions { get; } = new() { ConnectTimeout = LoopbackCluster.Patience };
 
@@ -48,7 +51,7 @@ public abstract class DoctorTest : IAsyncLifetime
             Define = Define,
             Configure = Configure,
             DiskOf = FaultsOf,
-            HostTimeOf = ClockOf,
+            HostTimeOf = ClockOf, Decorate = Decorate,
         };
         ClientOptions.Endpoints.Add(Members[0].Address);
         Client = new(ClientOptions);

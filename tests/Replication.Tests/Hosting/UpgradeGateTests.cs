@@ -155,7 +155,7 @@ public sealed class UpgradeGateTests
     private static (int Store, int Log) FormatsOf(ReplicaHost host) =>
         (GateOf(host, Store).Format, GateOf(host, LogSites.Name).Format);
 
-    private sealed class OlderSecondNode(ITransport inner, Func<int> version) : ITransport
+    internal sealed class OlderSecondNode(ITransport inner, Func<int> version) : ITransport
     {
         public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
             inner.StartAsync(handler, cancellationToken);

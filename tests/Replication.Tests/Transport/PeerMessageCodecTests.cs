@@ -32,7 +32,7 @@ public sealed class PeerMessageCodecTests
             .Concat(typeof(PeerMessage).Assembly.GetTypes()
                 .Where(t => t.IsSubclassOf(typeof(PeerMessage)) && t != typeof(RaftPeerMessage)));
         Assert.All(known, t => Assert.Contains(t, sampled));
-        Assert.Equal(20, sampled.Count);
+        Assert.Equal(22, sampled.Count);
     }
 
     [Fact]
@@ -178,6 +178,14 @@ public sealed class PeerMessageCodecTests
         else if (expected is ResourceReport or FormatReport or HealthReport or ClockReport or CatalogMessage)
         {
             Assert.Equivalent(expected, actual);
+        }
+        else if (expected is RepairReport)
+        {
+            Assert.Equivalent(expected, actual);
+        }
+        else if (expected is RepairEntries entries)
+        {
+            AssertSame(name, entries.Append, ((RepairEntries)actual).Append);
         }
         else if (expected is SnapshotRefusal refusal)
         {

@@ -116,6 +116,12 @@ internal static class PeerMessageSamples
         yield return ("resource-report", new ResourceReport(Group, 64 << 20, isDiskFull: true, wantsReply: false));
         yield return ("format-report", new FormatReport(Group, askedAt: 7, format: 0, waitingFor: [2, 3]));
         yield return ("clock-report", new ClockReport(1L << 40, wantsReply: true));
+        yield return ("repair-report", new RepairReport(new(7), RepairStatus.WantsState, new(3), new(70_000)));
+        AppendEntries committed = new()
+        {
+            From = new(1), To = new(2), Term = new(3), PrevLogId = default, LastIndex = default, CommitIndex = default,
+        };
+        yield return ("repair-entries", new RepairEntries(new RaftPeerMessage(new(7), committed, [])));
         yield return ("health-report", new HealthReport(
             leaders: 3, TimeSpan.FromMilliseconds(2), acceptsLeaders: true, HealingActivity.Waiting, heard: [2, 4]));
         yield return ("catalog", new CatalogMessage([1, 2, 7, 0, 0xc4, 0, 0]));

@@ -76,6 +76,13 @@ internal sealed partial class ClusterOracle
         }
     }
 
+    /// <summary>A damaged replica has returned to its checkpoint, and applies its log again.</summary>
+    public void Reloaded(int node, LogId checkpoint)
+    {
+        _nodes[node].Applied = checkpoint.Index.Value;
+        _applied.Restarted(node, checkpoint);
+    }
+
     // A snapshot holds what is committed, and nothing else.
     private void Installed(int node, NodeView view, LogId id)
     {

@@ -57,6 +57,7 @@ internal sealed class GroupReplica
         CheckpointId = machine.CheckpointId;
         InstalledAtStart = origin.Recovered == Recovered ? null : origin.Recovered.Base;
         Group = new ReplicaGroup(origin, Settings(config, boots), process.Executor.Turn, process.Log.Read);
+        node.Cluster.Repairs.Watch(this);
     }
 
     public NodeProcess Process { get; }
@@ -131,6 +132,7 @@ internal sealed class GroupReplica
         EntryCacheBytesMax = config.EntryCacheBytesMax,
         CheckpointLogBytes = config.CheckpointLogBytes,
         LogBytesMax = config.LogBytesMax,
+        ScrubInterval = TimeSpan.FromMilliseconds(config.ScrubIntervalMilliseconds),
         TrailingEntries = config.TrailingEntries,
         MergedBytesMax = 1 << (config.PageSizeBits - 1),
         ApplyEntriesMax = config.ApplyEntriesMax,

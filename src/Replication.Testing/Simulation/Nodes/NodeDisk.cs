@@ -122,6 +122,9 @@ internal sealed class NodeDisk
     /// <summary>What could not be read can be read again.</summary>
     public void MakeReadable() => _disk.MakeReadable();
 
+    /// <inheritdoc cref="SimulatedDisk.FlipBit"/>
+    public bool FlipBit(string path, long offset, int bit) => _disk.FlipBit(path, offset, bit);
+
     /// <summary>Gets how often a fault had an effect.</summary>
     public long HitsOf(DiskFault fault) => _disk.Faults.HitsOf(fault);
 

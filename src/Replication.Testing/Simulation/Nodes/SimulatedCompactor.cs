@@ -94,7 +94,11 @@ internal sealed class SimulatedCompactor : SimulationActor, IInbox
         }
 
         _items.Dequeue();
-        _process.Home.Post(_results.Dequeue());
+        while (_results.TryDequeue(out InboxItem? result))
+        {
+            _process.Home.Post(result);
+        }
+
         if (_items.Count > 0)
         {
             ScheduleRun();

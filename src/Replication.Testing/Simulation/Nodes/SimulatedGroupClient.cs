@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Repair;
 using Replication.Groups.Shell;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -15,6 +16,8 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
     public override GroupStatus Status => replica.Group.Status;
 
     public override bool IsWitness => replica.Group.IsWitness;
+
+    public override GroupRepair? Repair => replica.Group.Repair;
 
     public override Instant Now => replica.Process.Node.Clock.Now(replica.Process.Node.Cluster.Now);
 

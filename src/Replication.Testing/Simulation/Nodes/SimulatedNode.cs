@@ -362,6 +362,7 @@ internal sealed partial class SimulatedNode : SimulationActor
             {
                 replica.Of.Oracle.TurnEnded(this, replica);
                 replica.Of.Scenarios.TurnEnded(this, replica);
+                Cluster.Repairs.TurnEnded(replica);
             }
 
             NoteCheckpoint(process);

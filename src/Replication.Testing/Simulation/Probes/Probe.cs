@@ -329,4 +329,19 @@ internal enum Probe
 
     /// <summary>A dry run of self-healing logged a decision.</summary>
     HealingDryRun,
+
+    /// <summary>A replica found one of its files damaged.</summary>
+    ReplicaDamaged,
+
+    /// <summary>Damage interrupted an entry, or the loading of a state.</summary>
+    StateTorn,
+
+    /// <summary>A replica started without its manifest.</summary>
+    ManifestLost,
+
+    /// <summary>A damaged replica returned to its own checkpoint.</summary>
+    CheckpointReloaded,
+
+    /// <summary>A damaged replica served again.</summary>
+    ReplicaRepaired,
 }

@@ -69,4 +69,7 @@ internal enum RandomPurpose
 
     /// <summary>The settings and the long faults of runs with self-healing.</summary>
     Healing = 30,
+
+    /// <summary>Which files of the engines are damaged, when and how.</summary>
+    TableDamage = 31,
 }

@@ -151,6 +151,7 @@ internal sealed class KeyValueSubject : SimulationSubject
         ValueCacheBytesMax = config.ValueCacheBytesMax,
         VersionWindow = TimeSpan.FromMilliseconds(config.VersionWindowMilliseconds),
         CompactionDeadRatio = config.CompactionDeadPercent / 100.0,
+        IsRepairedByOwner = true,
     };
 
     private sealed class Replica(

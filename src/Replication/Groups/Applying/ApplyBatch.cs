@@ -86,5 +86,9 @@ internal sealed class ApplyBatch
     }
 
     /// <summary>Drops the remainder, because a snapshot replaces the state.</summary>
-    public void DropRemainder() => _entries.Clear();
+    public void DropRemainder()
+    {
+        _entries.Clear();
+        _results.Clear();
+    }
 }

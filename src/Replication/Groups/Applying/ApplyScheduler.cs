@@ -43,9 +43,10 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
     private LogIndex ApplicableIndex => LogIndex.Min(group.Raft.Status.CommitIndex, group.Raft.Status.DurableIndex);
 
     // A follower cannot slow the clients down. It stops applying instead, until its checkpoint has freed memory.
-    private LogIndex ApplyLimit => applier.HasDiskWork && group.Turn.Memory.MustWrite(applier.UnwrittenBytes)
-        ? applier.AppliedId.Index
-        : ApplicableIndex;
+    private LogIndex ApplyLimit =>
+        applier.IsHalted || (applier.HasDiskWork && group.Turn.Memory.MustWrite(applier.UnwrittenBytes))
+            ? applier.AppliedId.Index
+            : ApplicableIndex;
 
     /// <summary>Applies entries within the turn's budget, and passes their results on.</summary>
     /// <param name="acknowledgements">Receives the results of this node's proposals.</param>

@@ -23,7 +23,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
     private bool CanReclaim =>
         (applier.Worker.Usage.HasReclaimableSpace
             || (group.Turn.IsDiskFull && (applier.UnwrittenBytes > 0 || applier.IsLogLargerThanCheckpoint)))
-        && Fits && !applier.IsMachineBusy;
+        && Fits && !applier.IsMachineBusy && !applier.IsHalted;
 
     private bool IsReplayLong =>
         applier.Worker.Usage.ReplayBytes >= group.Settings.MaxReplayBytes && !applier.IsMachineBusy;
@@ -40,6 +40,11 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
     /// <summary>Starts a checkpoint if one is due.</summary>
     public void Run()
     {
+        if (applier.IsHalted)
+        {
+            return;
+        }
+
         if (!Fits)
         {
             // Running out of space would stop the node, and again after each restart. Writes are already rejected.
@@ -67,7 +72,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
     {
         Membership membership = group.Raft.MembershipAt(applier.AppliedId.Index);
         IBackgroundWork work = applier.CaptureCheckpoint(membership, nextEarlierBy);
-        new MachineDiskWork(group, applier.Worker, isCheckpoint: true, work, Completed).Start();
+        new MachineDiskWork(group, applier, isCheckpoint: true, work, Completed).Start();
     }
 
     private void Completed()

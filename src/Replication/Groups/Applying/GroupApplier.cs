@@ -9,6 +9,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 
 namespace Replication.Groups.Applying;
 
@@ -63,6 +64,12 @@ internal sealed class GroupApplier
     /// <summary>Gets the entries that the worker applies.</summary>
     public ApplyBatch Batch => _batch;
 
+    /// <summary>Gets the engine if the group repairs it; otherwise damage stops the node.</summary>
+    public LsmEngine? Repairable { get; private set; }
+
+    /// <summary>Gets whether nothing is applied or checkpointed until the next installation.</summary>
+    public bool IsHalted { get; private set; }
+
     public LogId AppliedId { get; private set; }
 
     public HybridTimestamp AppliedTimestamp { get; private set; }
@@ -95,6 +102,8 @@ internal sealed class GroupApplier
     /// <summary>Gets whether a checkpoint would let clearly more log go than it writes.</summary>
     public bool IsLogLargerThanCheckpoint => _bytesSinceCheckpoint > Worker.Usage.CheckpointBytes + (1 << 20);
 
+    private bool IsTorn => Repairable is { IsTorn: true };
+
     /// <summary>Creates the applier of a group that is starting.</summary>
     /// <param name="origin">What the group starts from.</param>
     /// <param name="settings">The group's settings.</param>
@@ -105,6 +114,7 @@ internal sealed class GroupApplier
         GroupApplier applier = origin.IsWitness
             ? new(origin.Name, machine, origin.Recovered.Base)
             : new(origin.Name, machine, new MachineWorker(machine, origin.MachineQueue, home, origin.IsUserCode));
+        applier.Repairable = origin.Repairable;
         if (applier.CheckpointId == LogId.Zero)
         {
             applier._checkpointHeadStart =
@@ -126,7 +136,7 @@ internal sealed class GroupApplier
     {
         mayPause &= upTo - AppliedId.Index <= GroupSettings.AnswerFirstEntriesMax;
         HasPaused = false;
-        if (_batch.IsRunning)
+        if (_batch.IsRunning || IsTorn)
         {
             return false;
         }
@@ -150,7 +160,13 @@ internal sealed class GroupApplier
                 break;
             }
 
-            Proposal? proposal = Applied(entry, Execute(entry, pending.Awaits(entry.Id.Index)), pending);
+            ReadOnlyMemory<byte> result = Execute(entry, pending.Awaits(entry.Id.Index));
+            if (IsTorn)
+            {
+                return false;
+            }
+
+            Proposal? proposal = Applied(entry, result, pending);
             HasPaused = mayPause && entry.Id.Index < upTo && proposal is { Callers: 1 }
                 && entry.Payload.Length >= GroupSettings.AnswerFirstBytesMin;
             bytes += entry.Payload.Length;
@@ -229,8 +245,15 @@ internal sealed class GroupApplier
     /// sure.</summary>
     public void Fail(Exception error)
     {
-        _batch.Interrupt();
         Worker.Fail(error);
+        Halt();
+    }
+
+    /// <summary>Stops applying, and ends the answers that were not published.</summary>
+    public void Halt()
+    {
+        IsHalted = true;
+        _batch.Interrupt();
         foreach (Answer answer in _answers)
         {
             answer.Proposal.Complete(new ProposalCompletion { Outcome = WriteOutcome.Indeterminate, Id = answer.Id });
@@ -301,11 +324,19 @@ internal sealed class GroupApplier
         return Worker.Capture(() => _machine.CaptureInstall(path));
     }
 
+    /// <summary>Gives up the checkpoint or installation that has met a damaged table. A repair follows.</summary>
+    public void AbandonDiskWork(StorageCorruptedException damage)
+    {
+        (HasDiskWork, IsInstalling) = (false, false);
+        Repairable!.Store.Folder.Report(Repairable.Store.Folder.Generation, damage);
+    }
+
     /// <summary>The state is that of the snapshot, durably.</summary>
     public void InstallCompleted()
     {
         HasDiskWork = false;
         IsInstalling = false;
+        IsHalted = false;
         _bytesSinceCheckpoint = 0;
         CheckpointId = _machine.CheckpointId;
         AppliedId = CheckpointId;
@@ -315,7 +346,7 @@ internal sealed class GroupApplier
     // On the worker.
     private void RunBatch()
     {
-        _batch.Run(Execute, () => _machine.ShouldPublish);
+        _batch.Run(Execute, () => IsTorn || _machine.ShouldPublish);
         _machine.Publish();
     }
 
@@ -366,6 +397,11 @@ internal sealed class GroupApplier
             _results.Begin();
             _machine.Apply(new ApplyContext(entry.Id, entry.Timestamp), entry.Payload, _results);
             return keepsResult ? _results.Take() : default;
+        }
+        catch (StorageCorruptedException error) when (error.IsInTable && Repairable is not null)
+        {
+            Repairable.IsTorn = true;
+            return default;
         }
         catch (Exception error) when (error is not ReplicationException)
         {

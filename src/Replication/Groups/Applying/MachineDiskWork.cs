@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Groups.Scheduling;
 using Replication.StateMachines;
 
@@ -5,15 +6,20 @@ namespace Replication.Groups.Applying;
 
 /// <summary>A checkpoint or snapshot installation that runs in the background.</summary>
 /// <param name="group">The group.</param>
-/// <param name="worker">Makes the calls into the group's state machine.</param>
+/// <param name="applier">Makes the calls into the group's state machine.</param>
 /// <param name="isCheckpoint">Whether it is a checkpoint rather than an installation.</param>
 /// <param name="work">The work, as the state machine captured it.</param>
 /// <param name="completed">Runs on the executor once the work is durable and the state machine knows it.</param>
 internal sealed class MachineDiskWork(
-    GroupContext group, MachineWorker worker, bool isCheckpoint, IBackgroundWork work, Action completed)
+    GroupContext group, GroupApplier applier, bool isCheckpoint, IBackgroundWork work, Action completed)
     : BackgroundItem(group.Turn.Home)
 {
+    private StorageCorruptedException? _damage;
+
     public bool IsCheckpoint => isCheckpoint;
+
+    /// <summary>Gets what runs on the executor if the work meets a damaged table, and so is not completed.</summary>
+    public Action? Abandoned { get; init; }
 
     protected override GroupSlot? Slot => group.Slot;
 
@@ -22,19 +28,37 @@ internal sealed class MachineDiskWork(
         : $"The installation of a snapshot in group {group.Name}";
 
     /// <summary>Queues the work once the state machine has finished capturing it.</summary>
-    public void Start() => worker.Then(() => group.Slot.Background.Post(this));
+    public void Start() => applier.Worker.Then(() => group.Slot.Background.Post(this));
 
-    protected override void Work() => work.Run();
+    protected override void Work()
+    {
+        try
+        {
+            work.Run();
+        }
+        catch (StorageCorruptedException error) when (error.IsInTable && applier.Repairable is not null)
+        {
+            _damage = error;
+        }
+    }
 
     protected override void Completed(GroupExecutor executor)
     {
+        if (_damage is not null)
+        {
+            applier.AbandonDiskWork(_damage);
+            Abandoned?.Invoke();
+            group.Slot.Wake();
+            return;
+        }
+
         if (!isCheckpoint)
         {
             // The machine reads from its new state, of which nothing is cached.
-            worker.LeaveExecutor();
+            applier.Worker.LeaveExecutor();
         }
 
         work.Completed();
-        worker.Then(completed);
+        applier.Worker.Then(completed);
     }
 }

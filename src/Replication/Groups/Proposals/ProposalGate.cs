@@ -25,7 +25,7 @@ internal sealed class ProposalGate(
 
         if (!group.Raft.IsLeader)
         {
-            return group.Settings.ForwardWrites && proposal.RequiredTerm == Term.Zero
+            return group.Settings.ForwardWrites && proposal.RequiredTerm == Term.Zero && !backpressure.IsDamaged()
                 ? RejectReason.None : RejectReason.NotLeader;
         }
 
@@ -68,7 +68,9 @@ internal sealed class ProposalGate(
 }
 
 /// <summary>How the later stages of a write slow a leader down.</summary>
+/// <param name="IsDamaged">Tells whether this replica is out of service, and so forwards nothing.</param>
 /// <param name="IsLogFull">Tells whether the log is over its size limit.</param>
 /// <param name="IsBehind">Tells whether the disk or the state machine is too far behind for more entries.</param>
 /// <param name="HoldsWrites">Tells whether the group's duties keep clients' writes waiting.</param>
-internal sealed record ProposalBackpressure(Func<bool> IsLogFull, Func<bool> IsBehind, Func<bool> HoldsWrites);
+internal sealed record ProposalBackpressure(
+    Func<bool> IsDamaged, Func<bool> IsLogFull, Func<bool> IsBehind, Func<bool> HoldsWrites);

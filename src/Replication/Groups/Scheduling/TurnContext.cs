@@ -3,6 +3,7 @@ using Replication.Diagnostics;
 using Replication.Groups.Clocks;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
+using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -43,6 +44,9 @@ internal sealed class TurnContext
 
     /// <summary>Gets the observations of the disk that all executors of the node share.</summary>
     public DiskHealth Disk { get; init; } = new();
+
+    /// <summary>Gets the read budget that all scrubs of the node share.</summary>
+    public ScrubBudget Scrubs { get; init; } = new();
 
     /// <summary>Gets where measurements of free space are posted; they must not wait behind a checkpoint.</summary>
     public IInbox Measurements { get => field ?? Background; init; }

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Groups.Repair;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -21,6 +22,9 @@ internal abstract class GroupClient
 
     /// <summary>Gets whether this node holds none of the group's data.</summary>
     public abstract bool IsWitness { get; }
+
+    /// <inheritdoc cref="ReplicaGroup.Repair"/>
+    public virtual GroupRepair? Repair => null;
 
     /// <summary>Gets or sets the offset of session ids; see <see cref="Storage.Identity.GroupRecord.IdBase"/>.</summary>
     public long IdBase { get; set; }
@@ -55,10 +59,15 @@ internal abstract class GroupClient
 
     /// <summary>Throws if nothing can be read on this node: as <see cref="ThrowIfStopped"/>, or if it is a
     /// witness.</summary>
-    /// <exception cref="QuorumUnavailableException">It is a witness.</exception>
+    /// <exception cref="QuorumUnavailableException">It is a witness, or its replica is damaged.</exception>
     public void ThrowIfUnreadable()
     {
         ThrowIfStopped();
+        if (Repair?.Damage is { } damage)
+        {
+            throw GroupRepair.Refusal(Name, damage, Status.Raft.Leader);
+        }
+
         if (IsWitness)
         {
             throw new QuorumUnavailableException(

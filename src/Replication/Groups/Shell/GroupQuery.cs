@@ -1,3 +1,4 @@
+using Replication.Groups.Repair;
 using Replication.Groups.Scheduling;
 
 namespace Replication.Groups.Shell;
@@ -15,7 +16,7 @@ internal sealed class GroupQuery<T>(ReplicaGroup group, Func<T> query, Cancellat
 
     public override void Deliver(GroupExecutor executor)
     {
-        if (!group.Snapshots.TryDefer(this))
+        if (!RefuseIfDamaged() && !group.Snapshots.TryDefer(this))
         {
             group.Applying.Query(Run, Refuse);
         }
@@ -24,11 +25,27 @@ internal sealed class GroupQuery<T>(ReplicaGroup group, Func<T> query, Cancellat
     public override void Refuse(Exception error) =>
         _source.TrySetException(error as Errors.QuorumUnavailableException ?? HostErrors.For(error));
 
+    private bool RefuseIfDamaged()
+    {
+        Exception? damage = group.Repair?.Damage;
+        if (damage is not null)
+        {
+            Refuse(GroupRepair.Refusal(group.Name, damage, group.Status.Raft.Leader));
+        }
+
+        return damage is not null;
+    }
+
     private void Run()
     {
         if (cancellationToken.IsCancellationRequested)
         {
             _source.TrySetCanceled(cancellationToken);
+            return;
+        }
+
+        if (RefuseIfDamaged())
+        {
             return;
         }
 

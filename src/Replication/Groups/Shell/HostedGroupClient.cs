@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Diagnostics;
+using Replication.Groups.Repair;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -39,6 +40,8 @@ internal sealed class HostedGroupClient : GroupClient
     public override GroupStatus Status => _group.Status;
 
     public override bool IsWitness => _group.IsWitness;
+
+    public override GroupRepair? Repair => _group.Repair;
 
     public override Instant Now => _clock.Now;
 

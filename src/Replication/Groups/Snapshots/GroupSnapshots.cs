@@ -217,7 +217,14 @@ internal sealed class GroupSnapshots : ISnapshotOwner
         }
 
         IBackgroundWork work = _applier.CaptureInstall(snapshot.Path);
-        new MachineDiskWork(_group, _applier.Worker, isCheckpoint: false, work, Installed).Start();
+        new MachineDiskWork(_group, _applier, isCheckpoint: false, work, Installed) { Abandoned = Abandoned }.Start();
+    }
+
+    private void Abandoned()
+    {
+        _received = null;
+        _receiver.Installed();
+        DeliverDeferred();
     }
 
     private void Installed()
@@ -229,6 +236,11 @@ internal sealed class GroupSnapshots : ISnapshotOwner
         _installedIndex = _applier.AppliedId.Index;
         _group.Turn.Logger.SnapshotInstalled(_group.Name, _installedIndex.Value);
         _group.Slot.Wake();
+        DeliverDeferred();
+    }
+
+    private void DeliverDeferred()
+    {
         foreach (ExecutorItem item in _deferred)
         {
             item.Deliver(_group.Slot.Executor);

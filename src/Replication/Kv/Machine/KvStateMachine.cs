@@ -49,7 +49,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         Guard = RevisionEngine is null ? null : new PrimaryGuard(RevisionEngine, StoreCommand.NeedsPrimary);
         if (RevisionEngine is { CheckpointMetadata.IsEmpty: false })
         {
-            _revisions = new(RevisionEngine, StoreHead.Decode(RevisionEngine.CheckpointMetadata), Timers);
+            LoadRevisions(StoreHead.Decode(RevisionEngine.CheckpointMetadata));
             Publish();
         }
     }
@@ -195,12 +195,15 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null) =>
         _states.CaptureInstall(path, check, () =>
         {
-            _revisions = PublishedHead is { } head ? new RevisionMachine(RevisionEngine!, head with { }, Timers) : null;
+            LoadRevisions((StoreHead?)RevisionEngine?.Metadata);
             Published?.Invoke();
         });
 
     /// <inheritdoc/>
     public void Dispose() => _engine.Dispose();
+
+    private void LoadRevisions(StoreHead? head) => LsmEngine.Load(
+        _engine, () => _revisions = head is null ? null : new RevisionMachine(RevisionEngine!, head with { }, Timers));
 
     private void ShareHead() => RevisionEngine?.Metadata = _revisions is null ? null : _revisions.Head with { };
 

@@ -40,10 +40,19 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         lock (_gate)
         {
             _end ??= reason;
-            _byKey.WakeAll();
         }
 
-        Array.ForEach(Waiters(), waiter => waiter.TrySetResult());
+        WakeAll();
+    }
+
+    /// <summary>Has every watcher read again.</summary>
+    public void WakeAll()
+    {
+        lock (_gate)
+        {
+            _byKey.WakeAll();
+            Array.ForEach(Waiters(), waiter => waiter.TrySetResult());
+        }
     }
 
     /// <summary>Waits for a change in a range or for a deadline, and returns a position that skips no change in the
@@ -64,7 +73,11 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         }
 
         Interlocked.MemoryBarrier();
-        if (IsBehind(position, replica.Head))
+        if (replica.Group.Repair?.Damage is not null)
+        {
+            waiter.TrySetResult();
+        }
+        else if (IsBehind(position, replica.Head))
         {
             Signal();
         }

@@ -47,7 +47,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         {
             DecodeMetadata = engine is IRevisionEngine ? LogHead.Decode : null,
         };
-        _state = AppliedBounds();
+        LsmEngine.Load(Engine, () => _state = AppliedBounds());
         LinkEngine = engine as IRevisionEngine;
         Guard = LinkEngine is null ? null : new(LinkEngine, command => command.Span is [LogCommandCodec.Version, ..]);
         if (LinkEngine is { CheckpointMetadata.IsEmpty: false })
@@ -192,8 +192,8 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public IBackgroundWork CaptureInstall(string path, Action<LogId, ReadOnlyMemory<byte>>? check = null) =>
         _states.CaptureInstall(path, check, () =>
         {
-            _head = PublishedHead is { } head ? head with { } : null;
-            _state = AppliedBounds();
+            _head = LinkEngine?.Metadata is LogHead head ? head with { } : null;
+            LsmEngine.Load(Engine, () => _state = AppliedBounds());
             Published?.Invoke();
         });
 

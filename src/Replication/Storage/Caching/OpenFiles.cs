@@ -43,6 +43,18 @@ internal sealed class OpenFiles(int limit)
         closed?.Release();
     }
 
+    /// <summary>Has the next read open a file again, because it may have been replaced.</summary>
+    public void Reopen(CachedFile file)
+    {
+        Handle? closed;
+        lock (_lock)
+        {
+            closed = Remove(file.Id);
+        }
+
+        closed?.Release();
+    }
+
     private Handle? Find(CachedFile file)
     {
         lock (_lock)

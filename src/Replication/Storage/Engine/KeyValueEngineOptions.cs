@@ -25,6 +25,9 @@ public sealed class KeyValueEngineOptions
     /// <summary>Gets or sets the free disk space below which the host rejects writes; set by the host.</summary>
     internal long DiskReserveBytes { get; set; }
 
+    /// <summary>Gets or sets whether the owner repairs the built-in engine, which then opens despite damage.</summary>
+    internal bool IsRepairedByOwner { get; set; }
+
     /// <summary>Gets or sets the cache of all engines that are opened with these options; null for none.</summary>
     internal BlockCache? SharedCache { get; set; }
 

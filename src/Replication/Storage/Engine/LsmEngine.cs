@@ -6,6 +6,7 @@ using Replication.Storage.Compaction;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Manifests;
+using Replication.Storage.Scrubbing;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine;
@@ -31,7 +32,10 @@ internal sealed class LsmEngine : IRevisionEngine
         _freeBytes = store.Folder.Files.GetFreeBytes();
         _rows = new AppliedRows(store.Pin());
         Published = new StatePublisher(State, options.VersionWindow);
-        Checkpointed(AttachmentTables.Read(store.Current.Attachment));
+        (Scrubber, IsRepairedByOwner) = (new Scrubber(store), options.IsRepairedByOwner);
+        Scrubber.Resume();
+        Checkpointed(default);
+        Load(this, () => Checkpointed(AttachmentTables.Read(store.Current.Attachment)));
     }
 
     public ManifestStore Store { get; }
@@ -39,6 +43,18 @@ internal sealed class LsmEngine : IRevisionEngine
     public Compactor Compactor { get; }
 
     public StatePublisher Published { get; }
+
+    public Scrubber Scrubber { get; }
+
+    /// <inheritdoc cref="KeyValueEngineOptions.IsRepairedByOwner"/>
+    public bool IsRepairedByOwner { get; }
+
+    /// <summary>Gets or sets whether damage has interrupted a change of the applied state. That state is neither
+    /// published nor checkpointed, and only an installation can follow.</summary>
+    public bool IsTorn { get; set; }
+
+    /// <summary>Gets the last entry that was begun.</summary>
+    public LogIndex AppliedIndex => State.Id.Index;
 
     /// <summary>Gets or sets whether the owner runs the steps of <see cref="Compactor"/> and then calls
     /// <see cref="Refresh"/>. Otherwise each checkpoint compacts.</summary>
@@ -92,6 +108,20 @@ internal sealed class LsmEngine : IRevisionEngine
     public long TotalMemtableBytes => _rows.TotalMemtableBytes;
 
     private EngineState State => _rows.State;
+
+    /// <summary>Runs the reads with which a state is taken into use. Damage is left for the repair, if any.</summary>
+    public static void Load(IKeyValueEngine engine, Action read)
+    {
+        try
+        {
+            read();
+        }
+        catch (StorageCorruptedException error)
+            when (error.IsInTable && engine is LsmEngine { IsRepairedByOwner: true } own)
+        {
+            own.IsTorn = true;
+        }
+    }
 
     public void Apply(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations)
     {
@@ -152,7 +182,12 @@ internal sealed class LsmEngine : IRevisionEngine
     public void Publish()
     {
         _rows.ForgetFetched();
-        Published.Publish(State);
+
+        // After a return to the checkpoint, readers keep the newer state until the log is applied again.
+        if (!IsTorn && State.Id.Index >= Published.Current.Id.Index)
+        {
+            Published.Publish(State);
+        }
     }
 
     public IKeyValueSnapshot CaptureSnapshot() => Published.Capture();
@@ -173,6 +208,7 @@ internal sealed class LsmEngine : IRevisionEngine
             throw new ArgumentException($"The last applied entry is {State.Id}, not {id}.", nameof(id));
         }
 
+        Invariant.Check(!IsTorn, "a checkpoint holds only whole entries");
         (EngineState frozen, RowCounts[] counts) = _rows.Freeze();
         (byte[] kept, int largestValueBytes) = (attachment.ToArray(), LargestValueBytes);
         return new StagedWork(
@@ -187,7 +223,12 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public IKeyValueInstallation CaptureInstall()
     {
-        CheckIdle();
+        // Damage may have ended a checkpoint or an installation halfway.
+        if (Store.Folder.Damage is null)
+        {
+            CheckIdle();
+        }
+
         _isInstalling = true;
         LogId applied = State.Id.Index > CheckpointId.Index ? State.Id : CheckpointId;
         return new StateInstallation(Store, applied, State.Timestamp, installed =>
@@ -195,6 +236,7 @@ internal sealed class LsmEngine : IRevisionEngine
             State.Tables.Dispose();
             (_rows, _isInstalling) = (new AppliedRows(Store.Pin()), false);
             Metadata = installed.Metadata;
+            (IsTorn, _checkpointFailure) = (false, null);
             Checkpointed(installed.Attachment);
             Publish();
         });
@@ -213,6 +255,7 @@ internal sealed class LsmEngine : IRevisionEngine
     public void Dispose()
     {
         Compactor.Stop();
+        Scrubber.Stop();
         Store.Folder.Close();
     }
 

@@ -29,7 +29,9 @@ internal sealed class LsmEngineFactory(TableSizes? sizes = null) : IKeyValueEngi
         TableFolder folder = FolderOf(files, directory, options);
         try
         {
-            return new LsmEngine(ManifestStore.Open(folder), options) { MaxRecordBytes = MaxRecordBytes };
+            ManifestStore store =
+                options.IsRepairedByOwner ? ManifestStore.OpenOrStandIn(folder) : ManifestStore.Open(folder);
+            return new LsmEngine(store, options) { MaxRecordBytes = MaxRecordBytes };
         }
         catch
         {

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Replication.Errors;
 using Replication.Storage.Files;
 using Replication.Storage.Shipping;
@@ -12,6 +13,7 @@ internal sealed class ManifestStore
     private readonly Lock _commit = new();
     private volatile PinnedManifest _current;
     private Exception? _failure;
+    private volatile string[]? _orphans;
     private int _oldPins;
     private long _writtenBytes;
 
@@ -36,6 +38,9 @@ internal sealed class ManifestStore
 
     /// <summary>Gets whether a reader or transfer still holds a replaced manifest.</summary>
     public bool HasOldPins => Volatile.Read(ref _oldPins) > 0;
+
+    /// <summary>Gets whether an empty state stands in for a damaged manifest.</summary>
+    public bool IsStandIn => _orphans is not null;
 
     /// <summary>Reads the manifest of a directory, and changes nothing.</summary>
     /// <returns>Null if the directory has no state of this engine.</returns>
@@ -85,6 +90,31 @@ internal sealed class ManifestStore
         return store;
     }
 
+    /// <summary>As <see cref="Open"/>, but a damaged manifest gives an empty state with that damage. All files stay
+    /// until another state is installed.</summary>
+    public static ManifestStore OpenOrStandIn(TableFolder folder)
+    {
+        try
+        {
+            return Open(folder);
+        }
+        catch (StorageCorruptedException)
+        {
+            string[] names = [.. folder.Files.List(folder.Directory).Where(IsTable)];
+            long generation = names.Select(GenerationOf).Append(0).Max();
+            ManifestStore store = new(folder, new Manifest { Generation = generation }) { _orphans = names };
+            store.ReportLost();
+            return store;
+        }
+
+        static long GenerationOf(string name) =>
+            long.TryParse(name.Split('-')[0], CultureInfo.InvariantCulture, out long number) ? number : 0;
+    }
+
+    /// <summary>Records as damage that this is not the state that was last committed.</summary>
+    public void ReportLost() =>
+        Folder.Report(Folder.Generation, new(PathIn(Folder), 0, "the manifest is damaged or missing."));
+
     public PinnedManifest Pin()
     {
         while (true)
@@ -128,6 +158,10 @@ internal sealed class ManifestStore
             if (next.Generation != before.Manifest.Generation)
             {
                 Folder.BeginGeneration(next.Generation, next.LastNumber);
+                Array.ForEach(
+                    _orphans ?? [],
+                    name => Folder.Discard(Folder.Register(), FilePath.Combine(Folder.Directory, name)));
+                _orphans = null;
             }
 
             Interlocked.Increment(ref _oldPins);

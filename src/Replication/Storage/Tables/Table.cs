@@ -107,7 +107,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
         {
             info.Inline.AsSpan(offset, destination.Length).CopyTo(destination);
         }
-        else if (folder.Cache.OpenFiles.Read(file, _open ??= Open, offset, destination) != destination.Length)
+        else if (ReadFile(offset, destination) != destination.Length)
         {
             throw Damaged(offset, "the file is truncated");
         }
@@ -115,7 +115,11 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
 
     /// <summary>Records damage in this table, and returns the error to throw.</summary>
     public StorageCorruptedException Damaged(long offset, string what) =>
-        folder.Report(generation, new(Path, offset, $"{what}. {StorageCorruptedException.WhatToDo}"));
+        folder.Report(generation, new(Path, offset, $"{what}.") { IsInTable = true });
+
+    /// <summary>Records an I/O error as damage, and returns the error to throw.</summary>
+    public StorageCorruptedException Unreadable(long offset, StorageFailedException error) =>
+        Damaged(offset, $"the file cannot be read: {error.Message.TrimEnd('.')}");
 
     public void Retain() => Interlocked.Increment(ref _manifests);
 
@@ -159,6 +163,18 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
             }
 
             next = block.ChildAt(block.Floor(key));
+        }
+    }
+
+    private int ReadFile(int offset, Span<byte> destination)
+    {
+        try
+        {
+            return folder.Cache.OpenFiles.Read(file, _open ??= Open, offset, destination);
+        }
+        catch (StorageFailedException error)
+        {
+            throw Unreadable(offset, error);
         }
     }
 

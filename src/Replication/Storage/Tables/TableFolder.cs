@@ -85,6 +85,19 @@ internal sealed class TableFolder(IFileSystem files, string directory, BlockCach
         return damage;
     }
 
+    /// <summary>Trusts the current files again, after the damaged one was found intact.</summary>
+    public void ForgetDamage()
+    {
+        lock (_lock)
+        {
+            _damage = null;
+            foreach (CachedFile file in _known.Values)
+            {
+                cache.OpenFiles.Reopen(file);
+            }
+        }
+    }
+
     /// <summary>Queues a file for deletion, without waiting for the disk. An inline table has no path.</summary>
     public void Discard(CachedFile file, string? path)
     {

@@ -52,6 +52,15 @@ internal sealed class StateInstallation(
         _isDurable = true;
     }
 
+    /// <summary>Installs the engine's own checkpoint, whose damaged file is intact again.</summary>
+    public Manifest Reload()
+    {
+        store.Folder.ForgetDamage();
+        Attachment = AttachmentTables.Read(store.Current.Attachment);
+        _isDurable = true;
+        return store.Current;
+    }
+
     public void Completed()
     {
         if (!_isDurable)

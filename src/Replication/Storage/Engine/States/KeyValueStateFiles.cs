@@ -16,6 +16,9 @@ namespace Replication.Storage.Engine.States;
 /// <param name="kind">Whose state it is.</param>
 internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem files, KeyValueStateKind kind)
 {
+    /// <summary>The path whose installation returns the built-in engine to its own newest checkpoint.</summary>
+    public const string OwnCheckpoint = ":checkpoint";
+
     /// <summary>Gets the decoder of the metadata in a format 2 state; null if the owner cannot use one.</summary>
     public Func<ReadOnlyMemory<byte>, IEngineMetadata>? DecodeMetadata { get; init; }
 
@@ -54,6 +57,11 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
     {
         IKeyValueInstallation installation = engine.CaptureInstall();
         (installation as StateInstallation)?.IsLog = kind == KeyValueStateKind.Log;
+        if (path == OwnCheckpoint)
+        {
+            return CaptureReload((StateInstallation)installation, check, completed);
+        }
+
         return new StagedWork(
             $"The installation of {path}",
             () => SnapshotFile.Read(files, path, (id, attachment, state) =>
@@ -81,6 +89,17 @@ internal sealed class KeyValueStateFiles(IKeyValueEngine engine, IFileSystem fil
                 completed?.Invoke();
             });
     }
+
+    private StagedWork CaptureReload(
+        StateInstallation installation, Action<LogId, ReadOnlyMemory<byte>>? check, Action? completed) => new(
+        "The return to the checkpoint",
+        () =>
+        {
+            Manifest own = installation.Reload();
+            installation.Metadata = own.Metadata.IsEmpty ? null : DecodeMetadata!(own.Metadata);
+            check?.Invoke(own.Id, installation.Attachment);
+        },
+        installation.Completed + completed);
 
     private void InstallFiles(
         IKeyValueInstallation installation, string path, byte[] encoded, Action<LogId, ReadOnlyMemory<byte>>? check)

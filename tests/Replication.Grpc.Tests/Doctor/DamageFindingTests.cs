@@ -1,0 +1,76 @@
+using System.Security.Cryptography;
+using Replication.Grpc.Doctor;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using Replication.Transport;
+using static Replication.Grpc.Doctor.FindingKind;
+
+namespace Replication.Grpc.Tests.Doctor;
+
+public sealed class DamageFindingTests : DoctorTest
+{
+    private static readonly byte[] Key = [1];
+    private volatile bool _mayRepair;
+
+    [Fact]
+    public async Task A_damaged_replica_is_reported_and_avoided_until_it_is_repaired()
+    {
+        Define = node => (node.Options.CheckpointLogBytes, node.Options.ScrubInterval) =
+            (64 << 10, TimeSpan.FromMilliseconds(50));
+        Decorate = inner => new Filter(inner, message => _mayRepair || message is not SnapshotRequest);
+        await StartAsync();
+        await PutAsync(Store);
+        string folder = DirectoryLayout.StateOf(GroupId.FromName("kv"));
+        await LoopbackCluster.UntilAsync(() =>
+        {
+            foreach (string name in FilesOf(3).List(folder).Where(name => Path.GetExtension(name) == ".table"))
+            {
+                FilesOf(3).Delete($"{folder}/{name}");
+            }
+
+            return Task.FromResult(Cluster[3].Status("kv").Damage is not null);
+        });
+
+        Diagnosis diagnosis = await Client.ExpectAsync([DamagedData, NoFaultTolerance]);
+        Assert.True(diagnosis.Has(DamagedData, Severity.Critical, 3));
+        Assert.Contains(folder, diagnosis.Only(DamagedData).Evidence, StringComparison.Ordinal);
+
+        // This client knows only the damaged node.
+        ReplicationClientOptions options = new() { ConnectTimeout = LoopbackCluster.Patience };
+        options.Endpoints.Add(Members[2].Address);
+        using ReplicationClient client = new(options);
+        IKeyValueStore remote = client.KeyValueStore("kv");
+        Assert.True((await remote.GetAsync(Key, ReadConsistency.ConsistentPrefix)).Found);
+        await remote.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync();
+        await PutAsync(remote);
+
+        _mayRepair = true;
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[3].Status("kv").Damage is null));
+        await Client.ExpectHealthyAsync();
+    }
+
+    private static Task PutAsync(IKeyValueStore store) => LoopbackCluster.UntilAsync(async () =>
+        (await store.PutAsync(Key, RandomNumberGenerator.GetBytes(100 << 10))).Outcome == WriteOutcome.Committed);
+
+    private sealed class Filter(ITransport inner, Func<PeerMessage, bool> passes) : ITransport
+    {
+        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
+            inner.StartAsync(handler, cancellationToken);
+
+        public void Send(NodeId receiver, PeerMessage message)
+        {
+            if (passes(message))
+            {
+                inner.Send(receiver, message);
+            }
+        }
+
+        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
+
+        public int ProtocolVersionOf(NodeId peer) => inner.ProtocolVersionOf(peer);
+
+        public ValueTask DisposeAsync() => inner.DisposeAsync();
+    }
+}
