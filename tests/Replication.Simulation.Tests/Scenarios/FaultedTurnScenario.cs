@@ -10,13 +10,14 @@ namespace Replication.Simulation.Tests.Scenarios;
 /// answer stands: the write is committed.</summary>
 public sealed class FaultedTurnScenario
 {
-    // Seed 1392901 of the profile sparse, shrunk. No value fits in memory, so that compaction reads from the disk.
+    // After the kill, the first group has a checkpoint of all its entries, and the others must read the log.
     private static readonly string[] Case =
     [
         "set Seed 1392923", "set CheckpointLogBytes 822", "set Clients 1", "set CompactionDeadPercent 10",
         "set Groups 3", "set HasFinalReads False", "set Nodes 1", "set PaddingBytes 4000",
-        "set SafetyMilliseconds 6919", "set SegmentSizeBits 14", "set ValueCacheBytesMax 1024",
-        "1332 ReadError 1 0 28 0", "1372 StalledDisk 1 0 5545 0", "6761 ReadError 1 0 283 0",
+        "set ScrubIntervalMilliseconds 0",
+        "set SafetyMilliseconds 7000", "set SegmentSizeBits 14", "set ValueCacheBytesMax 1024",
+        "1355 Kill 1 0 200 0", "1372 StalledDisk 1 0 5545 0", "6761 ReadError 1 0 283 0",
         "calls 8",
         "call 140005 20.466255 0 0 Write 11 55 0 -", "call 120002 48.68261 0 0 Write 2 57 0 -",
         "call 140015 68.140497 0 0 Write 2 63 0 -", "call 210006 1272.465975 0 0 Write 23 69 0 -",
