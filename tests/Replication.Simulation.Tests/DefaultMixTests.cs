@@ -44,6 +44,9 @@ public sealed class DefaultMixTests
         // Follows from the seed; see RollingUpgrade.Holds.
         nameof(ReplicaHostOptions.HoldUpgrade),
 
+        // Only permits converting the directory of an earlier release.
+        nameof(ReplicaHostOptions.ConvertStorage),
+
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
 
