@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the measurements of docs/reference/performance.md, one after the other, and writes a report of each into a directory; about two hours for all.
+# Runs the measurements of docs/reference/performance.md, one after the other, and writes a report of each into a directory; about three hours for all.
 # Usage: benchmarks/aims.sh DIRECTORY [NAME...], with a new DIRECTORY from the root of the repository and the names below; none means all.
 # benchmarks/aims.sh --page [NAME...] replaces the stored reports that the tables of the page use, and then the tables.
 set -euo pipefail
@@ -14,9 +14,9 @@ if [[ $output == --page ]]; then
 fi
 (($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart half-hour half-hour-large parts \
-    puts-gets transactions-scans watchers read-levels overwrites geo metrics log web cold-start catch-up many-keys index
+    puts-gets transactions-scans watchers read-levels overwrites geo metrics log web cold-start catch-up many-keys \
+    scale-keys scale-log scale-soak scale-idle
 node=$(mktemp -d)
-launch=()
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
 
@@ -53,7 +53,7 @@ printed() {
         echo -e "# $name, $(date -u +%F)\n"
         echo "Commit $(git describe --always --abbrev=12 --dirty --exclude '*'); $(nproc) cores, $(free -g | awk 'NR == 2 { print $2 }') GiB, $(. /etc/os-release && echo "$PRETTY_NAME")."
         echo -e "Command: \`benchmarks/aims.sh DIRECTORY $name\`\n"
-        dotnet run -c Release --no-build "${launch[@]}" --project "$project" -- "$@" | sed '/^|/! s/^/- /'
+        dotnet run -c Release --no-build --project "$project" -- "$@" | sed '/^|/! s/^/- /'
     } | tee "$output/$name.md"
 }
 
@@ -123,13 +123,8 @@ for name in "$@"; do
         rolling-restart) recovery rolling-restart 5 ;;
         cold-start) cold_start ;;
         catch-up | many-keys) printed Replication.Load "$name" ;;
-        index)
-            # The collector settings of src/Replication.Cli/NodeRuntime.props. Numbers are hexadecimal here.
-            launch=(-e DOTNET_gcServer=1 -e DOTNET_GCHeapCount=1 -e DOTNET_GCNoAffinitize=1
-                -e DOTNET_GCDynamicAdaptationMode=0 -e DOTNET_GCGen0MaxBudget=1000000)
-            printed Replication.Embedded index 1000000 10000000
-            launch=()
-            ;;
+        scale-keys | scale-log) printed Replication.Embedded scale "${name#scale-}" --count 100000000 ;;
+        scale-soak | scale-idle) printed Replication.Embedded scale "${name#scale-}" ;;
         *)
             echo "There is no measurement '$name': see the list in $0." >&2
             exit 2

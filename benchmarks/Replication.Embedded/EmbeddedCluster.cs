@@ -51,7 +51,7 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
 
     /// <summary>Starts node 1 in this process and then the others, and waits until each store has a leader.</summary>
     public static async Task<ReplicaHost> StartHostAsync(
-        NodeCluster others, string[] names, bool leadsAll, Action<ReplicaHostOptions>? configure = null)
+        NodeCluster others, string[] names, bool leadsAll, Action<ReplicaHostDefinition>? configure = null)
     {
         DataDirectory directory = DataDirectory.Open(
             new PhysicalFileSystem(others.DataDirectory(1)), others.ClusterId, new NodeId(1));
@@ -69,7 +69,7 @@ internal sealed class EmbeddedCluster : IAsyncDisposable
                 new GrpcTransportOptions { Listen = new(System.Net.IPAddress.Loopback, others.Addresses[1].Port) },
                 directory),
         };
-        configure?.Invoke(definition.Options);
+        configure?.Invoke(definition);
         Array.ForEach(names, definition.KeyValueStores.Add);
         ReplicaHost host = await ReplicaHost.StartAsync(definition);
         await Task.WhenAll(others.NodeIds.Skip(1).Select(node => others.StartAsync(node)));

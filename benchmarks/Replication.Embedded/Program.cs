@@ -5,6 +5,7 @@ using System.Net.NetworkInformation;
 using KvProcesses.Workloads;
 using Replication.Embedded;
 using Replication.Embedded.Federated;
+using Replication.Embedded.Scale;
 using Replication.Kv;
 using Replication.Tooling;
 
@@ -27,13 +28,6 @@ Command policy = new("policy", "Measures the throughput that an access policy co
 policy.SetAction(line => PolicyBenchmark.RunAsync(TimeSpan.FromSeconds(1) * line.GetValue(percent) / 100));
 Command log = new("log", "Compares the record log with a plain file on the same disk.") { percent };
 log.SetAction(line => LogBenchmark.Run(TimeSpan.FromSeconds(0.5) * line.GetValue(percent) / 100));
-Command index = new("index", "Measures the heap, pauses and restart of one node with many keys.")
-{
-    new Argument<int[]>("keys") { Description = "The sizes to measure.", Arity = ArgumentArity.OneOrMore },
-    percent,
-};
-index.SetAction(line => IndexBenchmark.RunAsync(
-    line.GetRequiredValue<int[]>("keys"), TimeSpan.FromSeconds(20) * line.GetValue(percent) / 100));
 Command web = new("web", "Measures a store inside an ASP.NET Core service with default runtime settings.")
 {
     new Argument<string>("directory") { Description = "A build of samples/WebService." },
@@ -51,7 +45,7 @@ RootCommand command = new("Measures embedded callers, with no client protocol in
     federation,
     policy,
     log,
-    index,
+    ScaleCommand.Create(),
     web,
 };
 command.SetAction(line =>

@@ -141,7 +141,7 @@ spec:
             preStop:
               sleep:
                 seconds: 5
-          # The data quota is derived from the memory limit. There is no CPU limit: throttling delays heartbeats.
+          # Cache sizes are derived from the memory limit. There is no CPU limit: throttling delays heartbeats.
           resources:
             requests:
               cpu: 500m

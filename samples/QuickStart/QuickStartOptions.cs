@@ -45,7 +45,7 @@ internal sealed record QuickStartOptions
         Symbols.Choice("--dataset", "large has 5000 records from 100 B to 1 MiB, over twice the cache, with 16 clients "
             + "and 4 more for scans and compare-and-sets. It needs 3 GiB of disk or more.",
             ["small", "large"], "small"),
-        Symbols.OptionalNumber("--cache-mib", "Value cache of each node in MiB (default: 256).", 16, 1024),
+        Symbols.OptionalNumber("--cache-mib", "Cache of each node in MiB (default: automatic).", 16, 1024),
         Symbols.Number("--duration", "Seconds of load.", 6, 3600, 30),
         Symbols.OptionalNumber("--records", "Records (default: 100000).", 100, 10_000_000),
         Symbols.OptionalNumber("--value-size", "Bytes per record (default: 1000).", ValueStamp.Bytes, 1 << 20),

@@ -41,8 +41,8 @@ internal static class Tool
         ArgumentException e => (ExitCode.BadSetting,
             FlagNames.Insert(e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal))),
         OutOfMemoryException => (ExitCode.Unexpected,
-            $"Out of memory, with a heap limit of {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20} MiB. A node "
-                + "keeps all its keys in memory. Raise the container's memory limit or DOTNET_GCHeapHardLimit."),
+            $"Out of memory, with a heap limit of {GC.GetGCMemoryInfo().TotalAvailableMemoryBytes >> 20} MiB. Raise "
+                + "--memory-limit-bytes, the container's memory limit or DOTNET_GCHeapHardLimit."),
         _ => (ExitCode.Unexpected, error.ToString()),
     };
 

@@ -1,6 +1,7 @@
 using System.Net;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
@@ -22,6 +23,8 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
 
     public Func<ITransport, ITransport> Decorate { get; init; } = transport => transport;
+
+    public IKeyValueEngineFactory Engines { get; init; } = ReplicaHostDefinition.DefaultEngines;
 
     public Guid ClusterId { get; init; } = MemoryJudge.Cluster;
 
@@ -75,6 +78,7 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
                 Options = new() { ClusterId = ClusterId, NodeId = self.NodeId },
                 Directory = directory,
                 Records = new SegmentRecordLogFactory(),
+                Engines = Engines,
                 Transport = Decorate(transport),
                 TimeProvider = HostTimeOf(node),
                 KeyValueStores = { Store },

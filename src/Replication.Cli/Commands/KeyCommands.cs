@@ -83,7 +83,7 @@ internal static class KeyCommands
                 RejectReason.CopyRuleUnmet =>
                     "The members cannot provide the required copies. Check --durability and 'replication members'.",
                 RejectReason.MemoryFull =>
-                    "Delete keys, or give the nodes more memory. 'replication doctor' names the full node.",
+                    "Delete keys, or upgrade the full node or add memory to it. 'replication doctor' names the node.",
                 RejectReason.DiskFull => "Delete keys, or add disk space. 'replication doctor' names the full node.",
                 _ => "Check 'replication status'.",
             };

@@ -30,9 +30,16 @@ internal static partial class RunCommand
             InputWatch.Start();
         }
 
+        HeapLimit.Apply(settings.Host.MemoryLimitBytes);
         BackgroundCollections.Start();
         using StopSignals signals = new();
         using ILoggerFactory loggers = CreateLoggers(settings.LogLevel);
+        ILogger logger = loggers.CreateLogger(Tool.IsKvNode ? "KvNode" : "Replication");
+        if (settings.Host.MemoryLimitBytes is > 0 and < HeapLimit.MinProcessBytes)
+        {
+            LogSmallLimit(logger, settings.Host.MemoryLimitBytes, HeapLimit.MinProcessBytes);
+        }
+
         await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
         ReportLine.Http(operations.Address);
         if (settings.WaitForBootstrap && !await BootstrapWait.RunAsync(settings, loggers, signals))
@@ -50,8 +57,7 @@ internal static partial class RunCommand
             return ExitCode.Stopped;
         }
 
-        EarlyCollections.Start();
-        return await RunAsync(host, settings, signals, loggers.CreateLogger(Tool.IsKvNode ? "KvNode" : "Replication"));
+        return await RunAsync(host, settings, signals, logger);
     }
 
     public static ILoggerFactory CreateLoggers(LogLevel level) =>
@@ -187,4 +193,8 @@ internal static partial class RunCommand
 
     [LoggerMessage(1, LogLevel.Critical, "The node is stopping after a fatal error.")]
     private static partial void LogFault(ILogger logger, Exception error);
+
+    [LoggerMessage(3620, LogLevel.Warning, "--memory-limit-bytes is {LimitBytes}. Caches and buffers follow it, but "
+        + "with the runtime the process may use up to {ProcessBytes} bytes.")]
+    private static partial void LogSmallLimit(ILogger logger, long limitBytes, long processBytes);
 }

@@ -123,7 +123,7 @@ internal static class SettingTable
         new("LogBytesMax", "SIZE", "log size at which writes are rejected (8GiB)", (s, t) => s.Host.LogBytesMax =
             Size(t)),
         new("DiskReserveBytes", "SIZE", "disk space kept free (256MiB)", (s, t) => s.Host.DiskReserveBytes = Size(t)),
-        new("MemoryLimitBytes", "SIZE", "memory from which the data quota is derived; 0 for the runtime's limit (0)",
+        new("MemoryLimitBytes", "SIZE", "memory that the process may use; 0 for the runtime's limit (0)",
             (s, t) => s.Host.MemoryLimitBytes = Size(t)),
         new("SnapshotBytesPerSecondMax", "SIZE", "how fast this node may receive a snapshot (512MiB)",
             (s, t) => s.Host.SnapshotBytesPerSecondMax = Size(t)),
@@ -140,7 +140,7 @@ internal static class SettingTable
         .. StoreSettings.All,
         new("VersionWindow", "DURATION", "log time for which overwritten values are kept (0s)", (s, t) =>
             s.Host.Engine.VersionWindow = Duration(t)),
-        new("ValueCacheBytesMax", "SIZE", "values kept in memory (256MiB)", (s, t) =>
+        new("ValueCacheBytesMax", "SIZE", "cache of all groups; 0 derives it from the memory limit (0)", (s, t) =>
             s.Host.Engine.ValueCacheBytesMax = Size(t)),
         new("CompactionDeadRatio", "NUMBER", "share of dead bytes that starts a compaction (0.5)", (s, t) =>
             s.Host.Engine.CompactionDeadRatio = Ratio(t)),

@@ -57,7 +57,8 @@ internal static class QuotaRules
             FindingKind.MemoryQuota, room <= 0 ? Severity.Critical : Severity.Warning,
             $"Keys take {Amounts.Bytes(node.IndexBytes)} of the {Amounts.Bytes(node.MaxIndexBytes)} quota of node "
                 + $"{node.NodeId}.{forecast}",
-            "Delete keys or trim logs, or raise --memory-limit-bytes on every node. The quota is a third of it.");
+            "Delete keys or trim logs, or raise --memory-limit-bytes on that node. The quota is a third of it. "
+                + "From release 0.3 on, only custom engines have this quota.");
     }
 
     private static Finding? Disk(NodeReport node, Growth[] hosted, TimeSpan horizon)

@@ -1,4 +1,4 @@
-using System.Globalization;
+using Replication.Storage.Files;
 
 namespace Replication.Grpc.Serving;
 
@@ -32,16 +32,11 @@ internal sealed record ConnectionBudget(int Clients, int Spare, string Source)
     /// <param name="connections">The open connections that the budget covers.</param>
     public static ConnectionBudget OfProcess(int configured, int connections)
     {
-        const string Limits = "/proc/self/limits";
         long memory = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
-        foreach (string line in File.Exists(Limits) ? File.ReadAllLines(Limits) : [])
+        if (OpenFileLimit.Read() is { } limit)
         {
-            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["Max", "open", "files", var soft, ..]
-                && int.TryParse(soft, CultureInfo.InvariantCulture, out int limit))
-            {
-                int open = Directory.EnumerateFileSystemEntries("/proc/self/fd").Count();
-                return From(configured, limit, Math.Max(0, open - connections), memory);
-            }
+            int open = Directory.EnumerateFileSystemEntries("/proc/self/fd").Count();
+            return From(configured, limit, Math.Max(0, open - connections), memory);
         }
 
         return From(configured, int.MaxValue, 0, memory);

@@ -57,7 +57,7 @@ internal sealed class NodeReporter(
                 StalledUs = (long)vitals.Flushes.Stalled.TotalMicroseconds,
             },
             IndexBytes = vitals.IndexBytes,
-            MaxIndexBytes = vitals.MaxIndexBytes,
+            MaxIndexBytes = vitals.IndexBytes > 0 ? vitals.MaxIndexBytes : long.MaxValue,
             DiskReserveBytes = vitals.DiskReserveBytes,
         };
         if (vitals.DiskAvailableBytes >= 0)

@@ -49,13 +49,13 @@ internal static partial class StorageEvents
 
     [LoggerMessage(3011, LogLevel.Warning, "Group {GroupName}: new keys are rejected. Its keys take {IndexBytes} bytes "
         + "of memory, and the quota of node {NodeId} allows {AllowedBytes}. Delete keys, trim logs, or give that node "
-        + "more memory (MemoryLimitBytes).")]
+        + "more memory (MemoryLimitBytes). From release 0.3 on, only custom engines have this quota.")]
     public static partial void MemoryIsFull(
         this ILogger logger, string groupName, long indexBytes, long allowedBytes, int nodeId);
 
-    [LoggerMessage(3012, LogLevel.Information, "The memory limit is {LimitBytes} bytes: up to {IndexBytes} for keys "
-        + "and {CacheBytes} for cached values.")]
-    public static partial void MemoryLimitIs(this ILogger logger, long limitBytes, long indexBytes, long cacheBytes);
+    [LoggerMessage(3012, LogLevel.Information, "The memory limit is {LimitBytes} bytes: up to {CacheBytes} for the "
+        + "block cache.")]
+    public static partial void MemoryLimitIs(this ILogger logger, long limitBytes, long cacheBytes);
 
     [LoggerMessage(3013, LogLevel.Information, "Group {GroupName}: new keys are accepted again.")]
     public static partial void MemoryIsAvailable(this ILogger logger, string groupName);

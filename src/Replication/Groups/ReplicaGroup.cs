@@ -217,6 +217,7 @@ internal sealed class ReplicaGroup : IDisposable
         Reads.Serve(!Reads.IsEmpty && _duties?.HoldsReads(this, _turn) == true ? LogId.Zero : AppliedId);
         Proposals.Settle();
         Resources.Account(_applier.Worker.Usage, _applier.HasDiskWork);
+        Resources.AccountBuffers(Proposals.Queue.WaitingBytes, _log.CachedBytes, _log.PositionBytes);
         Resources.AccountPending(Proposals.Pending.Bytes);
 
         // Disk work can begin only between two batches, so it comes before the next one.
@@ -336,6 +337,7 @@ internal sealed class ReplicaGroup : IDisposable
         Lease.Stepped(default);
         Resources.Account(default, isWriting: false);
         Resources.AccountPending(0);
+        Resources.AccountBuffers(0, 0, 0);
         Fail(removal);
     }
 

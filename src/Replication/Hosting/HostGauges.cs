@@ -31,9 +31,9 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
             diskBytes);
         PerNode(MetricNames.DiskReserve, "The available disk space below which writes are rejected.",
             () => options.DiskReserveBytes);
-        PerQuota(MetricNames.QuotaUsage, "Use of a quota.", () => memory.IndexBytes, g => g.Client.Status.LogBytes);
+        PerQuota(MetricNames.QuotaUsage, "Use of a quota.", () => memory.Keys.Bytes, g => g.Client.Status.LogBytes);
         PerQuota(MetricNames.QuotaLimit, "The use at which writes are rejected.",
-            () => memory.IndexBytesMax, _ => options.LogBytesMax);
+            () => memory.Keys.MaxBytes, _ => options.LogBytesMax);
     }
 
     // During a change of members, both the old and the new voters need a majority.

@@ -86,7 +86,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             _healing = parts.Options.SelfHealing == SelfHealingMode.Off ? null : new(parts, _places, _executors);
             Router = new PeerMessageRouter(parts, _places, _executors, _healing, WallClock, _logger);
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
-            _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.IndexBytes, parts.Memory.ValueCacheBytes);
+            _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.CacheBytes);
             foreach (HostedGroup group in parts.Groups)
             {
                 RecoverGroup(group);
@@ -123,7 +123,7 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     public HostVitals Vitals => new(
         _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
-        _parts.Options.DiskReserveBytes, _memory.IndexBytes, _memory.IndexBytesMax);
+        _parts.Options.DiskReserveBytes, _memory.Keys.Bytes, _memory.Keys.MaxBytes);
 
     /// <summary>Gets or sets what changes the groups; it ends before the files are closed.</summary>
     public GroupChanges? Changes { get; set; }

@@ -7,7 +7,7 @@ namespace Replication.Hosting;
 /// <param name="Flushes">Its recent flushes.</param>
 /// <param name="DiskAvailableBytes">See <see cref="DiskHealth.AvailableBytes"/>.</param>
 /// <param name="DiskReserveBytes">The available space below which it rejects writes.</param>
-/// <param name="IndexBytes">The memory that the keys of all groups take.</param>
+/// <param name="IndexBytes">The memory that the keys of custom engines take.</param>
 /// <param name="MaxIndexBytes">The quota for that memory.</param>
 internal readonly record struct HostVitals(
     DateTimeOffset UtcNow, FlushSummary Flushes, long DiskAvailableBytes, long DiskReserveBytes, long IndexBytes,

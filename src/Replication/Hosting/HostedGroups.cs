@@ -18,6 +18,7 @@ namespace Replication.Hosting;
 internal sealed class HostedGroups : IDisposable
 {
     private readonly ReplicaHostDefinition _definition;
+    private readonly MemoryBudget _memory;
     private readonly KeyValueEngineOptions _engineOptions;
     private readonly SegmentRecordLogFactory _values = new();
     private readonly ConcurrentDictionary<string, HostedGroup> _groups = new(StringComparer.Ordinal);
@@ -36,7 +37,8 @@ internal sealed class HostedGroups : IDisposable
         _definition = definition;
         Floors = EpochFloors.Read(definition.Directory.Files);
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
-        _engineOptions = new MemoryBudget(definition.Options).CreateEngineOptions();
+        _memory = new MemoryBudget(definition.Options);
+        _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         GroupRecord[] records = RecordsOf(definition, catalog);
         foreach (GroupRecord record in records.Where(record => definition.StateMachines.ContainsKey(record.Name)))
@@ -269,7 +271,8 @@ internal sealed class HostedGroups : IDisposable
             TestClock = options.TestClock?.StartStopwatch(),
             ClockDrift = options.ClockDriftMax,
             DiskReserveBytes = options.DiskReserveBytes,
-            MemoryLimitBytes = new MemoryBudget(options).LimitBytes,
+            MemoryLimitBytes = _memory.LimitBytes,
+            HistoryCaches = _memory.HistoryCaches,
         };
         return new StoreDuties(
             store, options.StoreOverrides.TryGetValue(name, out var own) ? own : options.StoreDefaults, environment);

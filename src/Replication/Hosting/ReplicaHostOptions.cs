@@ -198,8 +198,10 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 256 MiB. At least 16 MiB.</value>
     public long DiskReserveBytes { get; set; } = 256L << 20;
 
-    /// <summary>Gets or sets the memory, in bytes, that this node plans with. Keys and log records may take a third of
-    /// it; further ones are Rejected(MemoryFull). Caches and buffers shrink to fit.</summary>
+    /// <summary>Gets or sets the memory, in bytes, within which this node keeps its caches and buffers, however much
+    /// data it stores.</summary>
+    /// <remarks>The library does not configure the garbage collector; <c>replication run</c> also limits its heap.
+    /// The keys of custom engines may take a third of the limit, and further ones are Rejected(MemoryFull).</remarks>
     /// <value>The default value is 0: the limit of the .NET heap, which follows a container's limit. Set it when the
     /// application needs much of that memory itself. Otherwise at least 16 MiB.</value>
     public long MemoryLimitBytes { get; set; }

@@ -141,7 +141,11 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
     {
         Within("Engine.VersionWindow", options.Engine.VersionWindow, TimeSpan.Zero, TimeSpan.FromHours(1), failures);
         Within(nameof(options.ScrubInterval), options.ScrubInterval, TimeSpan.Zero, TimeSpan.FromDays(365), failures);
-        AtLeast("Engine.ValueCacheBytesMax", options.Engine.ValueCacheBytesMax, 16 * Mebi, failures);
+        if (options.Engine.ValueCacheBytesMax != 0)
+        {
+            AtLeast("Engine.ValueCacheBytesMax", options.Engine.ValueCacheBytesMax, 16 * Mebi, failures);
+        }
+
         if (options.Engine.CompactionDeadRatio is not (>= 0.1 and <= 0.9))
         {
             failures.Add($"Engine.CompactionDeadRatio is {options.Engine.CompactionDeadRatio}; it must be from "

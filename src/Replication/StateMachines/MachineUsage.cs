@@ -12,11 +12,15 @@ internal readonly record struct MachineUsage(
     /// <inheritdoc cref="ICheckpointedStateMachine.ReplayBytes"/>
     public long ReplayBytes { get; init; }
 
+    /// <inheritdoc cref="ICheckpointedStateMachine.HasKeysOnDisk"/>
+    public bool HasKeysOnDisk { get; init; }
+
     public static MachineUsage Of(ICheckpointedStateMachine machine) => new(
         machine.UnwrittenBytes, machine.CheckpointBytes, machine.IndexBytes, machine.HasReclaimableSpace,
         machine.Cleanup)
     {
         ReplayBytes = machine.ReplayBytes,
+        HasKeysOnDisk = machine.HasKeysOnDisk,
     };
 }
 

@@ -59,6 +59,12 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     public bool HasIndex => _machine.HasIndex;
 
     /// <inheritdoc/>
+    public bool HasKeysOnDisk => _machine.HasKeysOnDisk;
+
+    /// <inheritdoc/>
+    public bool IsInFirstFormat => _machine.IsInFirstFormat;
+
+    /// <inheritdoc/>
     public long IndexBytes => _machine.IndexBytes;
 
     /// <inheritdoc/>

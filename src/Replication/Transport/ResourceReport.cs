@@ -9,8 +9,17 @@ internal sealed class ResourceReport(GroupId group, long indexBytesMax, bool isD
     /// <summary>The first protocol version that has this message.</summary>
     public const int ProtocolVersion = 2;
 
-    /// <summary>Gets the sender's memory quota, less what its other groups use.</summary>
+    // Release 0.2 reads a number with this bit as a quota that is never reached.
+    private const long NoQuotaBit = 1L << 62;
+
+    /// <summary>Gets <see cref="MemoryBytes"/> and <see cref="HasKeyQuota"/> as they are sent.</summary>
     public long IndexBytesMax => indexBytesMax;
+
+    /// <summary>Gets a third of the sender's memory limit, less what the keys of its other groups take.</summary>
+    public long MemoryBytes => indexBytesMax & ~NoQuotaBit;
+
+    /// <summary>Gets whether the group's keys must fit in <see cref="MemoryBytes"/>.</summary>
+    public bool HasKeyQuota => (indexBytesMax & NoQuotaBit) == 0;
 
     /// <summary>Gets whether the sender's disk is below its reserve.</summary>
     public bool IsDiskFull => isDiskFull;
@@ -21,4 +30,7 @@ internal sealed class ResourceReport(GroupId group, long indexBytesMax, bool isD
     public override bool IsBulk => false;
 
     public override int SizeBytes => 32;
+
+    /// <summary>Encodes the <see cref="IndexBytesMax"/> of a sender that keeps its keys on disk.</summary>
+    public static long WithoutQuota(long memoryBytes) => memoryBytes | NoQuotaBit;
 }

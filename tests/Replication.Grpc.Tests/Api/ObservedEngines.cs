@@ -23,6 +23,8 @@ internal sealed class ObservedEngines(Action onRead) : IKeyValueEngineFactory
 
         public long UnwrittenBytes => inner.UnwrittenBytes;
 
+        public long IndexBytes => inner.IndexBytes;
+
         public void Apply(in ApplyContext context, ReadOnlySpan<KeyValueMutation> mutations) =>
             inner.Apply(context, mutations);
 

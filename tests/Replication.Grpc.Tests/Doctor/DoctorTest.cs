@@ -3,6 +3,7 @@ using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Stores;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Testing.Files;
@@ -43,12 +44,13 @@ public abstract class DoctorTest : IAsyncLifetime
         await Cluster.DisposeAsync();
     }
 
-    protected async Task StartAsync()
+    protected async Task StartAsync(IKeyValueEngineFactory? engines = null)
     {
         Members[0] = Members[0] with { Priority = 2 };
         Cluster = new(Members)
         {
             Define = Define,
+            Engines = engines ?? ReplicaHostDefinition.DefaultEngines,
             Configure = Configure,
             DiskOf = FaultsOf,
             HostTimeOf = ClockOf, Decorate = Decorate,
@@ -56,7 +58,10 @@ public abstract class DoctorTest : IAsyncLifetime
         ClientOptions.Endpoints.Add(Members[0].Address);
         Client = new(ClientOptions);
         await Cluster.StartAsync([.. Members.Select(member => member.NodeId.Value)]);
-        await Store.FillAsync("first");
+        if (engines is null)
+        {
+            await Store.FillAsync("first");
+        }
     }
 
     protected InMemoryFileSystem FilesOf(int node) => DiskOf(node).Files;

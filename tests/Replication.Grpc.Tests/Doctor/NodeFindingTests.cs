@@ -8,6 +8,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
+using Replication.Grpc.Tests.Api;
 using Replication.Grpc.Tests.Peers;
 using Replication.Grpc.Tests.Security;
 using Replication.Grpc.Tests.Stores;
@@ -164,8 +165,8 @@ public sealed class NodeFindingTests : DoctorTest
         await StartAsync();
         StartWriter(i => Store.FillAsync($"key{i}", 4 << 10), pauseMs: 10);
 
-        Diagnosis growing = await Client.ExpectAsync([MemoryQuota, DiskQuota], d => d.Has(DiskQuota, Warning, 2));
-        Assert.Equal([1, 2, 3], growing.Findings.Where(f => f.Kind == MemoryQuota).SelectMany(f => f.Nodes));
+        Diagnosis growing = await Client.ExpectAsync([DiskQuota], d => d.Has(DiskQuota, Warning, 2));
+        Assert.DoesNotContain(growing.Findings, finding => finding.Kind == MemoryQuota);
         Assert.All(growing.Findings, f => Assert.Matches("/s it rejects writes in .* 'kv' grows fastest", f.Evidence));
         await Client.ExpectHealthyAsync(Checkup.Quick with { Horizon = TimeSpan.FromSeconds(1) });
 
@@ -176,10 +177,10 @@ public sealed class NodeFindingTests : DoctorTest
     }
 
     [Fact]
-    public async Task A_memory_quota_that_rejects_writes_is_critical()
+    public async Task A_custom_engines_memory_quota_that_rejects_writes_is_critical()
     {
         Define = definition => definition.Options.MemoryLimitBytes = 16 << 20;
-        await StartAsync();
+        await StartAsync(new ObservedEngines(() => { }));
 
         await LoopbackCluster.UntilAsync(async () =>
         {
@@ -188,8 +189,7 @@ public sealed class NodeFindingTests : DoctorTest
             return (await Store.WriteAsync(batch)).Reason == Primitives.RejectReason.MemoryFull;
         });
 
-        Diagnosis diagnosis = await Client.ExpectAsync([MemoryQuota], d => d.IsComplete);
-        Assert.Equal([Critical, Critical, Critical], diagnosis.Findings.Select(finding => finding.Severity));
+        await Client.ExpectAsync([MemoryQuota], d => d.Findings.Count(finding => finding.Severity == Critical) == 3);
     }
 
     [SuppressMessage("Performance", "CA1852", Justification = "gRPC binds virtuals.")]

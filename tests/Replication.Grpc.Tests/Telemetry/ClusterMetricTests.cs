@@ -70,11 +70,10 @@ public sealed class ClusterMetricTests
         await cluster.StartAsync(1);
         KeyValueStore store = cluster[1].KeyValueStore("kv");
         await store.FillAsync("k");
-        double memory = metrics.Gauge(MetricNames.QuotaUsage, 1)["memory"];
 
         await store.FillAsync(new string('k', 500), bytes: 100_000);
         await metrics.UntilAsync(MetricNames.QuotaUsage, 1, "log kv", bytes => bytes is > 100_000 and < 110_000);
-        await metrics.UntilAsync(MetricNames.QuotaUsage, 1, "memory", bytes => bytes >= memory + 500);
+        Assert.Equal(0, metrics.Gauge(MetricNames.QuotaUsage, 1)["memory"]);
         await metrics.UntilAsync(MetricNames.ApplyLag, 1, "kv", lag => lag == 0);
         Assert.Equal(1L << 30, metrics.Gauge(MetricNames.QuotaLimit, 1)["log kv"]);
         string[] latencies =

@@ -96,13 +96,14 @@ public sealed class LogLinkTests
     {
         await using Sites sites = new();
         Site east = await sites.AddAsync("east");
-        Site west = await sites.AddAsync("west", configure: options => options.MemoryLimitBytes = 16 << 20);
+        Site west = await sites.AddAsync("west", nodes: 2, wrap: inner => new OlderPeers(inner, () => 200_000));
+        await west.Cluster.LeaderAsync(LogSites.Name);
         await west.FollowLogAsync(east);
         await HostCluster.UntilAsync(async () =>
         {
             await east.AppendManyAsync(1000);
             GeoStatus status = await west.LogLinks().GetStatusAsync();
-            await Task.Delay(status.Revision > 19_000 ? 300 : 0);
+            await Task.Delay(100);
             return status.Links[0].Error?.Contains("MemoryFull", StringComparison.Ordinal) == true;
         });
 

@@ -10,6 +10,7 @@ using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;
+using Replication.Transport;
 
 namespace Replication.Tests.Geo;
 
@@ -19,11 +20,12 @@ internal sealed class Sites : IAsyncDisposable
     private readonly ConcurrentDictionary<string, Site> _sites = new();
 
     public async Task<Site> AddAsync(
-        string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null, TimeProvider? time = null)
+        string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null, TimeProvider? time = null,
+        Func<ITransport, ITransport>? wrap = null)
     {
         HostCluster cluster = await HostCluster.StartAsync(
             configure, definition => definition.LinkTransport = new Network(this, name), time,
-            founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid());
+            founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid(), wrap);
         await cluster.LeaderAsync();
         return _sites[name] = new Site(name, cluster);
     }

@@ -38,12 +38,13 @@ internal sealed class HostCluster : IAsyncDisposable
 
     public static async Task<HostCluster> StartAsync(
         Action<ReplicaHostOptions>? configure = null, Action<ReplicaHostDefinition>? define = null,
-        TimeProvider? time = null, IReadOnlyList<ClusterMember>? founders = null, Guid? id = null)
+        TimeProvider? time = null, IReadOnlyList<ClusterMember>? founders = null, Guid? id = null,
+        Func<ITransport, ITransport>? wrap = null)
     {
         HostCluster cluster = new()
         {
             Configure = configure ?? (_ => { }), Define = define ?? (_ => { }), Time = time ?? TimeProvider.System,
-            Id = id ?? ClusterId,
+            Id = id ?? ClusterId, WrapTransport = wrap ?? (transport => transport),
         };
         IReadOnlyList<ClusterMember> members = founders ?? [.. Enumerable.Range(1, 3).Select(Member)];
         foreach (ClusterMember member in members)

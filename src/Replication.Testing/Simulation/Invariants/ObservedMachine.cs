@@ -31,6 +31,10 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
     public bool HasIndex => machine.HasIndex;
 
+    // Where the scenario has a key quota, the first two nodes stand for members of release 0.2.
+    public bool HasKeysOnDisk =>
+        machine.HasKeysOnDisk && replica.Process.Node is not { Cluster.Config.IndexBytesMax: > 0, Number: <= 2 };
+
     public long IndexBytes => machine.IndexBytes;
 
     public bool HasReclaimableSpace => machine.HasReclaimableSpace;

@@ -78,6 +78,11 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
             // The state machine is far behind. Its entries are read back from the disk when it gets to them.
             log.Evict(ApplicableIndex, LogIndex.Zero);
         }
+
+        if (group.Turn.Memory.Entries.IsExceededBy(log.CachedBytes))
+        {
+            log.Evict(ApplicableIndex, ApplicableIndex);
+        }
     }
 
     /// <summary>Hands the next entries to the worker, if applying them may block.</summary>

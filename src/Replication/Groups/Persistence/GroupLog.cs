@@ -61,6 +61,9 @@ internal sealed class GroupLog
     /// <summary>Gets the bytes that entries take in memory.</summary>
     public long CachedBytes => _recent.Bytes;
 
+    /// <summary>Gets the memory that the positions of the retained entries take.</summary>
+    public long PositionBytes => (LastIndex - Base.Index) * 2 * sizeof(long);
+
     /// <summary>Gets what the retained entries take in the write-ahead log, one behind the other.</summary>
     public long RecordBytes => Bytes + (_places.Count * RecordOverhead);
 

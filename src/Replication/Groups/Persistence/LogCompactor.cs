@@ -50,7 +50,8 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
         if (!isWitness && log.GivableBytes <= keptMax)
         {
             // While the log is short, keep what lagging members need, so that they catch up without another snapshot.
-            bool isLong = log.RecordBytes > settings.MaxAbsentLogBytes;
+            bool isLong = log.RecordBytes > settings.MaxAbsentLogBytes
+                || group.Turn.Memory.Positions.IsExceededBy(log.PositionBytes);
             LogIndex floor = LogIndex.Max(raft.Status.CompactionFloor, isLong ? unneeded : LogIndex.Zero);
             target = LogIndex.Min(target, LogIndex.Min(floor, snapshotLimit));
         }

@@ -14,6 +14,8 @@ internal sealed class ProposalQueue(
 
     public bool IsEmpty => _waiting.IsEmpty;
 
+    public long WaitingBytes => _waiting.Bytes;
+
     /// <summary>Gets when the oldest proposal may go ahead or times out.</summary>
     public Instant Deadline => _waiting.First is not { } first
         ? Instant.Never
@@ -33,7 +35,8 @@ internal sealed class ProposalQueue(
     public void Enqueue(Proposal proposal)
     {
         group.Slot.Wake();
-        if ((_waiting.Count >= GroupSettings.WaitingMax || _waiting.Bytes >= group.Settings.WaitingBytesMax)
+        if ((_waiting.Count >= GroupSettings.WaitingMax || _waiting.Bytes >= group.Settings.WaitingBytesMax
+                || group.Turn.Memory.Waiting.IsExceededBy(_waiting.Bytes))
             && !proposal.GoesFirst)
         {
             proposal.Reject(RejectReason.Overloaded, group);

@@ -20,20 +20,28 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
     private long _unwrittenBytes;
     private long _checkpointBytes;
     private long _pendingBytes;
+    private long _keyBytes;
+    private long _waitingBytes;
+    private long _entryBytes;
+    private long _positionBytes;
     private long _polledIndexBytes;
     private Instant _pollAt;
     private bool _reportedDiskFull;
+    private bool _hasKeysOnDisk;
+    private NodeId _firstReleaseMember;
 
-    /// <summary>Gets the memory that the group's keys take.</summary>
+    /// <summary>Gets the memory that the group's keys take on a member that keeps them in memory.</summary>
     public long IndexBytes { get; private set; }
 
     /// <summary>Gets the most memory that the group's keys may take, and the data member that sets this
-    /// limit.</summary>
+    /// limit. <see cref="long.MaxValue"/> if all keep their keys on disk.</summary>
     public (long Bytes, NodeId Node) Allowance
     {
         get
         {
-            (long Bytes, NodeId Node) smallest = (OwnAllowance, self);
+            (long Bytes, NodeId Node) smallest = !_hasKeysOnDisk ? (OwnAllowance, self)
+                : _firstReleaseMember.IsNone ? (long.MaxValue, self)
+                : (OwnAllowance, _firstReleaseMember);
             foreach (PeerResources peer in _peers)
             {
                 smallest = peer.Allowance < smallest.Bytes ? (peer.Allowance, peer.Id) : smallest;
@@ -43,28 +51,49 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         }
     }
 
-    /// <summary>Gets the payload bytes that the node's other groups have in flight.</summary>
-    public long OtherPendingBytes => turn.Memory.PendingBytes - _pendingBytes;
+    /// <summary>Gets the smallest <see cref="ResourceReport.MemoryBytes"/> of a data member.</summary>
+    public long SmallestMemoryBytes =>
+        _peers.Aggregate(OwnAllowance, static (bytes, peer) => Math.Min(bytes, peer.MemoryBytes));
 
-    private long OwnAllowance => Math.Max(0, turn.Memory.IndexBytesMax - (turn.Memory.IndexBytes - IndexBytes));
+    /// <summary>Gets the payload bytes that the node's other groups have in flight.</summary>
+    public long OtherPendingBytes => turn.Memory.Pending.Bytes - _pendingBytes;
+
+    private long OwnAllowance => Math.Max(0, turn.Memory.Keys.MaxBytes - (turn.Memory.Keys.Bytes - _keyBytes));
 
     /// <summary>Counts the group's usage in the node's total.</summary>
     /// <param name="usage">The usage.</param>
     /// <param name="isWriting">Whether a checkpoint is already taking its disk space.</param>
     public void Account(in MachineUsage usage, bool isWriting)
     {
-        long checkpointBytes = isWriting ? 0 : usage.CheckpointBytes;
-        turn.Memory.CheckpointChanged(_checkpointBytes, checkpointBytes);
-        _checkpointBytes = checkpointBytes;
-        turn.Memory.IndexChanged(IndexBytes, usage.IndexBytes);
-        turn.Memory.UnwrittenChanged(_unwrittenBytes, usage.UnwrittenBytes);
-        (IndexBytes, _unwrittenBytes) = (usage.IndexBytes, usage.UnwrittenBytes);
+        (IndexBytes, _hasKeysOnDisk) = (usage.IndexBytes, usage.HasKeysOnDisk);
+        turn.Memory.Checkpoints.Update(ref _checkpointBytes, isWriting ? 0 : usage.CheckpointBytes);
+        turn.Memory.Keys.Update(ref _keyBytes, _hasKeysOnDisk ? 0 : IndexBytes);
+        turn.Memory.Unwritten.Update(ref _unwrittenBytes, usage.UnwrittenBytes);
     }
 
-    public void AccountPending(long bytes)
+    public void AccountPending(long bytes) => turn.Memory.Pending.Update(ref _pendingBytes, bytes);
+
+    public void AccountBuffers(long waitingBytes, long entryBytes, long positionBytes)
     {
-        turn.Memory.PendingChanged(_pendingBytes, bytes);
-        _pendingBytes = bytes;
+        turn.Memory.Waiting.Update(ref _waitingBytes, waitingBytes);
+        turn.Memory.Entries.Update(ref _entryBytes, entryBytes);
+        turn.Memory.Positions.Update(ref _positionBytes, positionBytes);
+    }
+
+    /// <summary>Looks among some peers for a running data member of release 0.1. It keeps its keys in memory and
+    /// cannot report, so it is assumed to have this node's memory.</summary>
+    public void FindFirstReleaseMember(Membership membership, IReadOnlyList<PeerStatus> peers)
+    {
+        _firstReleaseMember = NodeId.None;
+        for (int i = 0; i < peers.Count; i++)
+        {
+            // A transport that gives no version even for this node says nothing about the others.
+            if (peers[i] is { IsActive: true, Peer: var peer } && !CanReport(peer) && CanReport(self)
+                && !HasReported(peer) && membership.Find(peer) is { HoldsData: true })
+            {
+                _firstReleaseMember = peer;
+            }
+        }
     }
 
     /// <summary>Asks the members for reports, unless that was done recently.</summary>
@@ -94,7 +123,8 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
         }
 
         _peers.RemoveAll(peer => peer.Id == from);
-        _peers.Add(new PeerResources(from, member.HoldsData ? report.IndexBytesMax : long.MaxValue, report.IsDiskFull));
+        long memory = member.HoldsData ? report.MemoryBytes : long.MaxValue;
+        _peers.Add(new PeerResources(from, report.HasKeyQuota ? memory : long.MaxValue, memory, report.IsDiskFull));
         if (report.WantsReply)
         {
             Report(membership, wantsReply: false);
@@ -124,18 +154,23 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
 
     private bool IsDiskFull(NodeId node) => _peers.Exists(peer => peer.Id == node && peer.IsDiskFull);
 
+    private bool HasReported(NodeId node) => _peers.Exists(peer => peer.Id == node);
+
+    private bool CanReport(NodeId node) => turn.Transport.ProtocolVersionOf(node) >= ResourceReport.ProtocolVersion;
+
     private void Report(Membership membership, bool wantsReply)
     {
         _reportedDiskFull = turn.IsDiskFull;
-        ResourceReport report = new(group, OwnAllowance, turn.IsDiskFull, wantsReply);
+        long allowance = _hasKeysOnDisk ? ResourceReport.WithoutQuota(OwnAllowance) : OwnAllowance;
+        ResourceReport report = new(group, allowance, turn.IsDiskFull, wantsReply);
         foreach (RaftMember member in membership.Members)
         {
-            if (member.Id != self && turn.Transport.ProtocolVersionOf(member.Id) >= ResourceReport.ProtocolVersion)
+            if (member.Id != self && CanReport(member.Id))
             {
                 turn.Messages.Send(member.Id, report);
             }
         }
     }
 
-    private readonly record struct PeerResources(NodeId Id, long Allowance, bool IsDiskFull);
+    private readonly record struct PeerResources(NodeId Id, long Allowance, long MemoryBytes, bool IsDiskFull);
 }

@@ -26,7 +26,7 @@ internal sealed class WriteAdmission(
     private bool _hasWarned;
     private Instant _warnAt;
 
-    /// <summary>Gets the most payload bytes in flight that still fit the quota when they are applied.</summary>
+    /// <summary>Gets the most payload bytes in flight that fit the node's memory and the key quota.</summary>
     public long PendingBytesMax { get; private set; } = long.MaxValue;
 
     public IWriteGuard? Guard { get; init; }
@@ -35,6 +35,7 @@ internal sealed class WriteAdmission(
     public void Update(Membership membership, IReadOnlyList<PeerStatus> peers)
     {
         members.Poll(membership);
+        members.FindFirstReleaseMember(membership, machine.IsInFirstFormat ? peers : []);
         long allowance = members.Allowance.Bytes;
         _isMemoryFull = members.IndexBytes >= allowance;
         if (_hasWarned && !_isMemoryFull)
@@ -45,8 +46,8 @@ internal sealed class WriteAdmission(
 
         _isDiskFull = turn.IsDiskFull || members.IsQuorumOutOfSpace(membership, peers);
         long headroom = Math.Max(allowance - members.IndexBytes, allowance / OvershootFraction);
-        PendingBytesMax =
-            machine.HasIndex ? (headroom / IndexBytesPerPayloadByte) - members.OtherPendingBytes : long.MaxValue;
+        long fitting = machine.HasIndex ? headroom / IndexBytesPerPayloadByte : long.MaxValue;
+        PendingBytesMax = Math.Min(fitting, turn.Memory.Pending.MaxBytes) - members.OtherPendingBytes;
     }
 
     public RejectReason Check(ReadOnlyMemory<byte> payload) =>

@@ -37,10 +37,13 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
         // A quarter leaves room for keys and other stores. Powers of two keep the limits from changing often.
         long space = ((turn.CheckpointSpaceBytes - environment.DiskReserveBytes) / 4) + (historyBytes / 4);
         long disk = group.IsOutOfSpace ? MinDiskBytes : RoundDown(Math.Max(space, MinDiskBytes));
-        long memory = RoundDown(Math.Min(environment.MemoryLimitBytes / 3, group.Resources.Allowance.Bytes) | 1);
+        long memory = RoundDown(Math.Min(environment.MemoryLimitBytes / 3, group.Resources.SmallestMemoryBytes) | 1);
+
+        // A member of release 0.2 needs memory in proportion to its history.
+        long indexed = group.Resources.Allowance.Bytes == long.MaxValue ? long.MaxValue : environment.MemoryLimitBytes;
         return new StoreLimits(
             Math.Min(options.MaxHistoryBytes, disk),
-            Math.Min(options.MaxHeldHistoryBytes, disk),
+            Math.Min(Math.Min(options.MaxHeldHistoryBytes, disk) / 2, indexed) * 2,
             Math.Clamp(memory / 8, MinEntryBytes, StoreLimits.MaxEntryBytes),
             options.MaxLeases);
     }

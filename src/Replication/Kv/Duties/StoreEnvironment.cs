@@ -1,3 +1,4 @@
+using Replication.Kv.History;
 using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Duties;
@@ -30,4 +31,6 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     public long DiskReserveBytes { get; init; }
 
     public long MemoryLimitBytes { get; init; } = long.MaxValue;
+
+    public HistoryCacheBudget? HistoryCaches { get; init; }
 }

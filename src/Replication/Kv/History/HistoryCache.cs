@@ -18,6 +18,10 @@ internal sealed class HistoryCache(long maxIndexBytes)
 
     public HistoryIndexer? Indexer { get; init; }
 
+    public HistoryCacheBudget? Budget { get; init; }
+
+    public long IndexBytes => Volatile.Read(ref _indexBytes);
+
     public ReadOnlyMemory<byte>? FindChunk(long number) =>
         _chunks[number % Slots] is { } chunk && chunk.Number == number ? chunk.Bytes : default(ReadOnlyMemory<byte>?);
 
@@ -49,6 +53,7 @@ internal sealed class HistoryCache(long maxIndexBytes)
         if (Volatile.Read(ref _indexBytes) + index.MemoryBytes <= maxIndexBytes && _indexes.TryAdd(offset, index))
         {
             Interlocked.Add(ref _indexBytes, index.MemoryBytes);
+            Budget?.Grew(this);
         }
 
         return index;
@@ -62,9 +67,14 @@ internal sealed class HistoryCache(long maxIndexBytes)
         }
 
         Volatile.Write(ref _sweptOffset, offset);
+        DropIndexes(offset);
+    }
+
+    public void DropIndexes(long before = long.MaxValue)
+    {
         foreach (long start in _indexes.Keys)
         {
-            if (start < offset && _indexes.TryRemove(start, out ChangeIndex? index))
+            if (start < before && _indexes.TryRemove(start, out ChangeIndex? index))
             {
                 Interlocked.Add(ref _indexBytes, -index.MemoryBytes);
             }

@@ -43,8 +43,9 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     public bool IsPrimary => Head?.IsPrimary != false;
 
-    public HistoryCache Cache => field ??= new HistoryCache(Math.Min(256 << 20, Environment.MemoryLimitBytes / 32))
+    public HistoryCache Cache => field ??= new HistoryCache(Environment.HistoryCaches?.MaxBytes ?? long.MaxValue)
     {
+        Budget = Environment.HistoryCaches,
         Indexer = (engine as LsmEngine)?.Compactor.Indexer as HistoryIndexer,
     };
 

@@ -85,6 +85,12 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public bool HasIndex => true;
 
     /// <inheritdoc/>
+    public bool HasKeysOnDisk => Engine is LsmEngine;
+
+    /// <inheritdoc/>
+    public bool IsInFirstFormat => Engine is LsmEngine { PublishedMetadata: null };
+
+    /// <inheritdoc/>
     public long IndexBytes => Engine.IndexBytes;
 
     /// <inheritdoc/>

@@ -5,17 +5,19 @@ namespace Replication.Storage.Engine;
 /// <summary>Sizes and limits of a key-value engine.</summary>
 public sealed class KeyValueEngineOptions
 {
-    /// <summary>Gets or sets how long, in log time, overwritten values are kept for reads at a timestamp.</summary>
-    /// <value>The default value is 0: stores read nothing but their newest state. At most 1 h.</value>
+    internal const long StandaloneCacheBytes = 256L << 20;
+
+    /// <summary>Gets or sets how long, in log time, a custom engine keeps overwritten values for reads at a timestamp.
+    /// A host does not pass it to the built-in engine.</summary>
+    /// <value>The default value is 0. At most 1 h.</value>
     public TimeSpan VersionWindow { get; set; }
 
-    /// <summary>Gets or sets the most bytes of values that are kept in memory; others are read back from disk, after a
-    /// start all of them once.</summary>
-    /// <remarks>Recently written keys, at about 240 bytes each, may take the same amount again.
-    /// Values that no checkpoint has yet come on top. In a store with more values than fit, so does about as
-    /// much memory as the last checkpoint wrote: it waits for the next writes, also if none come.</remarks>
-    /// <value>The default value is 256 MiB. At least 16 MiB.</value>
-    public long ValueCacheBytesMax { get; set; } = 256L << 20;
+    /// <summary>Gets or sets the largest size, in bytes, of the node's cache of keys, values, indexes and filters. All
+    /// stores and logs share it, and it never exceeds a quarter of the memory limit.</summary>
+    /// <value>The default value is 0, which follows the memory limit: a quarter of the host's <c>MemoryLimitBytes</c>
+    /// if that is set, or else the larger of 256 MiB and an eighth of the heap limit. A host passes 256 MiB to a
+    /// custom engine instead of 0. Other values must be at least 16 MiB.</value>
+    public long ValueCacheBytesMax { get; set; }
 
     /// <summary>Gets or sets the share of dead bytes from which the engine's log is compacted.</summary>
     /// <remarks>On a nearly full disk the log is compacted from a share of 0.05.</remarks>
@@ -31,12 +33,14 @@ public sealed class KeyValueEngineOptions
     /// <summary>Gets or sets the cache of all engines that are opened with these options; null for none.</summary>
     internal BlockCache? SharedCache { get; set; }
 
-    /// <summary>Makes a copy whose engines share a cache budget, each within <see cref="ValueCacheBytesMax"/>.
-    /// </summary>
-    internal KeyValueEngineOptions WithSharedCache(long bytes)
+    /// <summary>Gets the cache size of an engine that shares none.</summary>
+    internal long OwnCacheBytes => ValueCacheBytesMax > 0 ? ValueCacheBytesMax : StandaloneCacheBytes;
+
+    /// <summary>Makes a copy whose engines share a cache.</summary>
+    internal KeyValueEngineOptions WithSharedCache(long bytes, int maxOpenFiles = 512)
     {
         var copy = (KeyValueEngineOptions)MemberwiseClone();
-        copy.SharedCache = new BlockCache(Math.Min(bytes, ValueCacheBytesMax));
+        copy.SharedCache = new BlockCache(bytes, maxOpenFiles);
         return copy;
     }
 }

@@ -49,6 +49,6 @@ internal sealed class LsmEngineFactory(TableSizes? sizes = null) : IKeyValueEngi
             chosen = chosen with { TableBytes = (int)Math.Clamp(fitting, 1 << 20, chosen.TableBytes) };
         }
 
-        return new(files, directory, options.SharedCache ?? new BlockCache(options.ValueCacheBytesMax), chosen);
+        return new(files, directory, options.SharedCache ?? new BlockCache(options.OwnCacheBytes), chosen);
     }
 }

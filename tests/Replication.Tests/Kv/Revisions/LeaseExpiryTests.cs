@@ -56,6 +56,9 @@ public sealed class LeaseExpiryTests
         await store.ExpectStateAsync(2, "a=1");
 
         await store.RunAsync(Put("a", "2", Hour));
+        await store.RunAsync(Put("a", "3", 2 * Hour));
+        await RefusedAsync(StoreError.TooManyLeases, () => store.RunAsync(Put("b", "", Hour)));
+        await store.ExpectStateAsync(4, "a=3");
         await store.DeleteAsync("a");
         await store.GrantLeaseAsync(Hour);
     }

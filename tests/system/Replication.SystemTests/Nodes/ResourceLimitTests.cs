@@ -13,16 +13,40 @@ public sealed class ResourceLimitTests : IDisposable
 
     public void Dispose() => _directory.Dispose();
 
+    [Theory]
+    [InlineData(4096, 768)]
+    [InlineData(300, 300)]
+    public async Task The_memory_limit_lowers_the_heap_limit_and_never_raises_it(long heapMiB, int expectedMiB)
+    {
+        await using NodeCluster nodes = await NodeCluster.InitializeAsync(new NodeClusterOptions
+        {
+            Directory = _directory.Path,
+            Nodes = 1,
+            Options = ["--memory-limit-bytes", "1GiB"],
+            Wrapper = ["env", $"DOTNET_GCHeapHardLimit={heapMiB << 20:x}"],
+        });
+
+        await nodes.StartAllAsync();
+
+        // The connection limit is derived from the heap limit that the runtime reports.
+        await nodes[1].Log.WaitForAsync($"memory limit of {expectedMiB} MiB");
+    }
+
     [Fact]
-    public async Task With_a_small_heap_a_node_rejects_new_keys_takes_large_values_and_restarts()
+    public async Task With_a_small_heap_a_node_stores_more_keys_than_fit_in_it_and_restarts()
     {
         await using NodeCluster nodes = await StartAsync("env", $"DOTNET_GCHeapHardLimit={192 << 20:x}");
         using ReplicationClient client = Connect(nodes);
         RemoteKeyValueStore store = client.KeyValueStore("kv");
 
-        int keys = await FillAsync(store, batchKeys: 1000, valueBytes: 16, RejectReason.MemoryFull);
+        const int Keys = 250_000;
+        static byte[] LongKey(int number) => [.. Key(number), .. new byte[1000]];
+        foreach (int[] numbers in Enumerable.Range(0, Keys).Chunk(500))
+        {
+            KeyValueBatch puts = numbers.Aggregate(new KeyValueBatch(), (all, key) => all.Put(LongKey(key), Key(key)));
+            Assert.Equal(WriteOutcome.Committed, (await store.WriteAsync(puts)).Outcome);
+        }
 
-        Assert.InRange(keys, 800_000, 950_000);
         for (int key = 0; key < 300; key++)
         {
             Assert.Equal(WriteOutcome.Committed, (await store.PutAsync(Key(key), new byte[1 << 20])).Outcome);
@@ -30,7 +54,8 @@ public sealed class ResourceLimitTests : IDisposable
 
         await nodes.KillAllAsync();
         await nodes.StartAllAsync();
-        Assert.Equal(16, (await store.GetAsync(Key(keys - 1))).Value.Length);
+        Assert.Equal(Keys + 300, await store.CountAsync());
+        Assert.Equal(Key(7), (await store.GetAsync(LongKey(7))).Value.ToArray());
         Assert.Equal(1 << 20, (await store.GetAsync(Key(0))).Value.Length);
         Assert.Equal(WriteOutcome.Committed, (await store.DeleteAsync(Key(0))).Outcome);
     }
@@ -67,10 +92,12 @@ public sealed class ResourceLimitTests : IDisposable
     private static async Task<int> FillAsync(
         RemoteKeyValueStore store, int batchKeys, int valueBytes, RejectReason limit)
     {
+        byte[] value = new byte[valueBytes];
+        Random.Shared.NextBytes(value);
         for (int batch = 0; batch < 1000; batch++)
         {
             KeyValueWriteResult result = await store.WriteAsync(Enumerable.Range(batch * batchKeys, batchKeys)
-                .Aggregate(new KeyValueBatch(), (puts, key) => puts.Put(Key(key), new byte[valueBytes])));
+                .Aggregate(new KeyValueBatch(), (puts, key) => puts.Put(Key(key), value)));
             if (result.Outcome != WriteOutcome.Committed)
             {
                 Assert.Equal((WriteOutcome.Rejected, limit), (result.Outcome, result.Reason));

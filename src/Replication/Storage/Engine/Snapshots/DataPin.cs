@@ -71,7 +71,8 @@ internal sealed class DataPin(IKeyValueEngine engine) : IDisposable
         Start.Dispose();
     }
 
-    private static long RetainedBytesOf(IKeyValueEngine engine) => (engine as LsmEngine)?.TotalMemtableBytes ?? 0;
+    private static long RetainedBytesOf(IKeyValueEngine engine) =>
+        engine is LsmEngine own ? own.TotalMemtableBytes + own.Published.PastBytes : 0;
 
     // Nodes of different releases compare the result, so this layout and the page limits are part of the protocol.
     private static void Append(IncrementalHash hash, in KeyValueRecord record)

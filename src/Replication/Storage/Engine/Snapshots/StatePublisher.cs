@@ -8,6 +8,8 @@ namespace Replication.Storage.Engine.Snapshots;
 /// holds the state after each recent entry. Thread-safe.</summary>
 internal sealed class StatePublisher
 {
+    private const int StateBytes = 320;
+
     private readonly Lock _lock = new();
     private readonly Queue<(EngineState State, HybridTimestamp Until)> _past = new();
     private readonly List<HybridTimestamp> _pins = [];
@@ -23,6 +25,9 @@ internal sealed class StatePublisher
     }
 
     public EngineState Current => _current;
+
+    /// <summary>Gets about the memory of the kept states, without their rows.</summary>
+    public long PastBytes => (long)_past.Count * StateBytes;
 
     /// <summary>Shows readers a copy of the owner's state.</summary>
     public void Publish(EngineState applied)
