@@ -1,7 +1,11 @@
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Inspection;
 using Replication.Testing.Conformance.Stores;
 using Replication.Tests.Backup;
@@ -138,9 +142,21 @@ public sealed class LeaseCarryOverTests : BackupTestBase
         }
     }
 
+    private static void ExpectIndexedLeases(KeyValueStore store)
+    {
+        using var state = (EngineSnapshot)store.Replica.Duties!.Machine.RevisionEngine!.CaptureSnapshot();
+        byte[] from = [(byte)LeaseOrder.LeaseClock];
+        byte[] before = [(byte)LeaseOrder.WallClock + 1];
+        Assert.Equal(
+            state.Rows(SystemTable.Leases).Select(LeaseRow.Of).OrderBy(lease => lease.Deadline ?? lease.ExpiresAt)
+                .Select(lease => lease.Fields),
+            state.Rows(KeySpace.Local, from, before).Select(row => row.Revisions));
+    }
+
     private static async Task<string> MinutesLeftAsync(KeyValueStore store)
     {
         Assert.Equal(Future, (await store.GetExpiryAsync("deadline")).Lease?.ExpiresAt);
+        ExpectIndexedLeases(store);
         KeyExpiry[] keys = await Task.WhenAll(
             store.GetExpiryAsync("plain"), store.GetExpiryAsync("renewed"), store.GetExpiryAsync("shared"));
         return string.Join(' ', keys.Select(key => 5 * Math.Round(key.Lease!.Value.Remaining.TotalMinutes / 5)));

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -117,8 +118,8 @@ public sealed class LeaseIndexTests : IDisposable
         PutKeys(4, key => Delete(key));
         Action load = Timers.PlanLoad(Engine, mayWrite: true)!;
         PutKeys(6, key => Put("near" + key, "", Hour / 2));
-        load();
         PutKeys(6, key => Delete("near" + key));
+        load();
 
         Pass(3_600_000);
         Assert.Equal(16, ExpireDue().Count);
@@ -208,6 +209,26 @@ public sealed class LeaseIndexTests : IDisposable
 
         Assert.DoesNotContain("until", await store.DumpAsync(), StringComparison.Ordinal);
         await HostCluster.UntilAsync(async () => await store.DumpAsync() == "kept=");
+    }
+
+    [Fact]
+    public async Task A_test_clock_expires_exactly_the_due_leases_after_a_restart()
+    {
+        FakeTimeProvider clock = new(DateTimeOffset.UtcNow);
+        await using HostCluster cluster = await StoreClusters.StartAsync(1, options =>
+            (options.TestClock, options.CheckpointLogBytes) = (new(clock), 64 << 10));
+        KeyValueStore store = await cluster.KvAsync();
+        for (int batch = 0; batch < 6; batch++)
+        {
+            await store.RunAsync([.. Enumerable.Range(0, 500).Select(i => Put($"{batch}/{i}", new byte[140], Hour))]);
+        }
+
+        await store.RunAsync(Put("kept", "", 3 * Hour));
+        store = await cluster.RestartAllAsync();
+        Assert.Equal(3001, await store.CountAsync(""));
+        clock.Advance(2 * Hour);
+
+        Assert.Equal("kept=", await store.DumpAsync());
     }
 
     private void Open()
