@@ -9,34 +9,6 @@ internal static class DiskWork
     private const int ThreadsMax = 16;
     private const int StepsPerThreadMin = 4;
 
-    /// <summary>Does an act beside this thread.</summary>
-    /// <param name="act">The act.</param>
-    /// <returns>Waits for its end, and throws what it threw.</returns>
-    public static Action Begin(Action act)
-    {
-        ExceptionDispatchInfo? error = null;
-        Thread helper = new(() =>
-        {
-            try
-            {
-                act();
-            }
-            catch (Exception e)
-            {
-                error = ExceptionDispatchInfo.Capture(e);
-            }
-        })
-        {
-            IsBackground = true,
-        };
-        helper.Start();
-        return () =>
-        {
-            helper.Join();
-            error?.Throw();
-        };
-    }
-
     /// <summary>Runs steps that don't need each other, a few of them on this thread.</summary>
     /// <param name="count">How many.</param>
     /// <param name="step">Runs the step of a number from 0 on.</param>
