@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Groups.Shell;
 using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
 
@@ -60,6 +61,7 @@ public sealed partial class KeyValueStore
 
         cancellationToken.ThrowIfCancellationRequested();
         Func<StoreView, KeyValueReadResult[]> read = view => view.Get(keys, maxBytes);
+        await StepLoop.LeaveAsync();
         return BeginLeaseRead(_barrier.Resolve(consistency)) is { } lease && Read(read, lease) is var results
             && _group.EndLeaseRead(lease.Applied.Term)
                 ? results
@@ -120,6 +122,12 @@ public sealed partial class KeyValueStore
             return GetOrFallBackAsync(key, consistency, cancellationToken);
         }
 
+        if (consistency.Level != ReadLevel.Linearizable && StepLoop.IsInStep
+            && _replica.Read(key, static (snapshot, wanted) => snapshot.NeedsDisk(wanted.Span)))
+        {
+            return GetWhenGrantedAsync(key, consistency, cancellationToken);
+        }
+
         if (_barrier.TryGrant(consistency) is { } grant)
         {
             return new ValueTask<KeyValueReadResult>(Get(key, grant));
@@ -157,7 +165,9 @@ public sealed partial class KeyValueStore
     {
         try
         {
-            return Read(read, await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false));
+            ReadGrant grant = await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false);
+            await StepLoop.LeaveAsync();
+            return Read(read, grant);
         }
         catch (KeyValueStoreException error) when (
             error.Error == StoreError.NotMergeable && _barrier.Resolve(consistency).Fallback is { } next)
@@ -171,8 +181,12 @@ public sealed partial class KeyValueStore
         ReadAsync(view => view.Get(key), consistency, cancellationToken);
 
     private async ValueTask<KeyValueReadResult> GetWhenGrantedAsync(
-        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
-        Get(key, await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false));
+        ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken)
+    {
+        ReadGrant grant = await _barrier.GrantAsync(consistency, cancellationToken).ConfigureAwait(false);
+        await StepLoop.LeaveAsync();
+        return Get(key, grant);
+    }
 
     // The common case, which stays on the completing thread unless it needs the disk.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

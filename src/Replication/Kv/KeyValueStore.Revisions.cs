@@ -1,5 +1,6 @@
 using Replication.Codecs;
 using Replication.Geo.Shell;
+using Replication.Groups.Shell;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
@@ -81,6 +82,7 @@ public sealed partial class KeyValueStore
         TentativeWrite write, CancellationToken cancellationToken = default)
     {
         await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
+        await StepLoop.LeaveAsync();
         return _replica.Read(_group.Status.AppliedId, (state, applied) =>
             TentativeOutcomes.Find((EngineSnapshot)state, applied, write, _replica.StoreId));
     }

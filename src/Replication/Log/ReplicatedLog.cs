@@ -208,6 +208,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         ReadConsistency consistency, bool needsData, CancellationToken cancellationToken)
     {
         await Barrier.MeetAsync(consistency, cancellationToken).ConfigureAwait(false);
+        await StepLoop.LeaveAsync();
         if (needsData)
         {
             Barrier.RequireData();
@@ -242,13 +243,15 @@ public sealed class ReplicatedLog : IReplicatedLog
     }
 
     /// <summary>Catches up if this node lacks a cursor's record, so that lag is not taken for a loss.</summary>
-    internal ValueTask ReachAsync(LogCursor cursor, CancellationToken cancellationToken)
+    internal async ValueTask ReachAsync(LogCursor cursor, CancellationToken cancellationToken)
     {
+        await StepLoop.LeaveAsync();
         try
         {
-            return cursor.Position == 0 || _pages.Includes(cursor)
-                ? ValueTask.CompletedTask
-                : Barrier.CatchUpAsync(mayUseLease: false, cancellationToken);
+            if (cursor.Position != 0 && !_pages.Includes(cursor))
+            {
+                await Barrier.CatchUpAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            }
         }
         catch (ObjectDisposedException)
         {
@@ -291,6 +294,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         var page = new List<LogRecord>();
         do
         {
+            await StepLoop.LeaveAsync();
             cursor = ReadPage(from, end, page, cursor);
             if (page.Count == 0 && from < end)
             {
@@ -317,6 +321,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         {
             cancellationToken.ThrowIfCancellationRequested();
             Task published = _published.Next();
+            await StepLoop.LeaveAsync();
             cursor = ReadPage(from, long.MaxValue, page, cursor);
             foreach (LogRecord record in page)
             {

@@ -39,6 +39,7 @@ public sealed class RegistrationTests
         listener.RecordObservableInstruments();
         await application.StopAsync();
         Assert.Contains(MetricNames.LogSpan, measured);
+        Assert.Contains(MetricNames.TableSize, measured);
         Assert.Contains(MetricNames.CommitDuration, measured);
         Assert.Contains(MetricNames.FlushDuration, measured);
     }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
 
@@ -7,6 +8,9 @@ namespace Replication.Groups.Shell;
 /// deadline comes. One step runs at a time.</summary>
 internal sealed class StepLoop
 {
+    [ThreadStatic]
+    private static int _depth;
+
     private readonly LoopInbox _inbox;
     private readonly Func<InboxItem?, Instant> _step;
     private readonly Action<Exception> _failed;
@@ -36,8 +40,17 @@ internal sealed class StepLoop
         _thread = new Thread(Run) { IsBackground = true, Name = name };
     }
 
+    /// <summary>Gets whether the caller runs within a step of any loop, as a synchronous continuation can.</summary>
+    public static bool IsInStep => _depth > 0;
+
     /// <summary>Gets whether the calling thread is the loop's own.</summary>
     public bool IsOwnThread => Thread.CurrentThread == _thread;
+
+    /// <summary>Continues where the caller may wait for the disk. Outside a step it does not yield.</summary>
+    /// <remarks>Await it in the method that reads. A callee that leaves can finish before it is awaited, and its
+    /// caller then stays in the step.</remarks>
+    public static ConfiguredTaskAwaitable LeaveAsync() =>
+        Task.CompletedTask.ConfigureAwait(IsInStep ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     public void Start()
     {
@@ -73,6 +86,7 @@ internal sealed class StepLoop
 
     private Instant RunStep()
     {
+        _depth++;
         try
         {
             return _step(_inbox.TakeAll());
@@ -82,6 +96,10 @@ internal sealed class StepLoop
             // The top of the loop: the host is faulted; what comes later is refused by the stepped object itself.
             _failed(error);
             return Instant.Never;
+        }
+        finally
+        {
+            _depth--;
         }
     }
 }

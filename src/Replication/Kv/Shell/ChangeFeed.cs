@@ -1,3 +1,4 @@
+using Replication.Groups.Shell;
 using Replication.Kv.History;
 using Replication.Storage.Engine.Snapshots;
 
@@ -9,6 +10,7 @@ internal sealed class ChangeFeed(LocalReplica replica)
     public async ValueTask<ChangeBatch> ReadAsync(ChangeQuery query, CancellationToken cancellationToken)
     {
         HistoryMark position = await SeekAsync(query, cancellationToken).ConfigureAwait(false);
+        await StepLoop.LeaveAsync();
         return Read(position, query).Batch;
     }
 

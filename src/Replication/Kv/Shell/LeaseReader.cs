@@ -1,3 +1,4 @@
+using Replication.Groups.Shell;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Storage.Engine.Snapshots;
@@ -25,6 +26,7 @@ internal readonly struct LeaseReader(LocalReplica replica)
     public async ValueTask<LeaseInfo?> GetAsync(long id, CancellationToken cancellationToken)
     {
         await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        await StepLoop.LeaveAsync();
         return replica.Read(this, (state, reader) => reader.Find((EngineSnapshot)state, id));
     }
 

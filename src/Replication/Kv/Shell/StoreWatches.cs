@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Groups.Shell;
 using Replication.Kv.History;
 using Replication.Primitives;
 using Replication.Raft;
@@ -40,6 +41,7 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
             for (int leaderless = 0; ;)
             {
                 cancellationToken.ThrowIfCancellationRequested();
+                await StepLoop.LeaveAsync();
                 (ChangeBatch batch, position) = feed.Read(position, query, _recent);
                 if (batch.Changes.Count > 0 || replica.Group.Now >= progressAt)
                 {

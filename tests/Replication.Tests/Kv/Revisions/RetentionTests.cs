@@ -168,6 +168,7 @@ public sealed class RetentionTests
         disk.CapacityBytes = 200 << 20;
         await store.HoldHistoryAsync(7, 1, Hour);
         (int keys, byte[] large) = (0, new byte[1 << 20]);
+        new Random(1).NextBytes(large);
         await UntilAsync(async () => (await store.PutAsync(Bytes($"{keys++}"), large)).Reason == RejectReason.DiskFull);
 
         foreach (int key in Enumerable.Range(0, keys))
@@ -177,6 +178,15 @@ public sealed class RetentionTests
         }
 
         await UntilAsync(async () => (await store.PutAsync(Bytes("a"), large)).Outcome == WriteOutcome.Committed);
+    }
+
+    [Fact]
+    public async Task Memory_does_not_limit_held_history()
+    {
+        await using HostCluster cluster = await StoreClusters.StartWithLittleMemoryAsync();
+        KeyValueStore store = await cluster.KvAsync();
+
+        await UntilAsync(() => store.Replica.Head?.Limits.HeldBytes == store.Replica.Options.MaxHeldHistoryBytes);
     }
 
     private static Task<HostCluster> StartSmallAsync(TimeProvider? clock = null) => StoreClusters.StartAsync(

@@ -1,0 +1,124 @@
+using System.Diagnostics.Metrics;
+using Replication.Diagnostics;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
+using Replication.Storage.Tables;
+using Replication.Tests.Storage.Engine;
+using Replication.Transport.InMemory;
+
+namespace Replication.Tests.Hosting;
+
+/// <summary>A single real host with small tables and no cache, whose compaction a test can intercept.</summary>
+internal sealed class SmallTableNode : IKeyValueEngineFactory, IAsyncDisposable
+{
+    public const string StoreName = "orders";
+    public const string LogName = "audit";
+
+    private static readonly LsmEngineFactory Engines = new(
+        new TableSizes { TableBytes = 32 << 10, InlineBytes = 0, TopRuns = 2, Compresses = false });
+
+    private readonly Guid _cluster = Guid.NewGuid();
+    private readonly MeterListener _listener = new();
+    private readonly Dictionary<string, long> _measured = [];
+
+    private SmallTableNode()
+    {
+        Files = new(Disk, call =>
+        {
+            if (Thread.CurrentThread.Name == "replication worker" && call.StartsWith("sync", StringComparison.Ordinal)
+                && call.EndsWith(TableFolder.Extension, StringComparison.Ordinal))
+            {
+                CompactionSyncs?.Invoke();
+            }
+        });
+        _listener.InstrumentPublished = (instrument, listener) =>
+        {
+            if (instrument.Meter.Tags?.Contains(new(MetricNames.ClusterId, _cluster.ToString())) == true)
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        _listener.SetMeasurementEventCallback<long>((instrument, value, _, _) =>
+        {
+            lock (_measured)
+            {
+                _measured[instrument.Name] = Math.Max(_measured.GetValueOrDefault(instrument.Name), value);
+            }
+        });
+        _listener.Start();
+    }
+
+    public InMemoryFileSystem Disk { get; } = new();
+
+    public InterceptingFileSystem Files { get; }
+
+    public Action? CompactionSyncs { get; set; }
+
+    public ReplicaHost Host { get; private set; } = null!;
+
+    public KeyValueStore Store => Host.KeyValueStore(StoreName);
+
+    public static async Task<SmallTableNode> StartAsync(bool continuesInline = false)
+    {
+        SmallTableNode node = new();
+        DataDirectory.Initialize(node.Disk, node._cluster, new(1), [HostCluster.Member(1)], Guid.NewGuid());
+        await node.OpenAsync(continuesInline);
+        await node.Host.CreateGroupAsync(new(StoreName, GroupKind.KeyValueStore));
+        await HostCluster.UntilAsync(() => node.Store.Replica.Head is { IsUpgraded: true });
+        return node;
+    }
+
+    public async Task OpenAsync(bool continuesInline = false)
+    {
+        NodeId id = new(1);
+        Host = await ReplicaHost.StartAsync(new()
+        {
+            Options = new()
+            {
+                ClusterId = _cluster,
+                NodeId = id,
+                CheckpointLogBytes = 64 << 10,
+                WriteTimeout = HostCluster.Patience,
+                ReadTimeout = HostCluster.Patience,
+                AllowSynchronousContinuations = continuesInline,
+                StoreDefaults = { MaxHistoryBytes = 256 << 10 },
+            },
+            Directory = DataDirectory.Open(Files, _cluster, id),
+            Records = new SegmentRecordLogFactory(),
+            Transport = new InMemoryNetwork().CreateTransport(id),
+            Engines = this,
+            ReplicatedLogs = { LogName },
+        });
+        await HostCluster.UntilAsync(() => Host.Groups.All(group => Host.Status(group).Raft.Role == RaftRole.Leader));
+    }
+
+    public LsmEngine EngineOf(string group) => (LsmEngine)Host.FindGroup(group)!.Engine!;
+
+    public int FilesOf(string group) => Disk.List(EngineOf(group).Store.Folder.Directory).Count;
+
+    /// <summary>Gets the highest value that an instrument has reported.</summary>
+    public long Measure(string instrument)
+    {
+        _listener.RecordObservableInstruments();
+        lock (_measured)
+        {
+            return _measured.GetValueOrDefault(instrument);
+        }
+    }
+
+    public IKeyValueEngine Open(
+        IFileSystem files, IRecordLogFactory records, string directory, KeyValueEngineOptions options) => Engines.Open(
+            files, records, directory, new() { ValueCacheBytesMax = 16, DiskReserveBytes = options.DiskReserveBytes });
+
+    public ValueTask DisposeAsync()
+    {
+        _listener.Dispose();
+        return Host.DisposeAsync();
+    }
+}
