@@ -1,6 +1,7 @@
 using Replication.Geo.State;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Testing.Simulation.Links;
 
@@ -15,6 +16,8 @@ internal sealed class PrefixOracle
 
     public void Published(Site site, SiteNode node, GroupHead head)
     {
+        GroupReplica replica = node.Process.Replicas[0];
+        long reads = replica.TableReads;
         StateHash hash = default;
         Span<byte> revisions = stackalloc byte[KeyRevisions.Bytes];
         using var state = (EngineSnapshot)node.Machine.RevisionEngine!.CaptureSnapshot();
@@ -27,6 +30,7 @@ internal sealed class PrefixOracle
             hash.Add(StateHash.Of(state.RecordOf(row).Value.Span));
         }
 
+        replica.OracleReads += replica.TableReads - reads;
         (long, long) position = (head.HistoryId, head.Revision);
         if (!_digests.TryAdd(position, hash.Value) && _digests[position] != hash.Value)
         {
