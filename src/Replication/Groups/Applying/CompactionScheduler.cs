@@ -10,12 +10,14 @@ namespace Replication.Groups.Applying;
 /// </remarks>
 internal sealed class CompactionScheduler
 {
-    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
+    // Each poll that finds no work adds a second, because a node may have thousands of idle groups.
+    private const int MaxPollSeconds = 60;
 
     private readonly GroupContext _group;
     private readonly GroupApplier _applier;
     private readonly IMachineCompaction _compaction;
     private long _allowedBytes;
+    private int _pollSeconds = 1;
     private bool _isRunning;
     private bool _hasStalled;
 
@@ -65,11 +67,13 @@ internal sealed class CompactionScheduler
         if (_compaction.IsDue || turn.Now >= Deadline)
         {
             (_isRunning, Deadline) = (true, Instant.Never);
+            _pollSeconds = _compaction.IsDue ? 1 : Math.Min(_pollSeconds + 1, MaxPollSeconds);
             turn.Compactions.Post(new StepItem(this, turn));
         }
         else
         {
-            Deadline = needsPolling ? Instant.Min(Deadline, turn.Now + PollInterval) : Instant.Never;
+            var delay = TimeSpan.FromSeconds(turn.IsDiskFull ? 1 : _pollSeconds);
+            Deadline = needsPolling ? Instant.Min(Deadline, turn.Now + delay) : Instant.Never;
         }
     }
 

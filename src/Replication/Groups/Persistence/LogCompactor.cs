@@ -47,7 +47,7 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
         target = checkpoint;
         LogIndex unneeded = _lagging.Observe(raft, checkpoint, group.Turn.Now);
         long keptMax = group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax / 2;
-        if (!isWitness && log.GivableBytes <= keptMax)
+        if (!isWitness && log.GivableBytes <= keptMax && !group.Turn.Memory.MustShortenLog(log.PositionBytes))
         {
             // While the log is short, keep what lagging members need, so that they catch up without another snapshot.
             bool isLong = log.RecordBytes > settings.MaxAbsentLogBytes

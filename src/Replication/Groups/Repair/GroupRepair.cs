@@ -138,7 +138,8 @@ internal sealed class GroupRepair
     {
         GroupSettings settings = _group.Settings;
         if (!_applier.IsHalted || Peers.AwaitsCommit
-            || _log.Bytes <= (_group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax))
+            || (_log.Bytes <= (_group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax)
+                && !_group.Turn.Memory.MustShortenLog(_log.PositionBytes)))
         {
             return false;
         }

@@ -30,4 +30,9 @@ internal sealed class NodeMemory(long indexBytesMax = long.MaxValue, long unwrit
 
     /// <summary>Tells whether a group with so many unwritten bytes must checkpoint to free memory.</summary>
     public bool MustWrite(long groupBytes) => Unwritten.IsExceededBy(groupBytes);
+
+    /// <summary>Tells whether a log's positions take so much memory that it must not grow, even for a member that is
+    /// catching up or for a repair.</summary>
+    public bool MustShortenLog(long positionBytes) =>
+        Positions.IsExceededBy(positionBytes) && Positions.Bytes / 4 > Positions.MaxBytes;
 }

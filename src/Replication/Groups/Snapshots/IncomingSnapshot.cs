@@ -71,10 +71,11 @@ internal sealed class IncomingSnapshot(SnapshotFileId file)
     /// <summary>The source has the file no longer.</summary>
     public void LoseSource() => Source = NodeId.None;
 
-    /// <summary>Gets whether another file is to be taken in this one's place: a newer one of a leader as new, or any if
-    /// this one's source is gone.</summary>
-    public bool IsReplacedBy(SnapshotOffer offer, Instant now, TimeSpan silenceMax) =>
+    /// <summary>Tells whether another file takes this one's place: a newer one from its source or from a later term,
+    /// or any if its source is gone. A repair may have two senders in one term, which must not take turns.</summary>
+    public bool IsReplacedBy(NodeId from, SnapshotOffer offer, Instant now, TimeSpan silenceMax) =>
         Stage is IncomingStage.Opening or IncomingStage.Pulling or IncomingStage.Paused
         && offer.Term >= Term
-        && (offer.File.Id.Index > File.Id.Index || Source.IsNone || now - HeardAt >= silenceMax);
+        && (Source.IsNone || now - HeardAt >= silenceMax
+            || (offer.File.Id.Index > File.Id.Index && (from == Source || offer.Term > Term)));
 }

@@ -78,7 +78,7 @@ internal sealed class SnapshotReceiver
         }
 
         if (_incoming is null || (
-            !_incoming.Matches(offer) && _incoming.IsReplacedBy(offer, _turn.Now, _settings.SilenceMax)))
+            !_incoming.Matches(offer) && _incoming.IsReplacedBy(from, offer, _turn.Now, _settings.SilenceMax)))
         {
             _turn.Logger.SnapshotBegins(_owner.Name, offer.File.Id.Index.Value, offer.File.LengthBytes, from.Value);
             if (offer.ManifestBytes > 0)

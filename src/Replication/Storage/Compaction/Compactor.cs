@@ -27,7 +27,8 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
     private (Manifest? Manifest, long FreeBytes) _blocked;
 
     /// <summary>Gets whether <see cref="Step"/> may have work now.</summary>
-    public bool IsDue => !_isStopped && (!ReferenceEquals(_settled, store.Current) || store.Folder.HasUnusedFiles);
+    public bool IsDue => !_isStopped
+        && (store.Folder.HasUnusedFiles || (store.Folder.Damage is null && !ReferenceEquals(_settled, store.Current)));
 
     /// <summary>Gets whether work may arise without a write, when a reader ends or the free space changes.</summary>
     public bool NeedsPolling => _dependsOnSpace || store.HasOldPins || Indexer?.IsWaiting == true;
@@ -55,7 +56,9 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
             store.Folder.DeleteUnused();
             using (PinnedManifest pinned = store.Pin())
             {
-                _settled = store.Folder.Damage is null && TryCompact(pinned, promisedBytes) ? null : pinned.Manifest;
+                // Work that damage prevents is due again after a repair, which may keep the manifest.
+                bool isSettled = store.Folder.Damage is null && !TryCompact(pinned, promisedBytes);
+                _settled = isSettled && store.Folder.Damage is null ? pinned.Manifest : null;
             }
 
             store.Folder.DeleteUnused();
