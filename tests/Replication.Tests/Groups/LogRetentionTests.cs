@@ -1,5 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Persistence;
+using Replication.Groups.Snapshots;
 using Replication.Raft.Primitives;
 using Replication.Tests.Storage.Engine;
 using Replication.Transport;
@@ -103,6 +104,40 @@ public sealed class LogRetentionTests
 
         Assert.True(_cluster.RunUntil(() => _behind.Status.AppliedId == _leader.Status.AppliedId, 60));
         Assert.Equal(1, events.CountOf(Installed));
+    }
+
+    [Fact]
+    public void A_member_that_responds_but_stores_nothing_cannot_fill_the_leaders_memory()
+    {
+        _cluster.MaxPositionBytes = 64;
+        foreach (SteppedNode node in _cluster.Nodes)
+        {
+            _cluster.Kill(node);
+            node.Start();
+        }
+
+        (SteppedNode leader, SteppedNode stuck) = (_cluster.ElectLeader(), _cluster.Follower);
+        _cluster.Loses = (_, to, message) =>
+            to == stuck.Id && message is RaftPeerMessage { HasCommands: true } or SnapshotChunk;
+        for (int i = 0; i < 60; i++)
+        {
+            _cluster.Commit(leader, new string('x', EntryBytes));
+        }
+
+        Assert.InRange(leader.Status.Raft.LastLogId.Index - leader.Status.Raft.CompactedIndex, 1, 20);
+    }
+
+    [Theory]
+    [InlineData(1, 5, true)]
+    [InlineData(2, 6, true)]
+    [InlineData(2, 5, false)]
+    public void A_second_sender_in_the_same_term_does_not_interrupt_a_transfer(int sender, long term, bool replaces)
+    {
+        IncomingSnapshot incoming = new(new(new(new Term(5), new LogIndex(10)), 100, 1));
+        incoming.Offered(new NodeId(1), new Term(5), default);
+        SnapshotOffer newer = new(_leader.Group.Id, new Term(term), new(new(new Term(5), new LogIndex(20)), 100, 2));
+
+        Assert.Equal(replaces, incoming.IsReplacedBy(new NodeId(sender), newer, default, TimeSpan.FromSeconds(30)));
     }
 
     private void StopMember()

@@ -39,6 +39,9 @@ internal sealed class SteppedCluster
 
     public Func<NodeId, InMemoryFileSystem, IFileSystem> WrapDisk { get; }
 
+    /// <summary>Gets or sets the memory for log positions of the nodes that start from now on.</summary>
+    public long MaxPositionBytes { get; set; } = long.MaxValue;
+
     public Membership Founders { get; }
 
     public IReadOnlyList<SteppedNode> Nodes { get; }

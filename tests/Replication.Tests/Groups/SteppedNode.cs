@@ -164,6 +164,7 @@ internal sealed class SteppedNode : ITransport
             Home = _inbox,
             Metrics = _metrics,
             Logger = Logger,
+            Memory = new() { Positions = new(_cluster.MaxPositionBytes) },
         };
         Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
         GroupOrigin origin = Origin();
