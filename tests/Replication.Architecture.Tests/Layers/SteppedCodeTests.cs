@@ -27,7 +27,7 @@ public sealed class SteppedCodeTests
     [
         "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
-        "Replication.Storage.Engine.Snapshots.StatePublisher",
+        "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
     ];
 
     private static readonly string[] BannedTypes =
