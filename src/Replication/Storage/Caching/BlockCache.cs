@@ -6,15 +6,17 @@ internal sealed class BlockCache
     private const int ShardBits = 3;
     private const int MaxSlabBytes = 256 << 10;
     private const int MinSlabs = 2;
+    private const int HashIndexShare = 16;
 
     private readonly CacheShard[] _shards = new CacheShard[1 << ShardBits];
     private long _lastFileId;
+    private long _reservedBytes;
 
     public BlockCache(long capacityBytes, int maxOpenFiles = 512)
     {
         CapacityBytes = capacityBytes;
         OpenFiles = new OpenFiles(maxOpenFiles);
-        long shardBytes = capacityBytes >> ShardBits;
+        long shardBytes = (capacityBytes - (capacityBytes / HashIndexShare)) >> ShardBits;
         int slabBytes = (int)Math.Clamp(shardBytes / MinSlabs, 1, MaxSlabBytes);
         for (int i = 0; i < _shards.Length; i++)
         {
@@ -26,7 +28,7 @@ internal sealed class BlockCache
 
     public OpenFiles OpenFiles { get; }
 
-    public long AllocatedBytes => _shards.Sum(shard => shard.AllocatedBytes);
+    public long AllocatedBytes => _reservedBytes + _shards.Sum(shard => shard.AllocatedBytes);
 
     public long Hits => _shards.Sum(shard => shard.Hits);
 
@@ -37,7 +39,17 @@ internal sealed class BlockCache
     /// <summary>Tells whether a tree of this size should stay in the cache, with its overwritten rows.</summary>
     public bool CanHold(long liveBytes) => liveBytes <= CapacityBytes / 4;
 
-    public CachedFile Register() => new(Interlocked.Increment(ref _lastFileId));
+    public CachedFile Register() => new(this, Interlocked.Increment(ref _lastFileId));
+
+    /// <inheritdoc cref="CachedFile.TryReserve"/>
+    public bool TryReserve(long bytes)
+    {
+        bool fits = Interlocked.Add(ref _reservedBytes, bytes) <= CapacityBytes / HashIndexShare;
+        Release(fits ? 0 : bytes);
+        return fits;
+    }
+
+    public void Release(long reservedBytes) => Interlocked.Add(ref _reservedBytes, -reservedBytes);
 
     public BlockLease Find(CachedFile file, int offset) => ShardOf(file, offset, out long key).Find(key);
 

@@ -36,7 +36,7 @@ internal sealed class OpenFiles(int limit)
         Handle? closed;
         lock (_lock)
         {
-            file.IsClosed = true;
+            file.Close();
             closed = Remove(file.Id);
         }
 

@@ -3,8 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace Replication.Storage.Memtables;
 
-/// <summary>The keys of a memtable: a skip list for order, and a hash table for point lookups. One thread adds keys,
-/// and any thread reads without locks. A node is an address, and 0 is none.</summary>
+/// <summary>The keys of a memtable: a hash table for point lookups, and a skip list for order. One thread adds keys,
+/// and any thread reads. A node is an address, and 0 is none.</summary>
+/// <remarks>Keys enter the skip list only when a scan or a flush needs them, because linking many sorted keys is several
+/// times cheaper than searching for each. Neither the writer nor a point lookup takes the lock.</remarks>
 internal sealed class KeyList
 {
     // A node's words: the owner's link, the key's length with the height and the flag, and the next node of each
@@ -16,21 +18,19 @@ internal sealed class KeyList
     private const int MaxHeight = 12;
 
     private readonly Arena _nodes = new();
-    private readonly uint[] _last = new uint[MaxHeight];
+    private readonly Lock _linking = new();
     private readonly uint _head;
 
     // Each slot has 32 bits of the hash and a node.
     private volatile ulong[] _slots = new ulong[4];
     private uint _random = 1;
-    private int _count;
+    private volatile uint[] _added = new uint[2];
+    private volatile int _count;
+    private volatile int _linked;
 
-    public KeyList()
-    {
-        _head = NewNode(default, MaxHeight, flag: false);
-        Array.Fill(_last, _head);
-    }
+    public KeyList() => _head = NewNode(default, MaxHeight, flag: false);
 
-    public long Bytes => _nodes.Bytes + ((long)_slots.Length * sizeof(ulong));
+    public long Bytes => _nodes.Bytes + ((long)_slots.Length * sizeof(ulong)) + ((long)_added.Length * sizeof(uint));
 
     /// <summary>Gets a word that belongs to the owner. It starts as 0.</summary>
     public ref uint LinkOf(uint node) => ref _nodes.Word(node, 0);
@@ -67,56 +67,68 @@ internal sealed class KeyList
     /// <summary>Adds a key that is not there.</summary>
     public uint Add(ReadOnlySpan<byte> key, ulong hash, bool flag)
     {
-        Span<uint> before = stackalloc uint[MaxHeight];
-        if (key.SequenceCompareTo(KeyOf(_last[0])) > 0)
-        {
-            _last.CopyTo(before);
-        }
-        else
-        {
-            Search(key, before);
-        }
-
         _random = (_random * 1_664_525) + 1_013_904_223;
         int height = Math.Min(MaxHeight, 1 + (BitOperations.LeadingZeroCount(_random) / 2));
         uint node = NewNode(key, height, flag);
-        for (int level = 0; level < height; level++)
+        if (_count == _added.Length)
         {
-            ref uint link = ref _nodes.Word(before[level], NextWord + level);
-            _nodes.Word(node, NextWord + level) = link;
-            _last[level] = link == 0 ? node : _last[level];
-            Volatile.Write(ref link, node);
-        }
-
-        if (2 * ++_count > _slots.Length)
-        {
+            uint[] added = _added;
+            Array.Resize(ref added, 2 * _count);
             ulong[] larger = new ulong[2 * _slots.Length];
             foreach (ulong slot in _slots)
             {
                 Place(larger, slot);
             }
 
-            _slots = larger;
+            (_slots, _added) = (larger, added);
         }
 
         Place(_slots, ((ulong)TagOf(hash) << 32) | node);
+        _added[_count] = node;
+        _count++;
         return node;
+    }
+
+    /// <summary>Puts all keys added so far in order. Call it before walking them.</summary>
+    public void LinkNewKeys()
+    {
+        int count = _count;
+        if (_linked >= count)
+        {
+            return;
+        }
+
+        lock (_linking)
+        {
+            uint[] nodes = _added[_linked..Math.Max(_linked, count)];
+            KeySorter.Sort(this, nodes);
+            Span<uint> before = stackalloc uint[MaxHeight];
+            before.Fill(_head);
+            foreach (uint node in nodes)
+            {
+                Link(node, before);
+            }
+
+            _linked += nodes.Length;
+        }
     }
 
     public uint Next(uint node) => Volatile.Read(ref _nodes.Word(node, NextWord));
 
     public uint AtOrAfter(ReadOnlySpan<byte> key) =>
-        key.IsEmpty ? Next(_head) : Search(key, stackalloc uint[MaxHeight]);
+        key.IsEmpty ? Next(_head) : Search(key, stackalloc uint[MaxHeight], _head);
 
     /// <summary>Finds the last node before a key; the last of all for an empty key.</summary>
     public uint Before(ReadOnlySpan<byte> key)
     {
         Span<uint> before = stackalloc uint[MaxHeight];
-        Search(key, before);
+        Search(key, before, _head);
         return before[0] == _head ? 0 : before[0];
     }
 
-    private static int KeyAt(uint shape) => (NextWord + (int)((shape & ~Flag) >> HeightShift)) * sizeof(uint);
+    private static int HeightOf(uint shape) => (int)((shape & ~Flag) >> HeightShift);
+
+    private static int KeyAt(uint shape) => (NextWord + HeightOf(shape)) * sizeof(uint);
 
     private static int KeyBytes(uint shape) => (int)(shape & ((1 << HeightShift) - 1));
 
@@ -136,11 +148,36 @@ internal sealed class KeyList
         }
     }
 
-    // Returns the first node at or after the key, where an empty key is after all others.
-    private uint Search(ReadOnlySpan<byte> key, Span<uint> before)
+    // Continues from the nodes before the previous key, and climbs only as far as those are outdated.
+    private void Link(uint node, Span<uint> before)
     {
-        (uint node, uint after) = (_head, 0);
-        for (int level = MaxHeight - 1; level >= 0;)
+        ReadOnlySpan<byte> key = KeyOf(node);
+        int outdated = 0;
+        while (outdated < MaxHeight && _nodes.Word(before[outdated], NextWord + outdated) is > 0 and uint next
+            && KeyOf(next).SequenceCompareTo(key) < 0)
+        {
+            outdated++;
+        }
+
+        if (outdated > 0)
+        {
+            Search(key, before[..outdated], before[outdated - 1]);
+        }
+
+        for (int level = 0; level < HeightOf(_nodes.Word(node, ShapeWord)); level++)
+        {
+            ref uint link = ref _nodes.Word(before[level], NextWord + level);
+            _nodes.Word(node, NextWord + level) = link;
+            Volatile.Write(ref link, node);
+            before[level] = node;
+        }
+    }
+
+    // Returns the first node at or after the key, where an empty key is after all others.
+    private uint Search(ReadOnlySpan<byte> key, Span<uint> before, uint node)
+    {
+        uint after = 0;
+        for (int level = before.Length - 1; level >= 0;)
         {
             uint next = Volatile.Read(ref _nodes.Word(node, NextWord + level));
             if (next != 0 && next != after && (key.IsEmpty || KeyOf(next).SequenceCompareTo(key) < 0))

@@ -16,7 +16,11 @@ internal sealed class MemtableCursor(Memtable memtable, int writes, bool reverse
     /// <summary>Gets whether the key is known to have been absent before this memtable.</summary>
     public bool IsNew => _keys.FlagOf(_node);
 
-    public override bool Seek(ReadOnlySpan<byte> key) => MoveTo(reverse ? _keys.Before(key) : _keys.AtOrAfter(key));
+    public override bool Seek(ReadOnlySpan<byte> key)
+    {
+        _keys.LinkNewKeys();
+        return MoveTo(reverse ? _keys.Before(key) : _keys.AtOrAfter(key));
+    }
 
     public override bool MoveNext() => MoveTo(Following());
 

@@ -30,6 +30,7 @@ internal enum ReadMode : byte
 internal sealed class Table(TableFolder folder, long generation, TableInfo info, CachedFile file)
 {
     private Func<IFile>? _open;
+    private HashIndex? _hashIndex;
     private int _manifests;
 
     public TableInfo Info => info;
@@ -121,6 +122,15 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
     public StorageCorruptedException Unreadable(long offset, StorageFailedException error) =>
         Damaged(offset, $"the file cannot be read: {error.Message.TrimEnd('.')}");
 
+    /// <summary>Builds a <see cref="HashIndex"/> if the cache has room for it. Call it before the first read.</summary>
+    public void AddHashIndex(ReadOnlySpan<ulong> hashes, List<(BlockHandle Handle, int Rows)> blocks)
+    {
+        if (file.TryReserve(((long)hashes.Length * HashIndex.BytesPerRow) + (blocks.Count * BlockHandle.Bytes)))
+        {
+            _hashIndex = HashIndex.Build(hashes, blocks);
+        }
+    }
+
     public void Retain() => Interlocked.Increment(ref _manifests);
 
     public void Release()
@@ -136,6 +146,11 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
 
     private Lookup Find(ReadOnlySpan<byte> key, ulong hash, ReadMode mode, ref byte[]? entry)
     {
+        if (_hashIndex is not null)
+        {
+            return _hashIndex.Find(this, key, hash, mode, ref entry);
+        }
+
         if (info.Filter.Pages > 0)
         {
             using BlockLease page = Read(info.Filter.PageOf(hash), mode, BlockKind.Filter);

@@ -17,6 +17,7 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
     private readonly BlockBuilder _index = new();
     private readonly BlockBuilder _root = new();
     private readonly SortedDictionary<long, long> _valueUses = [];
+    private readonly List<(BlockHandle Handle, int Rows)> _dataBlocks = [];
     private byte[]? _firstKey;
     private byte[] _lastKey = [];
     private long _rows;
@@ -65,7 +66,7 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
             blocks.Add(bits.AsSpan(page * filter.PageBytes, filter.PageBytes), compress: false, cache: true);
         }
 
-        return blocks.Finish(info => info with
+        Table table = blocks.Finish(info => info with
         {
             Root = root,
             Filter = filter,
@@ -77,6 +78,12 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
             MeanOffset = (long)(_offsets / _rows),
             ValueUses = [.. _valueUses.Select(use => (use.Key, use.Value))],
         });
+        if (cachesData && hashes is not null && !table.Info.IsInline)
+        {
+            table.AddHashIndex(CollectionsMarshal.AsSpan(hashes), _dataBlocks);
+        }
+
+        return table;
     }
 
     private void EndDataBlock()
@@ -89,6 +96,7 @@ internal sealed class TableBuilder(BlockWriter blocks, int blockBytes, List<ulon
         // The index needs only the shortest prefix that sorts after the previous block.
         BlockHandle handle = blocks.Add(_data.Finish(), compress: true, cachesData);
         _index.Add(_data.FirstKey[..(_data.FirstKey.CommonPrefixLength(_lastKey) + 1)], handle);
+        _dataBlocks.Add((handle, _data.Count));
         _firstKey ??= _data.FirstKey.ToArray();
         _lastKey = _data.LastKey.ToArray();
         _data.Reset();

@@ -103,7 +103,7 @@ internal sealed class TableFolder(IFileSystem files, string directory, BlockCach
     {
         lock (_lock)
         {
-            file.IsClosed = true;
+            file.Close();
             if (path is null)
             {
                 _known.Remove(file.Id);
