@@ -77,7 +77,9 @@ public sealed partial class SolutionTests
             rows.Where(r => !packages.Contains(r)), "The docs name a package that is not used: remove the row.");
     }
 
-    private static bool IsSystemTest(string project) => project.StartsWith("tests/system/", StringComparison.Ordinal);
+    // The engine benchmark needs RocksDB's native libraries. The lint step builds it.
+    private static bool IsSystemTest(string project) => project.StartsWith("tests/system/", StringComparison.Ordinal)
+        || project.StartsWith("benchmarks/Replication.Engines/", StringComparison.Ordinal);
 
     [GeneratedRegex("\"([^\"]+\\.csproj)\"")]
     private static partial Regex ProjectLine();

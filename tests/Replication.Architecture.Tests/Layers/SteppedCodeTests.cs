@@ -28,6 +28,7 @@ public sealed class SteppedCodeTests
         "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder", "Replication.Storage.Memtables.KeyList",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
+        "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",
     ];
 
     private static readonly string[] BannedTypes =

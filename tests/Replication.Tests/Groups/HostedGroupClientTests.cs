@@ -100,7 +100,10 @@ public sealed class HostedGroupClientTests
     {
         FaultyDisk disk = new(new InMemoryFileSystem());
         using TestReplica replica = new(files: disk);
-        replica.Apply(1, TestReplica.Command(TestReplica.Put("key", "value")));
+
+        // A small value would be stored in the manifest.
+        string value = new('v', 8192);
+        replica.Apply(1, TestReplica.Command(TestReplica.Put("key", value)));
         replica.Checkpoint();
         replica.Restart();
         LoopInbox inbox = new(Clock);
@@ -110,7 +113,7 @@ public sealed class HostedGroupClientTests
         (bool isDone, Task<KeyValueReadResult> cold) = await GetInStepAsync(store, inbox, disk.ReadsGoOn.Set);
 
         Assert.False(isDone);
-        Assert.Equal("value", TestReplica.Text((await cold).Value));
+        Assert.Equal(value, TestReplica.Text((await cold).Value));
         Assert.True((await GetInStepAsync(store, inbox, () => { })).IsDone);
     }
 
