@@ -17,6 +17,7 @@ internal sealed class RecordSorter(LegacyState state, IFileSystem files, string 
 {
     public const int MaxRunBytes = 32 << 20;
 
+    private const int MaxMergedRuns = 64;
     private const int TablesPerRun = 16;
     private const int EntryOverhead = 128;
     private const int NumberBytes = 2 * sizeof(long);
@@ -27,7 +28,7 @@ internal sealed class RecordSorter(LegacyState state, IFileSystem files, string 
             : left.Address.CompareTo(right.Address));
 
     private readonly TableFolder _folder = new(
-        files, directory, new BlockCache(64 << 10, maxOpenFiles: 64),
+        files, directory, new BlockCache(64 << 10, maxOpenFiles: MaxMergedRuns),
         new TableSizes { TableBytes = Math.Max(1024, runBytes / TablesPerRun), InlineBytes = 0 });
 
     private readonly List<Entry> _batch = [];
@@ -44,7 +45,11 @@ internal sealed class RecordSorter(LegacyState state, IFileSystem files, string 
         _batchBytes += EntryOverhead + key.Length + payload.Length;
         if (_batchBytes >= runBytes)
         {
-            WriteRun();
+            files.CreateDirectory(directory);
+            _batch.Sort(Order);
+            _runs.Add(WriteRun(_batch));
+            _batch.Clear();
+            _batchBytes = 0;
         }
     }
 
@@ -52,6 +57,7 @@ internal sealed class RecordSorter(LegacyState state, IFileSystem files, string 
     public IEnumerable<KeyValueRecord> ReadLive()
     {
         _batch.Sort(Order);
+        ReduceRuns();
         long count = 0;
         foreach (Entry entry in KeepLast(Merge([_batch, .. _runs.Select(ReadRun)])).Where(entry => entry.IsLive))
         {
@@ -137,14 +143,24 @@ internal sealed class RecordSorter(LegacyState state, IFileSystem files, string 
         }
     }
 
-    private void WriteRun()
+    // Each run of a merge needs an open file. Only neighbors are merged, because KeepLast needs successive records.
+    private void ReduceRuns()
     {
-        files.CreateDirectory(directory);
-        _batch.Sort(Order);
+        for (int at = 0; _runs.Count > MaxMergedRuns; at++)
+        {
+            int count = Math.Min(MaxMergedRuns, _runs.Count - MaxMergedRuns + 1);
+            at = at + count <= _runs.Count ? at : 0;
+            _runs[at] = WriteRun(Merge([.. _runs.GetRange(at, count).Select(ReadRun)]));
+            _runs.RemoveRange(at + 1, count - 1);
+        }
+    }
+
+    private Table[] WriteRun(IEnumerable<Entry> sorted)
+    {
         using RunWriter writer = new(_folder, generation: 0) { IsStream = true };
         Span<byte> head = stackalloc byte[1 + Varint.MaxBytes + NumberBytes];
         head[0] = Payload.WithValue;
-        foreach (Entry entry in KeepLast(_batch))
+        foreach (Entry entry in KeepLast(sorted))
         {
             Span<byte> rest = head[1..];
             Varint.Write(ref rest, entry.Content.Length);
@@ -152,9 +168,7 @@ internal sealed class RecordSorter(LegacyState state, IFileSystem files, string 
             writer.Add(entry.Key, [.. head[..^rest.Length], .. entry.Content]);
         }
 
-        _runs.Add(writer.Finish().Tables);
-        _batch.Clear();
-        _batchBytes = 0;
+        return writer.Finish().Tables;
     }
 
     private IEnumerable<Entry> ReadRun(Table[] run)

@@ -11,11 +11,18 @@ internal sealed class InterceptingFileSystem(IFileSystem inner, Action<string> b
     /// <summary>Gets or sets what is told the path and the size of each completed read.</summary>
     public Action<string, int>? HasRead { get; set; }
 
+    /// <summary>Gets or sets what is told the path of each existing file that is opened.</summary>
+    public Action<string>? OpeningExisting { get; set; }
+
     public IFile Open(string path, FileOpenMode mode)
     {
         if (mode != FileOpenMode.Existing)
         {
             before($"open {path}");
+        }
+        else
+        {
+            OpeningExisting?.Invoke(path);
         }
 
         return new InterceptingFile(inner.Open(path, mode), path, before, this);
