@@ -33,6 +33,9 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     /// <summary>Gets the limit for writes that wait to enter the log.</summary>
     public long WaitingBytes => LimitBytes / 8;
 
+    /// <summary>Gets the budget for rows that wait for a checkpoint.</summary>
+    public long UnwrittenBytes => LimitBytes / 8;
+
     public HistoryCacheBudget HistoryCaches =>
         LazyInitializer.EnsureInitialized(ref _historyCaches, () => new(Math.Min(256 << 20, LimitBytes / 32)));
 
@@ -40,7 +43,7 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     public static int OpenTablesFor(int? openFileLimit) => Math.Clamp((openFileLimit / 8) ?? 512, 8, 4096);
 
     // Pending writes are also entries in memory, so they count in both.
-    public NodeMemory CreateAccount() => new(IndexBytes, unwrittenBytesMax: LimitBytes / 8)
+    public NodeMemory CreateAccount() => new(IndexBytes, UnwrittenBytes)
     {
         Waiting = new(WaitingBytes),
         Pending = new(LimitBytes / 32),

@@ -95,7 +95,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return Merge(context, command);
             case { Step: LinkStep.ClearStaged }:
                 Delete(
-                    KeySpace.Staging, state => state.Rows(KeySpace.Staging, default, default).Take(KeysPerClear));
+                    KeySpace.Staging,
+                    state => state.Rows(KeySpace.Staging, default, default, withValues: false).Take(KeysPerClear));
                 DeleteRows(SystemTable.StagedLeases);
                 return true;
             case { Step: LinkStep.DeleteReport, Number: long report }:

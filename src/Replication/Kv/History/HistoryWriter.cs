@@ -34,38 +34,29 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
     /// <summary>Appends the record of the head's revision, before its changes reach the engine.</summary>
     public void Append(in ApplyContext context, ReadOnlySpan<PendingChange> changes, long bytes)
     {
-        StoreLimits limits = head.Limits;
-        if (EntryBytes + bytes > Math.Min(limits.EntryBytes, Math.Max(limits.HistoryBytes, limits.HeldBytes)))
+        if (TryBeginRevision(context, bytes))
         {
-            // Deletes must succeed whatever they replace, within bounded memory and on a full disk.
-            Discard(new HistoryMark(head.Revision, context.Timestamp, head.EndOffset));
-            return;
-        }
-
-        _writing = new(head.Revision, context.Timestamp, head.EndOffset + ChangeRecord.RevisionHeaderBytes + bytes);
-        Span<byte> header = stackalloc byte[ChangeRecord.PreviousHeaderBytes];
-        Span<byte> rest = header;
-        LittleEndian.Write(ref rest, _writing.Offset, head.Revision, context.Timestamp.Value, context.Id.Index.Value);
-        Append(header[..ChangeRecord.RevisionHeaderBytes]);
-        foreach (ref readonly PendingChange change in changes)
-        {
-            if (change.HasEffect)
+            foreach (ref readonly PendingChange change in changes)
             {
-                ChangeRecord.WriteHeader(header, change, change.Ttl > 0 ? -change.Ttl : leases.TermOf(change.Lease));
-                Append(header[..ChangeRecord.HeaderBytes]);
-                Append(change.Key.Span);
-                Append(change.Value.Span);
+                AppendChange(change);
             }
 
-            if (change.Before is { } previous)
-            {
-                ChangeRecord.WritePreviousHeader(header, previous, leases.TermOf(previous.Revisions.Lease));
-                Append(header);
-                Append(engine.BorrowValue(previous).Span);
-            }
+            EndRevision();
         }
+    }
 
-        Invariant.Check(head.EndOffset == _writing.Offset, "a revision has its announced length");
+    /// <summary>Appends such a record from a sequence, which is not read if it is too large to keep.</summary>
+    public void Append(in ApplyContext context, in ChangeSequence sequence)
+    {
+        if (TryBeginRevision(context, sequence.HistoryBytes))
+        {
+            foreach (PendingChange change in sequence.Changes)
+            {
+                AppendChange(change);
+            }
+
+            EndRevision();
+        }
     }
 
     /// <summary>Starts over at the head's revision, which may be lower than before.</summary>
@@ -145,6 +136,46 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
             Discard(next);
         }
     }
+
+    private bool TryBeginRevision(in ApplyContext context, long bytes)
+    {
+        StoreLimits limits = head.Limits;
+        if (EntryBytes + bytes > Math.Min(limits.EntryBytes, Math.Max(limits.HistoryBytes, limits.HeldBytes)))
+        {
+            // Deletes must succeed whatever they replace, within bounded memory and on a full disk.
+            Discard(new HistoryMark(head.Revision, context.Timestamp, head.EndOffset));
+            return false;
+        }
+
+        _writing = new(head.Revision, context.Timestamp, head.EndOffset + ChangeRecord.RevisionHeaderBytes + bytes);
+        Span<byte> header = stackalloc byte[ChangeRecord.RevisionHeaderBytes];
+        Span<byte> rest = header;
+        LittleEndian.Write(ref rest, _writing.Offset, head.Revision, context.Timestamp.Value, context.Id.Index.Value);
+        Append(header);
+        return true;
+    }
+
+    private void AppendChange(in PendingChange change)
+    {
+        Span<byte> header = stackalloc byte[ChangeRecord.PreviousHeaderBytes];
+        if (change.HasEffect)
+        {
+            ChangeRecord.WriteHeader(header, change, change.Ttl > 0 ? -change.Ttl : leases.TermOf(change.Lease));
+            Append(header[..ChangeRecord.HeaderBytes]);
+            Append(change.Key.Span);
+            Append(change.Value.Span);
+        }
+
+        if (change.Before is { } previous)
+        {
+            ChangeRecord.WritePreviousHeader(header, previous, leases.TermOf(previous.Revisions.Lease));
+            Append(header);
+            Append(engine.BorrowValue(previous).Span);
+        }
+    }
+
+    private void EndRevision() =>
+        Invariant.Check(head.EndOffset == _writing.Offset, "a revision has its announced length");
 
     private StoreError CheckRetained(long revision) => revision > head.Revision ? StoreError.FutureRevision
         : revision < head.OldestRevision ? StoreError.Compacted : StoreError.None;

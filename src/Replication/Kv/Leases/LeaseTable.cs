@@ -136,15 +136,7 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     }
 
     /// <summary>Lists the deletes of a lease's keys, in key order.</summary>
-    public PendingChange[] DeletesOf(long id)
-    {
-        using EngineSnapshot state = engine.CaptureApplied();
-        return
-        [
-            .. state.Rows(SystemTable.LeasedKeys, id, id + 1).Select(row => row.Key[SystemRows.PrefixBytes..])
-                .Select(key => new PendingChange(key, engine.Find(KeySpace.User, key.Span)) { IsDelete = true }),
-        ];
-    }
+    public ChangeSequence DeletesOf(long id) => ChangeSequence.Of(ReadDeletes(id));
 
     /// <summary>Moves a key from its old lease to the one that a change names.</summary>
     public void Move(in PendingChange change, LogIndex index)
@@ -174,6 +166,16 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         {
             engine.PutRow(SystemRows.KeyOf(SystemTable.LeasedKeys, change.Lease, change.Key.Span), default);
             head.LeaseBytes += RowBytes + change.Key.Length;
+        }
+    }
+
+    private IEnumerable<PendingChange> ReadDeletes(long id)
+    {
+        using EngineSnapshot state = engine.CaptureApplied();
+        foreach (Row row in state.Rows(SystemTable.LeasedKeys, id, id + 1))
+        {
+            ReadOnlyMemory<byte> key = row.Key[SystemRows.PrefixBytes..];
+            yield return new PendingChange(key, engine.Find(KeySpace.User, key.Span)) { IsDelete = true };
         }
     }
 

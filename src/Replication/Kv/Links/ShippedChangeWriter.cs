@@ -19,6 +19,13 @@ internal sealed class ShippedChangeWriter(
     /// <summary>Commits all changes of one revision, which must be later than the store's.</summary>
     public void Commit(in ApplyContext context, ReadOnlySpan<ShippedChange> revision)
     {
+        if (revision.Length > ChangeSequence.MaxKeptChanges && SortedDeletesOf(revision) is { } keys)
+        {
+            head.Revision = revision[^1].Revision - 1;
+            Delete(context with { Timestamp = revision[^1].Timestamp }, keys);
+            return;
+        }
+
         Span<PendingChange> pending = revision.Length == 1 ? _single : new PendingChange[revision.Length];
         for (int at = 0; at < revision.Length; at++)
         {
@@ -64,5 +71,35 @@ internal sealed class ShippedChangeWriter(
         }
 
         return isUnused;
+    }
+
+    // The end of a lease and a range delete have this form. The order proves that the keys are distinct.
+    private static ReadOnlyMemory<byte>[]? SortedDeletesOf(ReadOnlySpan<ShippedChange> revision)
+    {
+        var keys = new ReadOnlyMemory<byte>[revision.Length];
+        for (int at = 0; at < keys.Length; at++)
+        {
+            keys[at] = revision[at].Key;
+            if (revision[at] is not { IsDelete: true, Value.IsEmpty: true, Lease: 0 }
+                || (at > 0 && keys[at - 1].Span.SequenceCompareTo(keys[at].Span) >= 0))
+            {
+                return null;
+            }
+        }
+
+        return keys;
+    }
+
+    private void Delete(in ApplyContext context, ReadOnlyMemory<byte>[] keys)
+    {
+        IEnumerable<PendingChange> Deletes() =>
+            keys.Select(key => new PendingChange(key, engine.Find(KeySpace.User, key.Span)) { IsDelete = true });
+
+        long[] used = [.. Deletes().Select(delete => delete.Before?.Revisions.Lease ?? 0).Distinct()];
+        writer.Commit(context, ChangeSequence.Of(Deletes()));
+        foreach (long lease in used)
+        {
+            RemoveIfUnused(lease);
+        }
     }
 }

@@ -239,9 +239,9 @@ internal sealed class RevisionMachine
             if (_leases.Find(pairs[i]) is { } lease && lease.RenewedBy == pairs[i + 1]
                 && (lease.Deadline is null || lease.Deadline <= context.Timestamp.UnixMilliseconds))
             {
-                PendingChange[] deletes = _leases.DeletesOf(lease.Id);
+                ChangeSequence deletes = _leases.DeletesOf(lease.Id);
                 long used = _history.EntryBytes;
-                if (used > 0 && used + deletes.Sum(change => (long)change.HistoryBytes) > Head.Limits.EntryBytes)
+                if (used > 0 && used + deletes.HistoryBytes > Head.Limits.EntryBytes)
                 {
                     // The leader proposes the rest again.
                     return;
@@ -252,7 +252,7 @@ internal sealed class RevisionMachine
         }
     }
 
-    private void Revoke(in ApplyContext context, in LeaseRow lease, PendingChange[] deletes)
+    private void Revoke(in ApplyContext context, in LeaseRow lease, in ChangeSequence deletes)
     {
         Writer.Commit(context, deletes);
         if (!lease.IsKeyTtl)

@@ -38,10 +38,29 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
         history.Append(context, changes, bytes);
         foreach (ref readonly PendingChange change in changes)
         {
-            leases.Move(change, context.Id.Index);
-            engine.Write(
-                KeySpace.User, new KeyValueMutation(change.Key, change.Value, change.IsDelete) { IsLasting = true },
-                change.IsDelete ? default : change.RevisionsAt(head.Revision));
+            Write(context, change);
+        }
+    }
+
+    /// <summary>Commits any number of changes with the same result, holding few of them in memory.</summary>
+    public void Commit(in ApplyContext context, in ChangeSequence sequence)
+    {
+        if (sequence.HistoryBytes == 0)
+        {
+            return;
+        }
+
+        if (head.Geo.Mesh is { } mesh)
+        {
+            // Merged keys cannot have leases, so this collects none of a lease's keys.
+            Merges.Record(context, mesh, [.. sequence.Changes.Where(each => mesh.TypeOf(each.Key.Span) is not null)]);
+        }
+
+        head.Revision++;
+        history.Append(context, sequence);
+        foreach (PendingChange change in sequence.Changes)
+        {
+            Write(context, change);
         }
     }
 
@@ -76,6 +95,14 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
             // The session layer has already written the first result code.
             result.Write(PutMerger.OneDone.AsSpan(i == 0 ? 1 : 0));
         }
+    }
+
+    private void Write(in ApplyContext context, in PendingChange change)
+    {
+        leases.Move(change, context.Id.Index);
+        engine.Write(
+            KeySpace.User, new KeyValueMutation(change.Key, change.Value, change.IsDelete) { IsLasting = true },
+            change.IsDelete ? default : change.RevisionsAt(head.Revision));
     }
 
     private PendingChange ChangeAt(ReadOnlySpan<KeyValueMutation> mutations, int at)

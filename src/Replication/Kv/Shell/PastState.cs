@@ -10,6 +10,7 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
 {
     private const int MinWindow = 64;
     private const int MaxWindow = 16_384;
+    private const int MaxWindowBytes = 4 << 20;
 
     public KeyValueItem? Get(ReadOnlyMemory<byte> key)
     {
@@ -30,13 +31,14 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
         return null;
     }
 
-    /// <summary>Scans in windows of a bounded number of keys, each of which takes one pass over the indexes.</summary>
+    /// <summary>Scans in windows of a bounded size, each of which takes one pass over the indexes.</summary>
     public IEnumerable<KeyValueItem> Scan(RangeQuery query, CancellationToken cancellationToken)
     {
         int size = query.CountOnly ? MaxWindow : Math.Clamp(query.Limit, MinWindow, MaxWindow) + 1;
         for (KeyRange rest = query.Range; ; size = Math.Min(2 * size, MaxWindow))
         {
-            SortedSet<Candidate> window = FillWindow(rest, query.Reverse, size, cancellationToken);
+            List<Row> live = ReadLive(rest, query, ref size);
+            SortedSet<Candidate> window = FillWindow(live, rest, query.Reverse, size, cancellationToken);
             foreach (Candidate key in window)
             {
                 if (key.Unchanged is { } version)
@@ -59,12 +61,31 @@ internal sealed class PastState(EngineSnapshot current, HistoryReader history, H
         }
     }
 
+    // Reads the first current keys of a range, and shrinks the window if they fill its bytes.
+    private List<Row> ReadLive(KeyRange range, RangeQuery query, ref int size)
+    {
+        List<Row> live = [];
+        long bytes = 0;
+        foreach (Row row in current.Rows(KeySpace.User, range.From, range.To, query.Reverse, query.NeedsValues))
+        {
+            live.Add(row);
+            bytes += row.Key.Length + row.Stored.Length;
+            if (live.Count == size || bytes >= MaxWindowBytes)
+            {
+                size = live.Count;
+                break;
+            }
+        }
+
+        return live;
+    }
+
     // Collects the first keys of a range that exist now or have changed since the revision.
-    private SortedSet<Candidate> FillWindow(KeyRange range, bool reverse, int size, CancellationToken cancellationToken)
+    private SortedSet<Candidate> FillWindow(
+        List<Row> live, KeyRange range, bool reverse, int size, CancellationToken cancellationToken)
     {
         SortedSet<Candidate> window = new(Comparer<Candidate>.Create(
             (left, right) => (reverse ? -1 : 1) * left.Past.Key.Span.SequenceCompareTo(right.Past.Key.Span)));
-        List<Row> live = [.. current.Rows(KeySpace.User, range.From, range.To, reverse).Take(size)];
         range = live.Count == size ? range.Through(live[^1].Key, reverse) : range;
         window.UnionWith(live.Where(version => version.Revisions.Mod <= at.Revision)
             .Select(version => new Candidate(new PastKey(version.Key, 0, 0), version)));

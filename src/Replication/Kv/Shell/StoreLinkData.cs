@@ -78,7 +78,7 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) => Enumerable.Concat(
         state.Rows(KeySpace.User, default, default).Where(key => key.Revisions.Mod > after)
             .Select(key => Ship(KeyValueItem.Of(state.RecordOf(key)), key.Timestamp)),
-        state.Rows(KeySpace.Staging, default, default)
+        state.Rows(KeySpace.Staging, default, default, withValues: false)
             .Where(key => key.Revisions.Create <= after && state.Find(KeySpace.User, key.Key.Span) is null)
             .Select(key => new ShippedChange { Key = key.Key, IsDelete = true }));
 

@@ -130,7 +130,7 @@ internal readonly struct StoreView
 
         return _past is not null ? _past.Scan(query, cancellationToken)
             : _snapshot is EngineSnapshot state
-                ? state.Rows(KeySpace.User, range.From, range.To, query.Reverse).Select(version =>
+                ? state.Rows(KeySpace.User, range.From, range.To, query.Reverse, query.NeedsValues).Select(version =>
                     Checked(KeyValueItem.Of(version, query.NeedsValues ? state.RecordOf(version).Value : default)))
             : query.Reverse ? throw _replica.NoRevisions()
             : _snapshot.Scan(range.From, range.To).Select(record =>

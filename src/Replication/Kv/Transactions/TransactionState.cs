@@ -87,7 +87,7 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
             (left, right) => (reverse ? -1 : 1) * left.Span.SequenceCompareTo(right.Span));
         Queue<ReadOnlyMemory<byte>> added = new(_newKeys.Where(key => range.Contains(key.Span)).Order(order));
         using EngineSnapshot state = engine.CaptureApplied();
-        foreach (Row version in state.Rows(KeySpace.User, range.From, range.To, reverse))
+        foreach (Row version in state.Rows(KeySpace.User, range.From, range.To, reverse, withValues: false))
         {
             while (added.Count > 0 && order.Compare(added.Peek(), version.Key) < 0)
             {

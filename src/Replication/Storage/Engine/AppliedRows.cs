@@ -10,6 +10,7 @@ namespace Replication.Storage.Engine;
 internal sealed class AppliedRows
 {
     private const int MaxFetchedRows = 4096;
+    private const int ReportStepBytes = 1 << 20;
 
     // Reading a block that is not cached takes about as long as writing this much to the memtables.
     private const int ReplayBytesPerRead = 512;
@@ -21,6 +22,7 @@ internal sealed class AppliedRows
     private Dictionary<ulong, byte[]>? _fetched;
     private long _frozenBytes;
     private long _activeBytes;
+    private long _reportedBytes;
     private long _replacedTableRows;
 
     /// <summary>Starts at a durable state, and takes over its pin.</summary>
@@ -38,6 +40,9 @@ internal sealed class AppliedRows
     }
 
     public EngineState State { get; }
+
+    /// <inheritdoc cref="KeyValueEngineOptions.MemtablesResized"/>
+    public Action<long>? Resized { get; init; }
 
     public int LargestValueBytes { get; private set; }
 
@@ -157,10 +162,20 @@ internal sealed class AppliedRows
         if (includesFrozen)
         {
             (State.Frozen, _frozenBytes) = (null, 0);
+            Report(MemtableBytes);
         }
     }
 
     public void ForgetFetched() => _fetched?.Clear();
+
+    /// <summary>Reports that the memtables are no longer used.</summary>
+    public void Abandon() => Report(0);
+
+    private void Report(long bytes)
+    {
+        Resized?.Invoke(bytes - _reportedBytes);
+        _reportedBytes = bytes;
+    }
 
     private void Count(ref RowCounts counts, int addedKeys, int keyBytes, int addedValueBytes)
     {
@@ -182,6 +197,11 @@ internal sealed class AppliedRows
         long added = view.Memtable!.Bytes - before;
         _activeBytes += added;
         TotalMemtableBytes += added;
+        if (MemtableBytes - _reportedBytes >= ReportStepBytes)
+        {
+            Report(MemtableBytes);
+        }
+
         return view;
     }
 

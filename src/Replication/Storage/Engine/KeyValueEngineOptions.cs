@@ -33,6 +33,10 @@ public sealed class KeyValueEngineOptions
     /// <summary>Gets or sets the cache of all engines that are opened with these options; null for none.</summary>
     internal BlockCache? SharedCache { get; set; }
 
+    /// <summary>Gets or sets what is told by how many bytes an engine's memtables grew or shrank, in steps of about
+    /// 1 MiB. It runs on the applying thread, even in the middle of an entry.</summary>
+    internal Action<long>? MemtablesResized { get; set; }
+
     /// <summary>Gets the cache size of an engine that shares none.</summary>
     internal long OwnCacheBytes => ValueCacheBytesMax > 0 ? ValueCacheBytesMax : StandaloneCacheBytes;
 

@@ -30,7 +30,7 @@ internal sealed class LsmEngine : IRevisionEngine
         Store = store;
         Compactor = new Compactor(store, options.CompactionDeadRatio, options.DiskReserveBytes);
         _freeBytes = store.Folder.Files.GetFreeBytes();
-        _rows = new AppliedRows(store.Pin());
+        _rows = new AppliedRows(store.Pin()) { Resized = options.MemtablesResized };
         Published = new StatePublisher(State, options.VersionWindow);
         (Scrubber, IsRepairedByOwner) = (new Scrubber(store), options.IsRepairedByOwner);
         Scrubber.Resume();
@@ -234,7 +234,8 @@ internal sealed class LsmEngine : IRevisionEngine
         return new StateInstallation(Store, applied, State.Timestamp, installed =>
         {
             State.Tables.Dispose();
-            (_rows, _isInstalling) = (new AppliedRows(Store.Pin()), false);
+            _rows.Abandon();
+            (_rows, _isInstalling) = (new AppliedRows(Store.Pin()) { Resized = _rows.Resized }, false);
             Metadata = installed.Metadata;
             (IsTorn, _checkpointFailure) = (false, null);
             Checkpointed(installed.Attachment);
@@ -254,6 +255,7 @@ internal sealed class LsmEngine : IRevisionEngine
 
     public void Dispose()
     {
+        _rows.Abandon();
         Compactor.Stop();
         Scrubber.Stop();
         Store.Folder.Close();

@@ -19,6 +19,9 @@ internal static class Payload
 
     public static bool HasAddress(ReadOnlySpan<byte> payload) => payload[0] == WithAddress;
 
+    public static ReadOnlySpan<byte> WithoutValue(ReadOnlySpan<byte> payload) =>
+        HasAddress(payload) ? payload : payload[..^ValueBytes(payload)];
+
     public static int ValueBytes(ReadOnlySpan<byte> payload)
     {
         ReadOnlySpan<byte> rest = payload[1..];

@@ -60,6 +60,42 @@ public sealed class ResourceLimitTests : IDisposable
         Assert.Equal(WriteOutcome.Committed, (await store.DeleteAsync(Key(0))).Outcome);
     }
 
+    [Theory]
+    [Trait("Size", "Full")]
+    [InlineData(0, 3000)]
+    [InlineData(1000, 0)]
+    public async Task A_lease_whose_values_or_tombstones_exceed_the_heap_limit_is_revoked(int padding, int valueBytes)
+    {
+        await using NodeCluster nodes = await NodeCluster.InitializeAsync(new NodeClusterOptions
+        {
+            Directory = _directory.Path,
+            Nodes = 1,
+            Options = ["--memory-limit-bytes", "448MiB", "--write-timeout", "60s"],
+        });
+        await nodes.StartAllAsync();
+        using ReplicationClient client = Connect(nodes);
+        RemoteKeyValueStore store = client.KeyValueStore("kv");
+        long lease = (await store.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        (string suffix, string value) = (new('k', padding), new('v', valueBytes));
+        foreach (int[] keys in Enumerable.Range(0, 200_000).Chunk(125))
+        {
+            KeyValueTransaction puts = new KeyValueTransaction()
+                .Then([.. keys.Select(key => TxnOperation.Put($"{key:D6}{suffix}", value, leaseId: lease))]);
+            Assert.True((await store.CommitAsync(puts)).Succeeded);
+        }
+
+        Assert.True(await store.RevokeLeaseAsync(lease));
+
+        if (padding > 0)
+        {
+            await nodes[1].Log.WaitForAsync("The heap limit is back at 256 MiB");
+        }
+
+        await nodes.KillAllAsync();
+        await nodes.StartAllAsync();
+        Assert.Equal(0, await store.CountAsync());
+    }
+
     [Fact]
     public async Task A_node_that_fills_its_disk_recovers_after_deletes_alone()
     {

@@ -44,13 +44,16 @@ internal sealed class EngineSnapshot(EngineState state, ReadMode scans = ReadMod
     public StreamBounds BoundsOf(KeySpace space) => state[state.TreeOf(space)].Bounds;
 
     /// <summary>Lists the live keys of a range, without reading large values.</summary>
+    /// <remarks>A row's key keeps its value alive. Without values, a row has only its key and its numbers.</remarks>
     public IEnumerable<Row> Rows(
-        KeySpace space, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before, bool reverse = false)
+        KeySpace space, ReadOnlyMemory<byte> from, ReadOnlyMemory<byte> before, bool reverse = false,
+        bool withValues = true)
     {
         using Cursor cursor = OpenCursor(space, from, before, reverse);
         for (bool hasRow = cursor.Seek(default); hasRow; hasRow = cursor.MoveNext())
         {
-            Row.Read(space, Block.NewEntry(cursor.Key, cursor.Content), out Row row);
+            ReadOnlySpan<byte> payload = withValues ? cursor.Content : Payload.WithoutValue(cursor.Content);
+            Row.Read(space, Block.NewEntry(cursor.Key, payload), out Row row);
             yield return row;
             ObjectDisposedException.ThrowIf(_isDisposed, this);
         }
