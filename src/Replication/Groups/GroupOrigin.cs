@@ -83,8 +83,11 @@ internal sealed class GroupOrigin
     /// <exception cref="StorageFailedException">The disk failed.</exception>
     public void FinishInstallation(WriteAheadLog log)
     {
-        // Without a manifest it is unknown whether the file is outdated.
-        LogIndex checkpoint = HasLostManifest ? new(long.MaxValue) : Machine.CheckpointId.Index;
+        // A damaged manifest may have taken over the snapshot's files. An empty engine can use any snapshot that the
+        // log continues.
+        LogIndex checkpoint = !HasLostManifest ? Machine.CheckpointId.Index
+            : Engine!.Store.IsStandIn ? new(long.MaxValue)
+            : Recovered.Base.Index;
         Leftovers = new SnapshotFolder(Files, SnapshotDirectory).Recover(checkpoint);
         if (Leftovers.Whole is not { } snapshot)
         {

@@ -84,7 +84,9 @@ public sealed class ConversionTests(ITestOutputHelper output)
             FaultyFileSystem faulty = new(disk);
             faulty.FailOn(made => made.Operation != FileOperation.Read, call, DiskError.NoSpace);
 
-            Assert.Throws<StorageFailedException>(() => Convert(faulty));
+            // A new table that cannot be opened for its verification counts as damaged.
+            Exception error = Assert.ThrowsAny<ReplicationException>(() => Convert(faulty));
+            Assert.True(error is StorageFailedException or StorageCorruptedException { IsInTable: true }, error.Message);
 
             disk.EndProcess();
             Convert(disk);
