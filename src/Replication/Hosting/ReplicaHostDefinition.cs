@@ -23,8 +23,8 @@ public sealed class ReplicaHostDefinition
     /// <summary>Gets the record logs under the write-ahead log.</summary>
     public required IRecordLogFactory Records { get; init; }
 
-    /// <summary>Gets the key-value engines under the stores and logs; by default keys in memory and values in a record
-    /// log. A data directory keeps the kind that it began with.</summary>
+    /// <summary>Gets the key-value engines under the stores and logs; by default sorted tables on disk.
+    /// A data directory keeps the kind that it began with.</summary>
     public IKeyValueEngineFactory Engines { get; init; } = DefaultEngines;
 
     internal static IKeyValueEngineFactory DefaultEngines { get; } = new LsmEngineFactory();

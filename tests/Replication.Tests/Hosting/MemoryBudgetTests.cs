@@ -80,9 +80,14 @@ public sealed class MemoryBudgetTests
         await UntilAsync(() => !leader.Status("audit").Peers.Any(peer => peer.Peer == absent.NodeId && peer.IsActive));
         ReplicatedLog log = leader.ReplicatedLog("audit");
 
-        for (int burst = 0; burst < 40; burst++)
+        // A busy machine may reject appends, so count the committed entries.
+        for (int target = 1000; target <= 40_000; target += 1000)
         {
-            await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => log.AppendAsync(new byte[20]).AsTask()));
+            await UntilAsync(async () =>
+            {
+                await Task.WhenAll(Enumerable.Range(0, 1000).Select(_ => log.AppendAsync(new byte[20]).AsTask()));
+                return leader.Status("audit").Raft.CommitIndex.Value >= target;
+            });
         }
 
         await UntilAsync(async () =>

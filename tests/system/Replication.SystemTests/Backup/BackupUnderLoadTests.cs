@@ -87,7 +87,6 @@ public sealed class BackupUnderLoadTests(ITestOutputHelper output) : BackupToolT
             expected[key] = seed == 0 ? default : (created == 0 ? at : created, at, changes + 1, seed);
         }
 
-        // A restore builds the key index, but keeps no values.
         await MeasureAsync($"backup restore backups --backup {backup} {Node(backup + 1)}", (192 << 20) + (320L * Keys));
         Process node = await RunNodeAsync(backup + 1);
         using ReplicationClient client = Connect(backup + 1);
