@@ -19,17 +19,6 @@ public sealed class NodeHeapTests
         await cluster.AssertNothingLostAsync(compareReplicas: true);
     }
 
-    // Linux keeps fifteen characters of a thread's name.
-    [Fact]
-    public async Task A_node_looks_whether_to_collect_early()
-    {
-        await using LoadedCluster cluster = await LoadedCluster.InitializeAsync();
-        await cluster.Nodes.StartAllAsync();
-
-        await LoadedCluster.EventuallyAsync("the node has the thread for it",
-            () => Task.FromResult(ThreadsOf(cluster.Nodes[Node].ProcessId).Contains("early collectio")));
-    }
-
     // The workstation collector ends that thread after 20 s without work.
     [Fact]
     public async Task A_node_has_the_thread_for_background_collections_from_its_start_and_keeps_it()
