@@ -15,7 +15,7 @@ fi
 (($# > 0)) || set -- federation policy puts flush-1ms flush-5ms sizes groups large growing growing-busy gets gets-absent follower-gets history failover \
     failover-leases memory embedded embedded-one embedded-groups idle restart rolling-restart half-hour half-hour-large parts \
     puts-gets transactions-scans watchers read-levels overwrites geo metrics log web cold-start catch-up many-keys \
-    scale-keys scale-log scale-soak scale-idle
+    scale-keys scale-log scale-soak scale-idle crash-restart-1m crash-restart-10m engine-replication engine-rocksdb
 node=$(mktemp -d)
 trap 'rm -rf "$node"' EXIT
 mkdir -p "$output"
@@ -120,6 +120,9 @@ for name in "$@"; do
         parts) parts ;;
         idle) printed Replication.Embedded idle 10000 ;;
         restart) recovery 1000000 256 20 ;;
+        crash-restart-1m) recovery crash-restart --keys 1000000 --kills 5 ;;
+        crash-restart-10m) recovery crash-restart --keys 10000000 --kills 5 ;;
+        engine-replication | engine-rocksdb) printed Replication.Engines "${name#engine-}" ;;
         rolling-restart) recovery rolling-restart 5 ;;
         cold-start) cold_start ;;
         catch-up | many-keys) printed Replication.Load "$name" ;;

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Replication.Errors;
 using Replication.Storage.Files;
@@ -8,6 +9,7 @@ namespace Replication.Storage.Manifests;
 
 /// <summary>Holds an engine's durable manifest, and replaces it. Thread-safe. Only background work commits, so
 /// neither readers nor the executor wait for its lock.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "Releasing the durable manifest would discard its files.")]
 internal sealed class ManifestStore
 {
     private readonly Lock _commit = new();
