@@ -4,7 +4,7 @@ int keys = 10_000_000;
 if (args is not ["replication" or "rocksdb", ..] || args.Length > 2
     || (args.Length == 2 && !(int.TryParse(args[1], out keys) && keys >= 1000)))
 {
-    Console.Error.WriteLine("Usage: Replication.Engines replication|rocksdb [KEYS]. KEYS is at least 1000. Linux only.");
+    Console.Error.WriteLine("Usage: Replication.Engines replication|rocksdb [KEYS, at least 1000]. Linux only.");
     return 2;
 }
 

@@ -83,7 +83,8 @@ internal sealed class Workload(string name, IEngine engine, DirectoryInfo direct
 
     private void Measure(string phase, int count, Action<int> run)
     {
-        (long start, TimeSpan cpu, long bytes) = (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime, WrittenBytes());
+        (long start, TimeSpan cpu, long bytes) =
+            (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime, WrittenBytes());
         run(count);
         double rate = count / Stopwatch.GetElapsedTime(start).TotalSeconds;
         double micros = (Environment.CpuUsage.TotalTime - cpu).TotalMicroseconds / count;
@@ -91,6 +92,7 @@ internal sealed class Workload(string name, IEngine engine, DirectoryInfo direct
         double space = directory.EnumerateFiles("*", SearchOption.AllDirectories)
             .Sum(file => file.Exists ? (double)file.Length : 0) / keys / (KeyBytes + ValueBytes);
         Console.WriteLine(
-            $"| {name} | {phase} | {rate:N0} | {micros:F1} | {written:F1} | {space:F2} | {Environment.WorkingSet >> 20} |");
+            $"| {name} | {phase} | {rate:N0} | {micros:F1} | {written:F1} | {space:F2} "
+            + $"| {Environment.WorkingSet >> 20} |");
     }
 }

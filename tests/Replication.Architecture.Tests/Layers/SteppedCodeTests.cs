@@ -25,7 +25,8 @@ public sealed class SteppedCodeTests
     // Readers and background work share these. The simulator calls them on one thread, where a lock never waits.
     private static readonly string[] LockingTypes =
     [
-        "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder", "Replication.Storage.Memtables.KeyList",
+        "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder",
+        "Replication.Storage.Memtables.KeyList",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",
         "Replication.Kv.Leases.RenewalTimes", "Replication.Kv.History.HistoryCacheBudget",

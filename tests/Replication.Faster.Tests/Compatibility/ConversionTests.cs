@@ -86,7 +86,7 @@ public sealed class ConversionTests(ITestOutputHelper output)
 
             // A new table that cannot be opened for its verification counts as damaged.
             Exception error = Assert.ThrowsAny<ReplicationException>(() => Convert(faulty));
-            Assert.True(error is StorageFailedException or StorageCorruptedException { IsInTable: true }, error.Message);
+            Assert.True(error is StorageFailedException or StorageCorruptedException { IsInTable: true }, $"{error}");
 
             disk.EndProcess();
             Convert(disk);

@@ -41,7 +41,7 @@ public sealed class DamageFindingTests : DoctorTest
         ReplicationClientOptions options = new() { ConnectTimeout = LoopbackCluster.Patience };
         options.Endpoints.Add(Members[2].Address);
         using ReplicationClient client = new(options);
-        IKeyValueStore remote = client.KeyValueStore("kv");
+        RemoteKeyValueStore remote = client.KeyValueStore("kv");
         Assert.True((await remote.GetAsync(Key, ReadConsistency.ConsistentPrefix)).Found);
         await remote.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync();
         await PutAsync(remote);

@@ -26,7 +26,7 @@ public sealed class RestartWorkTests
     public void A_start_reads_recycled_segments_once()
     {
         InMemoryFileSystem disk = new();
-        using IRecordLog log = SegmentRecordLog.Open(disk, Options, new NoVisitor(), out _);
+        using SegmentRecordLog log = SegmentRecordLog.Open(disk, Options, new NoVisitor(), out _);
         while (log.TailAddress < 8 * SegmentBytes)
         {
             long address = log.Append(new byte[1000], default);

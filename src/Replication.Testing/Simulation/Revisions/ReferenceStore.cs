@@ -10,7 +10,6 @@ using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 using Replication.Storage.Records;
 using Replication.Testing.Disks;
-using Replication.Testing.Simulation.Nodes;
 
 namespace Replication.Testing.Simulation.Revisions;
 

@@ -59,7 +59,8 @@ internal sealed class PutMerger(IRevisionEngine? revisions) : ICommandMerger
         while (count < keys.Length && payloads[count].Length <= bytesMax
             && TryHashKey(payloads[count], out uint key) && !keys[..count].Contains(key)
             && (mesh is null || IsAllowed(mesh, payloads[count]))
-            && !(revisions?.LargestValueBytes > MaxReplacedBytes && !Fits(revisions, payloads[count], ref historyBytes)))
+            && !(revisions?.LargestValueBytes > MaxReplacedBytes
+                && !Fits(revisions, payloads[count], ref historyBytes)))
         {
             bytesMax -= payloads[count].Length;
             keys[count++] = key;

@@ -290,7 +290,8 @@ internal sealed class LsmEngine : IRevisionEngine
     }
 
     private void Checkpointed(ReadOnlyMemory<byte> attachment) =>
-        (CheckpointId, CheckpointMetadata, CheckpointAttachment) = (Store.Current.Id, Store.Current.Metadata, attachment);
+        (CheckpointId, CheckpointMetadata, CheckpointAttachment) =
+            (Store.Current.Id, Store.Current.Metadata, attachment);
 
     private bool HasDeletedFileData()
     {

@@ -17,7 +17,8 @@ internal static class AttachmentTables
         for (int at = 0; at < attachment.Length; at += PartBytes)
         {
             writer.Add(
-                StreamBounds.KeyOf(at), [.. Head, .. attachment.Slice(at, Math.Min(PartBytes, attachment.Length - at))]);
+                StreamBounds.KeyOf(at),
+                [.. Head, .. attachment.Slice(at, Math.Min(PartBytes, attachment.Length - at))]);
         }
 
         return writer.Finish().Tables;

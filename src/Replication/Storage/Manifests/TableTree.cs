@@ -51,7 +51,8 @@ internal sealed record TableTree
         SortedRun? target = Array.Find(
             Runs, run => run.Level == level && (level > 0 || Array.Exists(run.Tables, gone.Contains)));
         SortedRun[] runs = target is null ? [.. Runs, target = new SortedRun(level, [])] : Runs;
-        return this with { Runs = [.. runs.Select(Edit).Where(run => run.Tables.Length > 0).OrderBy(run => run.Level)] };
+        runs = [.. runs.Select(Edit).Where(run => run.Tables.Length > 0).OrderBy(run => run.Level)];
+        return this with { Runs = runs };
 
         SortedRun Edit(SortedRun run)
         {

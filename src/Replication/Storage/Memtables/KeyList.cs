@@ -5,8 +5,8 @@ namespace Replication.Storage.Memtables;
 
 /// <summary>The keys of a memtable: a hash table for point lookups, and a skip list for order. One thread adds keys,
 /// and any thread reads. A node is an address, and 0 is none.</summary>
-/// <remarks>Keys enter the skip list only when a scan or a flush needs them, because linking many sorted keys is several
-/// times cheaper than searching for each. Neither the writer nor a point lookup takes the lock.</remarks>
+/// <remarks>Keys enter the skip list only when a scan or a flush needs them, because linking many sorted keys is
+/// several times cheaper than searching for each. Neither the writer nor a point lookup takes the lock.</remarks>
 internal sealed class KeyList
 {
     // A node's words: the owner's link, the key's length with the height and the flag, and the next node of each

@@ -37,7 +37,8 @@ internal sealed class HashIndex
                     }
                 }
 
-                index.SlotOf(hashes[row], probe) = (hashes[row] << TagShift) | ((ulong)(block + 1) << BlockShift) | entry;
+                index.SlotOf(hashes[row], probe) =
+                    (hashes[row] << TagShift) | ((ulong)(block + 1) << BlockShift) | entry;
             }
         }
 

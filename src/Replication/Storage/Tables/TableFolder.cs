@@ -39,8 +39,8 @@ internal sealed class TableFolder(IFileSystem files, string directory, BlockCach
 
     public bool HasUnusedFiles => _unused.Count > 0;
 
-    public string PathOf(long generation, long number) =>
-        FilePath.Combine(directory, string.Create(CultureInfo.InvariantCulture, $"{generation}-{number:D8}{Extension}"));
+    public string PathOf(long generation, long number) => FilePath.Combine(
+        directory, string.Create(CultureInfo.InvariantCulture, $"{generation}-{number:D8}{Extension}"));
 
     public long NextNumber()
     {

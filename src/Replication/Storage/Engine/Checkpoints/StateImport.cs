@@ -38,7 +38,9 @@ internal static class StateImport
                 }
 
                 rows.Add(record.Key.Span, Encode(record, payload));
-                (keys, keyBytes, valueBytes) = (keys + 1, keyBytes + record.Key.Length, valueBytes + record.Value.Length);
+                keys++;
+                keyBytes += record.Key.Length;
+                valueBytes += record.Value.Length;
                 largest = space == KeySpace.System ? 0 : Math.Max(largest, record.Value.Length);
             }
 
