@@ -1,6 +1,8 @@
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Storage.Inspection;
+using Replication.Storage.Manifests;
+using Replication.Storage.Tables;
 
 namespace Replication.Cli.Commands;
 
@@ -24,9 +26,22 @@ internal static class InspectCommand
         return ExitCode.Stopped;
     }
 
+    private static bool IsRepairable(FileFinding finding) =>
+        Path.GetExtension(finding.File) == TableFolder.Extension
+        || Path.GetFileName(finding.File) == ManifestForm.FileName;
+
     private static void Report(DataDirectoryInspection found)
     {
         DirectoryReport.Inspected(found);
+        if (found.IsDamaged && found.Findings.All(each => each.Kind != FileFindingKind.Damage || IsRepairable(each)))
+        {
+            throw new NodeException(
+                ExitCode.Corrupted,
+                "Stored data is corrupted (see above); nothing was changed. Check the disk, then start the node. It "
+                    + "rebuilds a damaged group from a healthy member when a read or its scrub meets the damage; "
+                    + "--scrub-interval 1m makes that sooner. Without a healthy member, restore a backup.");
+        }
+
         if (found.IsDamaged)
         {
             int node = found.Identity.NodeId.Value;

@@ -68,7 +68,7 @@ internal sealed class StoredTables(IFileSystem files, string directory) : IDispo
         ArrayPool<byte>.Shared.Return(buffer);
         if (hash.GetCurrentHashAsUInt64() != table.Info.Hash)
         {
-            throw table.Damaged(0, "the file does not match its hash in the manifest");
+            throw table.Damaged(0, "the file does not match its hash in the manifest, which covers all its bytes");
         }
     }
 

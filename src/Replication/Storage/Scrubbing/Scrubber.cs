@@ -131,7 +131,7 @@ internal sealed class Scrubber(ManifestStore store)
             }
             else if (reads && HashOf(file) != table.Info.Hash)
             {
-                table.Damaged(0, "the file does not match its checksum");
+                table.Damaged(0, "the file does not match its checksum, which covers all its bytes");
             }
             else
             {

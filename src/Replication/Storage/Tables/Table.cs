@@ -120,7 +120,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
 
     /// <summary>Records an I/O error as damage, and returns the error to throw.</summary>
     public StorageCorruptedException Unreadable(long offset, StorageFailedException error) =>
-        Damaged(offset, $"the file cannot be read: {error.Message.TrimEnd('.')}");
+        Damaged(offset, $"the file cannot be read: {(error.InnerException ?? error).Message.TrimEnd('.')}");
 
     /// <summary>Builds a <see cref="HashIndex"/> if the cache has room for it. Call it before the first read.</summary>
     public void AddHashIndex(ReadOnlySpan<ulong> hashes, List<(BlockHandle Handle, int Rows)> blocks)
