@@ -20,7 +20,14 @@ public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
     {
         // Given an HttpClient, the channel has no reconnect backoff, so the next call reaches a restarted node.
-        HttpClient = new HttpClient(new SocketsHttpHandler { ConnectTimeout = CallTimeout, UseProxy = false }),
+        HttpClient = new HttpClient(new SocketsHttpHandler
+        {
+            ConnectTimeout = CallTimeout,
+            UseProxy = false,
+
+            // Kestrel can lose the response after one that spans several windows (dotnet/aspnetcore#53736).
+            InitialHttp2StreamWindowSize = 16 << 20,
+        }),
         DisposeHttpClient = true,
         MaxReceiveMessageSize = null,
     });

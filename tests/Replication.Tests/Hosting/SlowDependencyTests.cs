@@ -26,6 +26,7 @@ public sealed class SlowDependencyTests
     public async Task A_blocked_state_machine_call_stalls_neither_consensus_nor_other_groups(string call)
     {
         await using HostCluster cluster = await StartAsync(Patience);
+        await cluster.LeaderAsync(Store);
         ReplicaHost leader = await cluster.LeaderAsync(Group);
         ReplicatedStateMachine<GatedMachine> slow = leader.StateMachine<GatedMachine>(Group);
         using Gate gate = _machines[leader.NodeId].Block(call);
