@@ -63,8 +63,13 @@ public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
                 .ScanAsync(request, cancellationToken: limit.Token).ConfigureAwait(false);
             foreach (ScanItem item in response.Items)
             {
-                yield return new KeyValueItem { Key = item.Key.Memory, Value = item.Value.Memory, Version =
-                    new LogIndex(item.Version) };
+                yield return new KeyValueItem
+                {
+                    Key = item.Key.Memory,
+                    Value = item.Value.Memory,
+                    Version =
+                    new LogIndex(item.Version)
+                };
             }
 
             if (!response.HasMore || response.Items.Count == 0)

@@ -132,8 +132,8 @@ public sealed class DataFindingTests : DoctorTest
         using (var state = (EngineSnapshot)Cluster[node].FindGroup("kv")!.Engine!.CaptureSnapshot())
         {
             Row row = state.Find(KeySpace.User, Key(key))!.Value;
-        Assert.True(row.IsBorrowed);
-        ReadOnlyMemory<byte> value = row.Stored;
+            Assert.True(row.IsBorrowed);
+            ReadOnlyMemory<byte> value = row.Stored;
             MemoryMarshal.AsMemory(value).Span[0] ^= bit;
         }
 

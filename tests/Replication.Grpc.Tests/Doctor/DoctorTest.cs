@@ -53,7 +53,8 @@ public abstract class DoctorTest : IAsyncLifetime
             Engines = engines ?? ReplicaHostDefinition.DefaultEngines,
             Configure = Configure,
             DiskOf = FaultsOf,
-            HostTimeOf = ClockOf, Decorate = Decorate,
+            HostTimeOf = ClockOf,
+            Decorate = Decorate,
         };
         ClientOptions.Endpoints.Add(Members[0].Address);
         Client = new(ClientOptions);

@@ -22,7 +22,10 @@ public sealed class LogRetentionTests
         _cluster = new(
             settings: boot => new GroupSettings
             {
-                BootId = boot, CheckpointLogBytes = Limit / 4, TrailingEntries = 1, MaxAbsentLogBytes = Limit,
+                BootId = boot,
+                CheckpointLogBytes = Limit / 4,
+                TrailingEntries = 1,
+                MaxAbsentLogBytes = Limit,
             },
             disks: (_, disk) => new InterceptingFileSystem(disk, _ => { })
             {

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Replication.Groups.Formats;
 using Replication.Hosting;
-using Replication.Log;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;

@@ -19,7 +19,11 @@ public sealed class RestartWorkTests
     private const int PageBytes = 1 << 12;
     private static readonly RecordLogOptions Options = new()
     {
-        Directory = "wal", PageSizeBits = 12, MemorySizeBits = 13, SegmentSizeBits = 16, SectorBytes = 512,
+        Directory = "wal",
+        PageSizeBits = 12,
+        MemorySizeBits = 13,
+        SegmentSizeBits = 16,
+        SectorBytes = 512,
     };
 
     [Fact]

@@ -23,7 +23,10 @@ internal sealed class ShippingReplica
         OpenEngine();
         Node = network.Add(id, Disk, new SnapshotSettings
         {
-            ChunkBytes = ChunkBytes, ChunksInFlightMax = 4, StepBytes = 4000, DiskReserveBytes = 2000,
+            ChunkBytes = ChunkBytes,
+            ChunksInFlightMax = 4,
+            StepBytes = 4000,
+            DiskReserveBytes = 2000,
         });
         (Node.Store, Node.AppliedId) = (Engine.Store, Engine.CheckpointId);
     }

@@ -201,7 +201,8 @@ internal sealed class ModelRun : IDisposable
     private Work CaptureInstall()
     {
         ModelState state = (_readers.Count > 0 ? _readers[0].Model : _durable)
-            .With(KeySpace.Local, ModelState.Empty[KeySpace.Local]) with { Index = _pair.Model.Index + 1 };
+            .With(KeySpace.Local, ModelState.Empty[KeySpace.Local]) with
+        { Index = _pair.Model.Index + 1 };
         var installation = (StateInstallation)Engine.CaptureInstall();
         installation.IsLog = true;
         IEnumerable<KeyValueRecord> records = state.Spaces.SelectMany((content, space) => content.Rows.Select(
