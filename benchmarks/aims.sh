@@ -125,7 +125,8 @@ for name in "$@"; do
         engine-replication | engine-rocksdb) printed Replication.Engines "${name#engine-}" ;;
         rolling-restart) recovery rolling-restart 5 ;;
         cold-start) cold_start ;;
-        catch-up | many-keys) printed Replication.Load "$name" ;;
+        catch-up) publish && printed Replication.Load catch-up --systems "replication@$node/image,etcd" ;;
+        many-keys) printed Replication.Load "$name" ;;
         scale-keys | scale-log) printed Replication.Embedded scale "${name#scale-}" --count 100000000 ;;
         scale-soak | scale-idle) printed Replication.Embedded scale "${name#scale-}" ;;
         *)
