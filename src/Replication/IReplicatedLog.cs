@@ -53,6 +53,67 @@ public interface IReplicatedLog
     ValueTask<LogAppendResult> TrimAsync(
         long before, RequestId request = default, CancellationToken cancellationToken = default);
 
+    /// <summary>Appends records at consecutive positions, all or none. They are copied before the call returns.
+    /// </summary>
+    /// <returns>The outcome and, if committed, the first record's position. If a condition fails, the outcome is
+    /// ConditionFailed, with the next free position and the current history id.</returns>
+    /// <exception cref="ArgumentException">The batch is empty or exceeds <see cref="LogLimits"/>.</exception>
+    ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
+        CancellationToken cancellationToken = default) => throw Unsupported("batches");
+
+    /// <summary>Gets the log's bounds, size, retention and consumers.</summary>
+    /// <exception cref="Errors.QuorumUnavailableException">The level cannot be met now. Safe to retry.</exception>
+    ValueTask<LogInfo> GetInfoAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        throw Unsupported("log information");
+
+    /// <summary>Finds the cursor before a start, for <see cref="ReadAfterAsync"/> and
+    /// <see cref="SubscribeAfterAsync"/>.</summary>
+    /// <exception cref="Errors.LogTrimmedException">The position was trimmed.</exception>
+    /// <exception cref="ArgumentException">The position lies beyond the next free one.</exception>
+    ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
+        throw Unsupported("seeking");
+
+    /// <summary>Replaces the retention policy.</summary>
+    /// <exception cref="WriteFailedException">The write was rejected, or its outcome is unknown.</exception>
+    ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default) =>
+        throw Unsupported("retention");
+
+    /// <summary>Makes an instance the active one of a named consumer, which is created if needed. Safe to retry.
+    /// </summary>
+    /// <param name="name">The consumer's name.</param>
+    /// <param name="instance">A name that no other running instance uses.</param>
+    /// <param name="timeout">How long after the last commit another instance may take over: 1 s to 1 day.</param>
+    /// <param name="start">Where a new consumer starts.</param>
+    /// <param name="cancellationToken">Ends the wait.</param>
+    /// <returns>The claim; null if another instance is active.</returns>
+    /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
+    ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start = default,
+        CancellationToken cancellationToken = default) => throw Unsupported("consumers");
+
+    /// <summary>Stores a consumer's progress, and renews or releases the claim. An older cursor than the stored one
+    /// does not move it back. Safe to retry.</summary>
+    /// <returns>False if the claim has ended; then nothing was stored.</returns>
+    /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
+    ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release = false,
+        CancellationToken cancellationToken = default) => throw Unsupported("consumers");
+
+    /// <summary>Moves a consumer to a start, and ends its claim.</summary>
+    /// <returns>False if there is no such consumer.</returns>
+    /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
+    ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken = default) =>
+        throw Unsupported("consumers");
+
+    /// <summary>Deletes a consumer, and ends its claim.</summary>
+    /// <returns>False if there is no such consumer.</returns>
+    /// <inheritdoc cref="SetRetentionAsync" path="/exception"/>
+    ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default) =>
+        throw Unsupported("consumers");
+
     /// <summary>Opens a session. A write that is retried with one of its request ids is executed once.</summary>
     /// <param name="timeout">The idle time after which it expires, 1 s to 365 days; null for the default.</param>
     /// <param name="cancellationToken">Ends the wait. An unused session expires by itself.</param>
@@ -62,4 +123,6 @@ public interface IReplicatedLog
     /// <summary>Closes a session. Later writes with its request ids are rejected.</summary>
     /// <returns>Whether this call is known to have closed it.</returns>
     ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default);
+
+    private NotSupportedException Unsupported(string feature) => new($"{GetType().Name} does not support {feature}.");
 }

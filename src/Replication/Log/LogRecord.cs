@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -14,6 +15,13 @@ public readonly record struct LogRecord
 
     /// <summary>Gets its bytes.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
+
+    /// <summary>Gets its headers; empty if it has none.</summary>
+    public IReadOnlyDictionary<string, string> Headers
+    {
+        get => field ?? ReadOnlyDictionary<string, string>.Empty;
+        init => field = value is { Count: > 0 } ? value : null;
+    }
 
     /// <summary>Gets the id of the history in which it was appended; 0 if the log has none.</summary>
     public long HistoryId { get; init; }
@@ -47,4 +55,7 @@ public readonly record struct LogAppendResult
 
     /// <summary>Gets the record's position if committed; for a trim the first position kept.</summary>
     public long Position { get; init; }
+
+    /// <summary>Gets the log's history id, for a batch that was committed or whose condition failed.</summary>
+    public long HistoryId { get; init; }
 }

@@ -1,0 +1,26 @@
+namespace Replication.Log;
+
+/// <summary>The state of a log at one moment.</summary>
+public sealed record LogInfo
+{
+    /// <summary>Gets the first position kept. It is <see cref="LastPosition"/> + 1 if the log is empty.</summary>
+    public long FirstPosition { get; init; }
+
+    /// <summary>Gets the last position appended, even if it was trimmed; 0 before the first append.</summary>
+    public long LastPosition { get; init; }
+
+    /// <summary>Gets the number of records kept.</summary>
+    public long Count => LastPosition - FirstPosition + 1;
+
+    /// <summary>Gets the size of the records kept, in bytes.</summary>
+    public long SizeBytes { get; init; }
+
+    /// <summary>Gets the id of the current history; 0 if the log has none.</summary>
+    public long HistoryId { get; init; }
+
+    /// <summary>Gets the retention policy.</summary>
+    public LogRetention Retention { get; init; }
+
+    /// <summary>Gets the named consumers, ordered by name.</summary>
+    public IReadOnlyList<LogConsumerInfo> Consumers { get; init; } = [];
+}

@@ -1,0 +1,15 @@
+namespace Replication.Log;
+
+/// <summary>When a log trims its oldest records by itself. The default value keeps everything.</summary>
+public readonly record struct LogRetention
+{
+    /// <summary>Gets the age at which a record is trimmed; null for no limit.</summary>
+    public TimeSpan? MaxAge { get; init; }
+
+    /// <summary>Gets the size above which the oldest records are trimmed; null for no limit.</summary>
+    public long? MaxBytes { get; init; }
+
+    /// <summary>Gets the size up to which the log keeps records that a named consumer or a standby still needs, in
+    /// spite of the other limits. Null waits for nobody.</summary>
+    public long? WaitUpToBytes { get; init; }
+}
