@@ -13,8 +13,7 @@ public interface IReplicatedLog
     /// <summary>Gets the name of the log.</summary>
     string Name { get; }
 
-    /// <summary>Gets a view whose appends and trims use a durability level, in place of any earlier level or rule.
-    /// </summary>
+    /// <summary>Gets a view whose writes use a durability level, in place of any earlier level or rule.</summary>
     /// <remarks>A write that names an unknown link throws <see cref="ArgumentException"/> and has no effect.</remarks>
     IReplicatedLog WithDurability(WriteDurability durability) =>
         throw new NotSupportedException($"{GetType().Name} does not support durability levels.");
@@ -56,7 +55,8 @@ public interface IReplicatedLog
     /// <summary>Appends records at consecutive positions, all or none. They are copied before the call returns.
     /// </summary>
     /// <returns>The outcome and, if committed, the first record's position. If a condition fails, the outcome is
-    /// ConditionFailed, with the next free position and the current history id.</returns>
+    /// ConditionFailed, with the next free position and the current history id. In another history, an earlier
+    /// attempt of the same request may still have been committed.</returns>
     /// <exception cref="ArgumentException">The batch is empty or exceeds <see cref="LogLimits"/>.</exception>
     ValueTask<LogAppendResult> AppendBatchAsync(
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,

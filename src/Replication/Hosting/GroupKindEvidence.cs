@@ -152,6 +152,8 @@ internal sealed class GroupKindEvidence
             // The operations of a store are a MessagePack array: fixarray, array 16 or array 32.
             [KeyValueFormat.Version, (>= 0x90 and <= 0x9f) or 0xdc or 0xdd, ..] => GroupKind.KeyValueStore,
             _ when LogUpkeep.TryRead(command) is not null => GroupKind.ReplicatedLog,
+            _ when LogBatch.TryRead(command, out _)
+                || (LogControl.IsOne(command) && LogControl.TryRead(command) is not null) => GroupKind.ReplicatedLog,
             [GroupFormat.Upgraded, ..] when StoreCommand.TryRead(command.ToArray(), out StoreCommand header)
                 && header is { NeedsUpgrade: true, IsKnown: true } => GroupKind.KeyValueStore,
             [StoreCommand.Format, _, _, _, _, _, ..] => GroupKind.KeyValueStore,

@@ -102,10 +102,10 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }
-                ? new(new LinkedReplica(client, engine, new LogLinkData(Name), guard, links.NewEnvironment()),
+                ? new(new(client, engine, new LogLinkData(client, LogMachine), guard, links.NewEnvironment()),
                     links.Stopping)
                 : null;
-            Log = new ReplicatedLog(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links)
+            Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links, LogDuties)
             {
                 Requests = Requests,
             };

@@ -12,7 +12,8 @@ public sealed record LogInfo
     /// <summary>Gets the number of records kept.</summary>
     public long Count => LastPosition - FirstPosition + 1;
 
-    /// <summary>Gets the size of the records kept, in bytes.</summary>
+    /// <summary>Gets the size of the records kept, in bytes: their values and headers, before compression.
+    /// </summary>
     public long SizeBytes { get; init; }
 
     /// <summary>Gets the id of the current history; 0 if the log has none.</summary>

@@ -1,3 +1,5 @@
+using Replication.Codecs;
+
 namespace Replication.Log;
 
 /// <summary>The fixed limits of a log.</summary>
@@ -10,10 +12,10 @@ public static class LogLimits
     public static int MaxBatchBytes => 1 << 20;
 
     /// <summary>Gets the most headers of a record.</summary>
-    public static int MaxHeaders => 64;
+    public static int MaxHeaders => HeaderCodec.MaxHeaders;
 
     /// <summary>Gets the most UTF-8 bytes of a record's header names and values.</summary>
-    public static int MaxHeaderBytes => 16 << 10;
+    public static int MaxHeaderBytes => HeaderCodec.MaxTextBytes;
 
     /// <summary>Gets the most named consumers of a log.</summary>
     public static int MaxConsumers => 256;

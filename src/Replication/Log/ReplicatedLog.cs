@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.Shell;
-using Replication.Geo.State;
+using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.Shell;
@@ -27,7 +27,8 @@ public sealed class ReplicatedLog : IReplicatedLog
     private readonly PublishSignal _published = new();
     private readonly int _recordBytesMax;
     private readonly TimeSpan _sessionTimeout;
-    private readonly CompletionReader<LogAppendResult> _resultOf;
+    private readonly LogWriter _writer;
+    private readonly LogInspector _inspector;
     private readonly LinkedGroup? _links;
     private WriteDurability _durability;
 
@@ -38,9 +39,10 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <param name="recordBytesMax">The largest record that this node lets through.</param>
     /// <param name="sessionTimeout">The timeout of sessions that are opened without one.</param>
     /// <param name="links">Its links; null if it cannot have any.</param>
+    /// <param name="gate">Its format gate.</param>
     internal ReplicatedLog(
         GroupClient group, LogStateMachine machine, int recordBytesMax, TimeSpan sessionTimeout,
-        LinkedGroup? links = null)
+        LinkedGroup? links = null, FormatGate? gate = null)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(recordBytesMax);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(recordBytesMax, LogCommandCodec.RecordBytesMax);
@@ -48,7 +50,8 @@ public sealed class ReplicatedLog : IReplicatedLog
         _pages = new LogPages(group.Name, machine.Engine);
         _recordBytesMax = recordBytesMax;
         _sessionTimeout = GroupSessions.CheckedTimeout(sessionTimeout);
-        _resultOf = ResultOf;
+        _writer = new LogWriter(group, machine, links, gate);
+        _inspector = new LogInspector(group, machine);
         _links = links;
         Barrier = new LogReadBarrier(group, machine, links);
         machine.Published = _published.Raise;
@@ -59,6 +62,10 @@ public sealed class ReplicatedLog : IReplicatedLog
     public string Name => _group.Name;
 
     internal LogReadBarrier Barrier { get; }
+
+    /// <summary>Gets this node's state without blocking; null before format 4 and during a standby's first copy. Just
+    /// after an upgrade, the size may omit older records.</summary>
+    internal LogInfo? LocalInfo => _inspector.Local;
 
     /// <summary>Gets what measures and traces the calls.</summary>
     internal RequestMeter Requests { get; init; } = RequestMeter.None;
@@ -101,7 +108,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload =
             LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
-        return WriteAsync("append", payload, cancellationToken);
+        return WriteAsync("append", payload, isBatch: false, cancellationToken);
     }
 
     /// <summary>Reads records in order without gaps, up to the end of the log as it is when the read begins.</summary>
@@ -154,8 +161,67 @@ public sealed class ReplicatedLog : IReplicatedLog
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload = LogCommandCodec.TrimPayload(envelope, before, _buffer ??= new ExactBufferWriter());
-        return WriteAsync("trim", payload, cancellationToken);
+        return WriteAsync("trim", payload, isBatch: false, cancellationToken);
     }
+
+    /// <inheritdoc/>
+    public ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        byte[] payload = LogBatch.ToPayload(
+            GroupSessions.EnvelopeOf(request), records, condition, _recordBytesMax, _buffer ??= new());
+        return WriteAsync("append", payload, isBatch: true, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LogInfo> GetInfoAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        if (consistency.Level == ReadLevel.Linearizable)
+        {
+            // A new log gets its history id with format 4.
+            await _writer.TryUpgradeAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
+        return Inspect(() => _inspector.Read(cancellationToken));
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
+        return Inspect(() => _inspector.Seek(start));
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default) =>
+        await ExecuteAsync(LogControl.SetRetention(retention), cancellationToken).ConfigureAwait(false);
+
+    /// <inheritdoc/>
+    public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start = default,
+        CancellationToken cancellationToken = default) =>
+        await ExecuteAsync(LogControl.Claim(name, instance, timeout, start), cancellationToken).ConfigureAwait(false)
+            is { } reply ? new(name, reply.Result.HistoryId, reply.Generation, reply.Cursor) : null;
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release = false,
+        CancellationToken cancellationToken = default) =>
+        await ExecuteAsync(LogControl.Commit(claim, cursor, release), cancellationToken).ConfigureAwait(false)
+            is not null;
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> ResetConsumerAsync(
+        string name, LogStart start, CancellationToken cancellationToken = default) =>
+        await ExecuteAsync(LogControl.Reset(name, start), cancellationToken).ConfigureAwait(false) is not null;
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default) =>
+        await ExecuteAsync(LogControl.Delete(name), cancellationToken).ConfigureAwait(false) is not null;
 
     /// <summary>Opens a client session, with whose request ids an append can be retried and is executed once (thesis
     /// §6.3).</summary>
@@ -188,6 +254,9 @@ public sealed class ReplicatedLog : IReplicatedLog
     internal void EndSubscriptions(Exception reason) => _published.End(reason);
 
     internal void WakeSubscriptions() => _published.Raise();
+
+    internal void CheckBatch(IReadOnlyList<LogMessage> records, LogAppendCondition condition) =>
+        LogBatch.Check(records, condition, _recordBytesMax);
 
     internal void CheckRecord(ReadOnlyMemory<byte> record)
     {
@@ -355,60 +424,38 @@ public sealed class ReplicatedLog : IReplicatedLog
         }
     }
 
-    private ValueTask<LogAppendResult> WriteAsync(string operation, byte[] payload, CancellationToken token) =>
-        Requests.Run(
-            operation, RequestTags.Of(_durability), (log: this, payload, token),
-            static call => call.log.ProposeAsync(call.payload, call.token),
-            static result => RequestTags.Of(result.Outcome));
-
-    private ValueTask<LogAppendResult> ProposeAsync(byte[] payload, CancellationToken cancellationToken) =>
-        _durability.Link is { } link
-            ? WriteGeoAckedAsync(payload, link, cancellationToken)
-            : _group.ProposeAsync(payload, _durability.Rule, _resultOf, cancellationToken);
-
-    private async ValueTask<LogAppendResult> WriteGeoAckedAsync(
-        byte[] payload, string name, CancellationToken cancellationToken)
+    private T Inspect<T>(Func<T> read)
     {
-        Link link = await _links!.FindAsync(name, cancellationToken).ConfigureAwait(false);
-        (LogAppendResult result, StorePosition? position) =
-            await _group.ProposeAsync<(LogAppendResult, StorePosition?)>(payload, null, Read, cancellationToken)
-                .ConfigureAwait(false);
-        return position is not { } at || await _links.ConfirmAsync(link, at, cancellationToken).ConfigureAwait(false)
-            ? result
-            : result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 };
-
-        (LogAppendResult, StorePosition?) Read(in ProposalCompletion completion) =>
-            ResultOf(completion) is var local && local.Outcome == WriteOutcome.Committed
-                ? (local, LogCommandCodec.ReadLinkPosition(CommandResult.Read(completion)))
-                : (local, null);
+        try
+        {
+            return read();
+        }
+        catch (ObjectDisposedException)
+        {
+            _group.ThrowIfStopped();
+            throw;
+        }
     }
 
-    private LogAppendResult ResultOf(in ProposalCompletion completion)
+    private ValueTask<LogAppendResult> WriteAsync(
+        string operation, byte[] payload, bool isBatch, CancellationToken token) => Requests.Run(
+            operation, RequestTags.Of(_durability), (log: this, payload, isBatch, token),
+            static call => call.log._writer.WriteAsync(call.payload, call.isBatch, call.log._durability, call.token),
+            static result => RequestTags.Of(result.Outcome));
+
+    // Returns null if the consumer is missing or not the caller's.
+    private async ValueTask<LogReply?> ExecuteAsync(LogControl control, CancellationToken token)
     {
-        var undone = new LogAppendResult
+        LogReply reply = await Requests.Run(
+            control.Kind == LogCommandKind.SetRetention ? "retention" : "consumer", RequestTags.Of(_durability),
+            (log: this, control, token),
+            static call => call.log._writer.ExecuteAsync(call.control, call.log._durability, call.token),
+            static reply => RequestTags.Of(reply.Result.Outcome)).ConfigureAwait(false);
+        return reply.Result.Outcome switch
         {
-            Outcome = completion.Outcome,
-            Reason = completion.Reason,
-            Leader = completion.Leader,
-            Id = completion.Id,
-        };
-        if (completion.Outcome != WriteOutcome.Committed)
-        {
-            return completion.Reason == RejectReason.NotPrimary ? throw _links!.Refusal() : undone;
-        }
-
-        CommandResult result = CommandResult.Read(completion);
-        if (!result.IsApplied)
-        {
-            return undone with { Outcome = WriteOutcome.Rejected, Reason = result.Reason };
-        }
-
-        return LogCommandCodec.ReadResult(result.Body, out long position) switch
-        {
-            LogStatus.Done => undone with { Id = result.Id, DataCopies = completion.DataCopies, Position = position },
-            LogStatus.NotPrimary => throw _links!.Refusal(),
-            _ => throw new ReplicationException(
-                $"Log '{Name}' could not read the command of entry {completion.Id} and did not execute it."),
+            WriteOutcome.Committed => reply,
+            WriteOutcome.ConditionFailed => null,
+            _ => throw new WriteFailedException(reply.Result.Outcome, reply.Result.Reason),
         };
     }
 }

@@ -82,4 +82,7 @@ public enum StoreError
     /// <summary>The operation needs release 0.3, and the store or a linked cluster has not finished that upgrade.
     /// </summary>
     UpgradePending = 18,
+
+    /// <summary>The log has reached its limit of named consumers.</summary>
+    TooManyConsumers = 19,
 }

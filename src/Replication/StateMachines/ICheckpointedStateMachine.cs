@@ -123,6 +123,11 @@ public interface ICheckpointedStateMachine : IDisposable
     internal void Apply(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result) =>
         Apply(context, command.Span, result);
 
+    /// <summary>Lets the machine give its own reason for a command that its session refuses. It changes nothing.
+    /// </summary>
+    /// <returns>Whether it wrote a result.</returns>
+    internal bool TryRefuse(ReadOnlySpan<byte> command, IBufferWriter<byte> result) => false;
+
     /// <summary>Gets whether this release can execute a command that another node sends; a leader appends no
     /// other.</summary>
     internal bool CanApply(ReadOnlyMemory<byte> command) => true;

@@ -211,10 +211,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         // Tells a retry from another command under the same number. Any writer may use a session that is not
         // bound. The hash is part of the format and does not withstand forgers: see docs/secure/access-policy.md.
         UInt128 hash = XxHash128.HashToUInt128(command.Span);
+        _result.ResetWrittenCount();
         switch (_sessions.Judge(request, hash, context.Timestamp, out StoredResult stored))
         {
             case SessionVerdict.Execute:
-                _result.ResetWrittenCount();
                 _machine.Apply(context, command, _result);
                 byte[] kept = _result.WrittenSpan.ToArray();
                 _sessions.Store(
@@ -225,6 +225,10 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
             case SessionVerdict.Replay:
                 CommandResult.WriteReplayed(stored.Id, stored.Timestamp, result);
                 result.Write(stored.Result.Span);
+                break;
+            case var _ when _machine.TryRefuse(command.Span, _result):
+                CommandResult.Write(CommandResultCode.Applied, result);
+                result.Write(_result.WrittenSpan);
                 break;
             case SessionVerdict.Expired:
                 CommandResult.Write(CommandResultCode.SessionExpired, result);

@@ -313,7 +313,7 @@ public sealed class ReplicatedLogTests : IDisposable
         await AppendMany(3);
         CommandResult result = _replica.Apply(
             2_000, CommandEnvelope.ForCommand(default).ToPayload(Convert.FromHexString(hex)));
-        Assert.Equal(LogStatus.Malformed, LogCommandCodec.ReadResult(result.Body, out _));
+        Assert.Equal(LogStatus.Malformed, (LogStatus)result.Body.Span[0]);
         Assert.Equal(3, StoredRecords());
     }
 

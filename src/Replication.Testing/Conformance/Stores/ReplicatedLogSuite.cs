@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
 using Replication.Sessions;
@@ -21,9 +22,27 @@ public sealed class ReplicatedLogSuite : ConformanceSuite
         Case("A trim keeps positions, and readers learn the first one kept", TrimAsync);
         Case("A request id is executed once, until its session closes", SessionAsync);
         Case("Invalid and cancelled calls have no effect", InvalidAsync);
+        EventStreamCases.AddTo((name, run) => Case(name, log => RunIfSupportedAsync(run, log)));
 
         void Case(string name, Func<IReplicatedLog, Task> run) =>
             Add(name, async () => await run(await create()).WaitAsync(TimeSpan.FromMinutes(2)));
+    }
+
+    /// <summary>Gets whether the log must support batches, seeking, retention and consumers. By default their cases end
+    /// without a failure when the log says that it does not support a call.</summary>
+    public bool RequiresEventStreams { get; init; }
+
+    private async Task RunIfSupportedAsync(Func<IReplicatedLog, Task> run, IReplicatedLog log)
+    {
+        try
+        {
+            await run(log);
+        }
+        catch (Exception error) when (!RequiresEventStreams
+            && error is NotSupportedException or KeyValueStoreException { Error: StoreError.UpgradePending })
+        {
+            // The log predates these members, or has a custom engine.
+        }
     }
 
     private static async Task ReadAsync(IReplicatedLog log)

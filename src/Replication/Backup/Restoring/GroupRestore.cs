@@ -5,6 +5,7 @@ using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Kv;
 using Replication.Kv.History;
+using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -82,6 +83,9 @@ internal sealed class GroupRestore(
         && (SystemTable)record.Key.Span[0] is SystemTable.History or SystemTable.Leases or SystemTable.LeasedKeys
             or SystemTable.LeaseOwners;
 
+    private static NewerFormatException NeedsBuiltInEngine(GroupCopy copy) =>
+        new($"Log '{copy.State.Name}' has headers, consumers or retention. Restore it with the built-in engine.");
+
     private StoreHead? Install(IKeyValueEngine engine, GroupCopy copy, Stream data, LogId id, out bool isEdge)
     {
         bool isStore = copy.State.Kind == GroupKind.KeyValueStore;
@@ -103,10 +107,16 @@ internal sealed class GroupRestore(
         // A fenced store of release 0.2 knows its successor's epoch only from the link.
         head?.LearnEpoch(saved!.Geo.Epoch);
         RestoreEpochs.Prepare(head, copy.State.Name, _floors);
+        bool keepsNumbers = isStore;
         if (!isStore && installation is StateInstallation log)
         {
             log.IsLog = true;
             log.Metadata = RestoreEpochs.BranchLog(reader.Metadata, copy.State.Name, incarnation, _floors);
+            keepsNumbers = log.Metadata is not null;
+        }
+        else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])
+        {
+            throw NeedsBuiltInEngine(copy);
         }
 
         if (head is not null)
@@ -118,7 +128,9 @@ internal sealed class GroupRestore(
         installation.Run(
             id, reader.Timestamp, AttachmentAt(reader.Timestamp),
             reader.Records().Where(record => record.Space == KeySpace.User || (isStore && IsStoreRow(record)))
-                .Select(record => isStore ? record : LogKeys.WithoutLinkState(record)));
+                .Select(record => keepsNumbers ? record
+                    : LogKeys.HeaderBytesOf(record.Revisions) > 0 ? throw NeedsBuiltInEngine(copy)
+                    : LogKeys.WithoutLinkState(record)));
         installation.Completed();
         return head;
     }

@@ -60,6 +60,7 @@ internal static class RestoreEpochs
         }
 
         (head.Incarnation, head.Geo, head.Progress) = (incarnation, GeoState.None, CopyProgress.None);
+        head.RestartRetention();
         Prepare(head, name, floors);
         head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
         return head;

@@ -31,6 +31,9 @@ internal interface ILinkedData
     /// <summary>Keeps the changes after a revision, as far as the group can; null releases them.</summary>
     ValueTask HoldAsync(long id, long? revision, CancellationToken cancellationToken);
 
+    /// <summary>Tells whether the group is known to need a hold that it does not have.</summary>
+    bool LacksHold(long id, long revision) => false;
+
     /// <summary>Advances log time past a timestamp.</summary>
     ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken);
 

@@ -151,9 +151,9 @@ internal sealed class LinkServer(
         switch (request.Call)
         {
             case LinkCall.Probe when replica.State.Role == GeoRole.Primary:
-                if (request.Sender?.Needs is { } revision)
+                if (request.Sender is { Needs: not null } standby)
                 {
-                    await _shipper.AdvanceHoldAsync(link, revision, cancellationToken).ConfigureAwait(false);
+                    await _shipper.AdvanceHoldAsync(link, standby, cancellationToken).ConfigureAwait(false);
                 }
 
                 if (request.Timestamp > replica.LogTime.Value)
@@ -209,9 +209,10 @@ internal sealed class LinkServer(
             { Call: LinkCall.StreamSnapshot } => _shipper.StreamSnapshotAsync(link, request.Seed, cancellationToken),
             _ => throw Unknown(request),
         };
+        LogShipment? log = replica.Head?.FirstKept is null ? null : new(replica.Group.Name, request);
         await foreach (LinkMessage message in stream.ConfigureAwait(false))
         {
-            yield return LeaseHandover.RequireReadable(message, request);
+            yield return log?.Adapt(message) ?? LeaseHandover.RequireReadable(message, request);
         }
     }
 

@@ -21,10 +21,12 @@ internal sealed class LinkShipper(LinkedReplica replica)
     private readonly ConcurrentDictionary<long, (long Revision, Instant At)> _holds = new(1, 0);
 
     /// <summary>Moves a link's hold along with its standby.</summary>
-    public ValueTask AdvanceHoldAsync(Link link, long revision, CancellationToken cancellationToken)
+    public ValueTask AdvanceHoldAsync(Link link, PeerState standby, CancellationToken cancellationToken)
     {
-        if (_holds.TryGetValue(link.Id, out var last)
-            && replica.Group.Now < last.At + (last.Revision == revision ? MaxHoldInterval : MinHoldInterval))
+        long revision = standby.Needs!.Value;
+        revision = revision == standby.Position.Revision ? revision : HoldForSeed(revision);
+        if (_holds.TryGetValue(link.Id, out var last) && replica.Group.Now - last.At
+            < (last.Revision == revision && !replica.Data.LacksHold(link.Id, revision) ? MaxHoldInterval : MinHoldInterval))
         {
             return ValueTask.CompletedTask;
         }
@@ -41,7 +43,8 @@ internal sealed class LinkShipper(LinkedReplica replica)
         {
             // A full standby refuses records, so the trim that makes room travels alone.
             Require(log, link, cursor);
-            yield return LinkMessage.Reply with { Position = cursor with { FirstKept = first } };
+            LinkPosition trimmed = cursor with { FirstKept = first, Settings = log.SettingsAt(cursor.Revision) };
+            yield return LinkMessage.Reply with { Position = trimmed };
         }
 
         BatchSize size = new(replica.BatchBytes);
@@ -73,8 +76,9 @@ internal sealed class LinkShipper(LinkedReplica replica)
     public async IAsyncEnumerable<LinkMessage> StreamSnapshotAsync(
         Link link, SeedProgress? seed, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        seed ??= new SeedProgress(replica.Position, []);
-        await replica.Data.HoldAsync(link.Id, seed.At.Revision, cancellationToken).ConfigureAwait(false);
+        seed ??= replica.Read((state, head) => new SeedProgress(
+            LinkedReplica.PositionOf(state, head) with { Settings = head.SettingsAt(head.Revision) }, []));
+        await replica.Data.HoldAsync(link.Id, HoldForSeed(seed.At.Revision), cancellationToken).ConfigureAwait(false);
         await replica.Group.LeaveStepAsync();
         BatchSize size = new(replica.BatchBytes);
         while (seed is { Next: { } start, At: var at })
@@ -91,6 +95,9 @@ internal sealed class LinkShipper(LinkedReplica replica)
         }
     }
 
+    // A log has no snapshot apart from its records, so a copy in progress needs them all.
+    private long HoldForSeed(long revision) => replica.Head?.FirstKept is null ? revision : 0;
+
     private LinkMessage ReadBatch(EngineSnapshot state, GroupHead head, Link link, LinkPosition cursor, int maxBytes)
     {
         Require(head, link, cursor);
@@ -105,6 +112,7 @@ internal sealed class LinkShipper(LinkedReplica replica)
 
         // The next revision may share this one's timestamp.
         bool isAll = revision == end.Revision;
+        end = end with { Settings = head.SettingsAt(revision) };
         return LinkMessage.Reply with
         {
             Position = isAll ? end : end with { Revision = revision, Closed = timestamp.Value - 1 },

@@ -115,6 +115,11 @@ internal sealed record LinkPosition(
     [JsonPropertyName("FirstKept")]
     public long? FirstKept { get; init; }
 
+    /// <summary>Gets the <see cref="GroupHead.SettingsAt"/> this position in a snapshot, and in a stream of changes if
+    /// they differ from the last ones sent. Needs format 4.</summary>
+    [JsonPropertyName("Settings")]
+    public byte[]? Settings { get; init; }
+
     [JsonIgnore]
     public StorePosition Point => new(0, Epochs[^1].HistoryId, Revision, new HybridTimestamp(Closed));
 }

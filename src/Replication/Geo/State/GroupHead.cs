@@ -64,6 +64,10 @@ internal abstract record GroupHead : IEngineMetadata
 
     public abstract byte[] Encode();
 
+    /// <summary>Encodes a log's retention and consumers for a copy that ends at a position. Empty if it has none; null
+    /// if the group cannot have any.</summary>
+    public virtual byte[]? SettingsAt(long revision) => null;
+
     /// <summary>Gets the timestamp through which the group has every change of its history.</summary>
     public HybridTimestamp ClockAt(HybridTimestamp logTime) => IsPrimary ? logTime : new(Progress.Closed);
 

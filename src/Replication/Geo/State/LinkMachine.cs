@@ -50,6 +50,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
     /// <summary>Writes a page to the staging key space. Returns false, without effect, if it is invalid.</summary>
     protected abstract bool Stage(in ApplyContext context, List<ShippedChange> page);
 
+    protected virtual bool CanSwitchTo(LinkPosition position) => true;
+
     /// <summary>Adjusts everything else after the staged keys have become the data.</summary>
     protected abstract void Switched(in ApplyContext context, LinkPosition position);
 
@@ -117,7 +119,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 return true;
             case { Step: LinkStep.Stage }:
                 return ShippedChange.Decode(TakePayload(command)) is { } page && Stage(context, page);
-            case { Step: LinkStep.Switch, Position: { } position }:
+            case { Step: LinkStep.Switch, Position: { } position } when CanSwitchTo(position):
                 engine.SwapStaging();
                 (head.Revision, head.Epochs) = (position.Revision, position.Epochs);
                 Switched(context, position);

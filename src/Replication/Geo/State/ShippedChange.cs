@@ -14,6 +14,10 @@ internal readonly record struct ShippedChange(
 
     public long ChangeCount { get; init; }
 
+    /// <summary>Gets how many bytes at the start of a log record's value are headers, which need format 4. A record
+    /// has no key, and carries this in place of the change count.</summary>
+    public long HeaderBytes { get => Key.IsEmpty ? ChangeCount : 0; init => ChangeCount = value; }
+
     public long Lease { get; init; }
 
     /// <summary>Gets the lease's time to live in milliseconds, negated if it is the key's own lease.</summary>

@@ -1,5 +1,6 @@
 using Replication.Groups;
 using Replication.Groups.Formats;
+using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
 using Replication.Log.Machine;
 using Replication.Primitives;
@@ -7,10 +8,18 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Log.Links;
 
-/// <summary>The format gate of a log, which is all that a log's group does on its own.</summary>
+/// <summary>What a log's group does on its own: the format gate, and retention.</summary>
 internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> incarnation, long entropy)
     : FormatGate(node), IGroupDuties
 {
+    private const long MaxSleepMilliseconds = 60_000;
+
+    private static readonly TimeSpan RetentionInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly byte[] Retain = new LogControl(LogCommandKind.Retain).ToPayload();
+
+    private readonly LeaderProposer _retention = new();
+    private Instant _retainAt;
+
     public bool HoldsUpgrade { get; init; }
 
     public override int Format => machine.PublishedHead?.Format ?? GroupFormat.First;
@@ -24,10 +33,36 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     protected override bool IsRecovered => (machine.PublishedHead?.Incarnation ?? 1) < incarnation();
 
-    public Instant Run(ReplicaGroup group, TurnContext turn) => Run(group, turn, Leads(group, turn));
+    public Instant Run(ReplicaGroup group, TurnContext turn)
+    {
+        bool leads = Leads(group, turn);
+        return Instant.Min(Run(group, turn, leads), leads ? RunRetention(group, turn) : Instant.Never);
+    }
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format) =>
         new LogUpkeep(incarnation(), entropy) { Upgrades = format == GroupFormat.Upgraded }.ToPayload();
+
+    private Instant RunRetention(ReplicaGroup group, TurnContext turn)
+    {
+        if (machine.PublishedHead is not { } head || RetentionRules.DueAt(head) is not long dueAt)
+        {
+            return Instant.Never;
+        }
+
+        long wait = dueAt - Math.Max(turn.UtcUnixMilliseconds, machine.LinkEngine!.PublishedTimestamp.UnixMilliseconds);
+        if (wait > 0)
+        {
+            return turn.Now + TimeSpan.FromMilliseconds(Math.Min(wait, MaxSleepMilliseconds));
+        }
+
+        if (turn.Now >= _retainAt && turn.Now >= _retention.ReadyAt)
+        {
+            _retainAt = turn.Now + RetentionInterval;
+            _retention.Propose(group, Retain);
+        }
+
+        return _retainAt > _retention.ReadyAt ? _retainAt : _retention.ReadyAt;
+    }
 }

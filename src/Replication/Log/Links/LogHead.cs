@@ -11,6 +11,10 @@ namespace Replication.Log.Links;
 /// <summary>The replicated metadata of a log from its upgrade or first link on. Until then it has none.</summary>
 internal sealed record LogHead : GroupHead
 {
+    private const long SizeTag = 40;
+    private const long SettingsTag = 41;
+    private const long HoldTag = 42;
+
     public LogBounds Bounds
     {
         get;
@@ -20,6 +24,18 @@ internal sealed record LogHead : GroupHead
     /// <summary>Gets or sets a timestamp of the writing cluster, from the last record's up to the next write's.
     /// </summary>
     public long WrittenThrough { get; set; }
+
+    public LogSize Size { get; set; }
+
+    /// <summary>Gets whether <see cref="Size"/> covers all records.</summary>
+    public bool IsCounted => Size.CountedFrom <= Bounds.First;
+
+    public LogSettings Settings { get; set; } = LogSettings.None;
+
+    /// <summary>Gets or sets a time, in Unix milliseconds, that no kept record precedes.</summary>
+    public long OldestAt { get; set; }
+
+    public StandbyHold[] Holds { get; private set; } = [];
 
     public override long? FirstKept => Bounds.First;
 
@@ -48,6 +64,7 @@ internal sealed record LogHead : GroupHead
             Incarnation = reader.ReadInt64(),
             Epochs = [.. NumberList.Read(ref reader).Chunk(3).Select(at => new HistoryEpoch(at[0], at[1], new(at[2])))],
         };
+        head.Size = LogSize.Uncounted(head.Bounds);
         head.ReadLinks(ref reader);
         return head;
     }
@@ -56,6 +73,63 @@ internal sealed record LogHead : GroupHead
     /// because its readers then have a history id by which they notice.</summary>
     public static bool IsReplaceable(LogBounds bounds, LogHead? head) =>
         bounds.Next == (head?.Geo.Version > 0 ? bounds.First : 1);
+
+    /// <summary>Tells whether the log has an expected history. An id of 0 predates the head, and means the first.
+    /// </summary>
+    public bool HasHistory(long? id) => id is null || HistoryId == (id == 0 ? Epochs[0].HistoryId : id);
+
+    /// <summary>Gets the history in which a position was written, and the first position of the next one.</summary>
+    public (long Id, long End) HistoryOf(long position)
+    {
+        long end = long.MaxValue;
+        for (int at = Epochs.Length - 1; at >= 0; at--)
+        {
+            (long id, long after, _) = Epochs[at];
+            if (after < position)
+            {
+                return (id, end);
+            }
+
+            end = after + 1;
+        }
+
+        return (0, end);
+    }
+
+    /// <summary>Counts appended bytes, and returns their offset; 0 before format 4.</summary>
+    public long TakeOffset(long bytes)
+    {
+        if (!IsUpgraded)
+        {
+            return 0;
+        }
+
+        Size = Size.Add(bytes);
+        return Size.NextOffset - bytes;
+    }
+
+    /// <summary>Gets the last position that a link's standby has reported; 0 if none.</summary>
+    public long HoldOf(long linkId)
+    {
+        foreach (StandbyHold hold in Holds)
+        {
+            if (hold.LinkId == linkId)
+            {
+                return hold.Position;
+            }
+        }
+
+        return 0;
+    }
+
+    public void Hold(StandbyHold hold) =>
+        Holds = Array.ConvertAll(Geo.Links, link => link.Id == hold.LinkId ? hold : new(link.Id, HoldOf(link.Id)));
+
+    /// <summary>Forgets what retention learned when this cluster last was the primary.</summary>
+    public void RestartRetention() => (OldestAt, Holds) = (0, []);
+
+    public override byte[]? SettingsAt(long revision) =>
+        IsUpgraded ? Settings.Through(new(HistoryOf(revision).Id, revision, default)).Encode() : null;
 
     public override byte[] Encode()
     {
@@ -71,5 +145,35 @@ internal sealed record LogHead : GroupHead
         WriteLinks(ref writer);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
+    }
+
+    protected override void WriteUpgradedFields(ref MessagePackWriter writer)
+    {
+        NumberList.Write(ref writer, SizeTag, Size.CountedFrom, Size.Bytes, Size.NextOffset, OldestAt);
+        NumberList.Write(ref writer, [SettingsTag, .. Settings.Encode()]);
+        foreach (StandbyHold hold in Holds)
+        {
+            NumberList.Write(ref writer, HoldTag, hold.LinkId, hold.Position);
+        }
+    }
+
+    protected override void ReadUpgradedField(long[] field)
+    {
+        switch (field)
+        {
+            case [SizeTag, long countedFrom, long bytes, long nextOffset, long oldestAt]:
+                (Size, OldestAt) = (new(countedFrom, bytes, nextOffset), oldestAt);
+                break;
+            case [SettingsTag, .. var encoded]
+                when LogSettings.TryDecode(Array.ConvertAll(encoded, number => (byte)number)) is { } settings:
+                Settings = settings;
+                break;
+            case [HoldTag, long linkId, long position]:
+                Holds = [.. Holds, new(linkId, position)];
+                break;
+            default:
+                base.ReadUpgradedField(field);
+                break;
+        }
     }
 }

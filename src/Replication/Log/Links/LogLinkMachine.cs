@@ -18,45 +18,77 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
         LogBounds bounds = _head.Bounds;
         long next = bounds.Next + changes.Count;
         if (through.Revision != next - 1 || through.FirstKept is not long first || first > next
-            || !TryWrite(KeySpace.User, changes, bounds.Next))
+            || SettingsOf(through, _head.Settings) is not { } settings
+            || !TryWrite(KeySpace.User, changes, bounds.Next, _head.Size.NextOffset))
         {
             return false;
         }
 
+        _head.TakeOffset(changes.Sum(change => (long)change.Value.Length));
+        _head.Settings = settings;
         _head.Bounds = bounds with { First = Math.Max(bounds.First, first), Next = next };
         _head.WrittenThrough = Math.Max(_head.WrittenThrough, changes.LastOrDefault().Timestamp.Value);
         return true;
     }
 
-    protected override bool Stage(in ApplyContext context, List<ShippedChange> page) => page is []
-        || TryWrite(KeySpace.Staging, page, FindRecord(KeySpace.Staging, last: true) + 1 ?? page[0].Revision);
+    protected override bool Stage(in ApplyContext context, List<ShippedChange> page)
+    {
+        Row? last = FindRecord(KeySpace.Staging, last: true);
+        return page is []
+            || TryWrite(KeySpace.Staging, page, PositionOf(last) + 1 ?? page[0].Revision, LogSize.OffsetAfter(last));
+    }
+
+    protected override bool CanSwitchTo(LinkPosition position) => SettingsOf(position, LogSettings.None) is not null;
 
     protected override void Switched(in ApplyContext context, LinkPosition position)
     {
-        long first = FindRecord(KeySpace.User, last: false) ?? position.Revision + 1;
+        long first = PositionOf(FindRecord(KeySpace.User, last: false)) ?? position.Revision + 1;
         _head.Bounds = new LogBounds(first, first, position.Revision + 1);
         _head.WrittenThrough = position.Closed;
+        if (_head.IsUpgraded)
+        {
+            _head.Settings = SettingsOf(position, LogSettings.None)!;
+            _head.Size =
+                LogSize.Uncounted(_head.Bounds, FindRecord(KeySpace.User, last: true)).CountMore(Engine, _head.Bounds);
+        }
     }
 
     // A trim takes no position, so only its timestamp tells whether it arrived before the promotion.
-    protected override void Promoted(in ApplyContext context, bool keepsLeases) => _head.Epochs[^1] =
-        _head.Epochs[^1] with { AfterTimestamp = new(Math.Max(_head.WrittenThrough, _head.Progress.Closed)) };
-
-    private long? FindRecord(KeySpace space, bool last) =>
-        Select(state => state.Rows(space, LogKeys.OfRecord(1), LogKeys.OfRecord(long.MaxValue), last).Take(1))
-            is [var record] ? LogKeys.PositionOf(record.Key.Span) : null;
-
-    private bool TryWrite(KeySpace space, List<ShippedChange> records, long position)
+    protected override void Promoted(in ApplyContext context, bool keepsLeases)
     {
-        if (position < 1 || !records.TrueForAll(record => record.Revision == position++
-            && record is { Value.Length: >= 1 and <= LogCommandCodec.RecordBytesMax, Timestamp.Value: > 0 }))
+        _head.Epochs[^1] =
+            _head.Epochs[^1] with { AfterTimestamp = new(Math.Max(_head.WrittenThrough, _head.Progress.Closed)) };
+        _head.RestartRetention();
+    }
+
+    private static long? PositionOf(Row? record) => record is { } row ? LogKeys.PositionOf(row.Key.Span) : null;
+
+    // Null if they are invalid.
+    private LogSettings? SettingsOf(LinkPosition position, LogSettings ifAbsent) =>
+        !_head.IsUpgraded || position.Settings is null ? ifAbsent
+        : LogSettings.TryDecode(position.Settings) is { } settings
+            && settings.Consumers.All(consumer => consumer.Cursor.Position <= position.Revision) ? settings
+        : null;
+
+    private Row? FindRecord(KeySpace space, bool last) =>
+        Select(state => state.Rows(space, LogKeys.OfRecord(1), LogKeys.OfRecord(long.MaxValue), last).Take(1))
+            is [var record] ? record : null;
+
+    private bool TryWrite(KeySpace space, List<ShippedChange> records, long position, long offset)
+    {
+        if (position < 1 || !records.TrueForAll(record => record.Revision == position++ && record.Timestamp.Value > 0
+            && LogBatch.IsRecord(record.Value.Span, _head.IsUpgraded ? record.HeaderBytes : 0)))
         {
             return false;
         }
 
         foreach (ShippedChange record in records)
         {
-            LogRecords.Add(Engine, space, record.Revision, record.Value.Span, LogKeys.CopiedAt(record.Timestamp));
+            KeyRevisions numbers = _head.IsUpgraded
+                ? LogKeys.NumbersOf(offset, record.HeaderBytes, record.Timestamp)
+                : LogKeys.NumbersOf(0, 0, record.Timestamp);
+            LogRecords.Add(Engine, space, record.Revision, record.Value.Span, numbers);
+            offset += record.Value.Length;
         }
 
         return true;

@@ -4,8 +4,8 @@ using Replication.StateMachines;
 
 namespace Replication.Log.Links;
 
-/// <summary>The leader's own command for a log in any role. It frees trimmed records, and starts an epoch if the
-/// incarnation is new. Its bytes: the format, a kind above the link steps, and two numbers of 8 bytes.</summary>
+/// <summary>The leader's own command for a log in any role. It frees or counts older records, and starts an epoch if
+/// the incarnation is new. Its bytes: the format, a kind above the link steps, and two numbers of 8 bytes.</summary>
 internal readonly record struct LogUpkeep(long Incarnation, long Random)
 {
     private const byte Kind = 127;

@@ -1,9 +1,6 @@
-using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
-using Replication.Kv;
-using Replication.Log.Links;
 using Replication.StateMachines;
 
 namespace Replication.Log.Machine;
@@ -16,6 +13,33 @@ internal enum LogCommandKind : byte
 
     /// <summary>Gives up the records before the position that follows.</summary>
     Trim = 2,
+
+    /// <summary>A <see cref="LogBatch"/>. The kinds of format 4 lie above those of a store.</summary>
+    Batch = 96,
+
+    /// <summary>Replaces the retention policy. The first kind of <see cref="LogControl"/>.</summary>
+    SetRetention = 97,
+
+    /// <summary>Trims what the retention policy no longer keeps.</summary>
+    Retain = 98,
+
+    /// <summary>Records how far a standby has copied.</summary>
+    Hold = 99,
+
+    /// <summary>Claims a consumer, and creates it if needed.</summary>
+    Claim = 100,
+
+    /// <summary>Stores a consumer's cursor, and renews its claim.</summary>
+    Commit = 101,
+
+    /// <summary>Stores a consumer's cursor, and ends its claim.</summary>
+    Release = 102,
+
+    /// <summary>Moves a consumer, and ends its claim.</summary>
+    Reset = 103,
+
+    /// <summary>Deletes a consumer. The last kind of <see cref="LogControl"/>.</summary>
+    Delete = 104,
 }
 
 /// <summary>How a command of a log ended. Numbers are part of the format.</summary>
@@ -29,9 +53,27 @@ internal enum LogStatus : byte
 
     /// <summary>The cluster is not the primary; nothing was changed.</summary>
     NotPrimary = 2,
+
+    /// <summary>A batch's condition failed, or the consumer is missing or not the caller's.</summary>
+    ConditionFailed = 3,
+
+    /// <summary>The log or a linked cluster lacks format 4.</summary>
+    UpgradePending = 4,
+
+    /// <summary>The log has no room for another consumer.</summary>
+    TooManyConsumers = 5,
+
+    /// <summary>The start was trimmed; the first position follows.</summary>
+    Trimmed = 6,
+
+    /// <summary>The start lies beyond the next free position, which follows.</summary>
+    BeyondEnd = 7,
+
+    /// <summary>The cursor is not in the log's history; the last position follows.</summary>
+    UnknownCursor = 8,
 }
 
-/// <summary>Commands and results of a log: format version and kind, then the record itself, or the position as
+/// <summary>The commands of format 1: format version and kind, then the record itself, or the position as
 /// MessagePack.</summary>
 internal static class LogCommandCodec
 {
@@ -105,40 +147,6 @@ internal static class LogCommandCodec
             LogCommandKind.Trim => TryReadPosition(record, out before) && before >= 1,
             _ => false,
         };
-    }
-
-    /// <summary>Writes a result. A log with a head adds its history id and its last position.</summary>
-    public static void WriteResult(IBufferWriter<byte> destination, LogStatus status, long position, LogHead? head)
-    {
-        var writer = new MessagePackWriter(destination);
-        writer.Write((byte)status);
-        writer.Write(position);
-        if (head is not null)
-        {
-            writer.Write(head.HistoryId);
-            writer.Write(head.Revision);
-        }
-
-        writer.Flush();
-    }
-
-    /// <exception cref="MessagePackSerializationException">It is not a result.</exception>
-    public static LogStatus ReadResult(ReadOnlyMemory<byte> result, out long position)
-    {
-        var reader = new StrictReader(result);
-        var status = (LogStatus)reader.ReadByte();
-        position = reader.ReadInt64();
-        return status;
-    }
-
-    /// <summary>Reads what a standby must reach to have a write. Every copy has those from before the first link.
-    /// </summary>
-    public static StorePosition ReadLinkPosition(in CommandResult result)
-    {
-        var reader = new StrictReader(result.Body);
-        reader.ReadByte();
-        reader.ReadInt64();
-        return reader.End ? default : new(0, reader.ReadInt64(), reader.ReadInt64(), result.Timestamp);
     }
 
     private static bool TryReadPosition(ReadOnlySpan<byte> bytes, out long position)

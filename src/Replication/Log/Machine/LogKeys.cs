@@ -31,18 +31,38 @@ internal static class LogKeys
 
     public static long PositionOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[1..]);
 
-    /// <summary>A record from another cluster keeps its timestamp in the numbers of its key.</summary>
-    public static KeyRevisions CopiedAt(HybridTimestamp timestamp) => new(0, timestamp.Value, 0, 0);
+    /// <summary>Makes the numbers of a record's key.</summary>
+    /// <param name="offset">See <see cref="LogSize"/>; 0 before format 4.</param>
+    /// <param name="headerBytes">How much of the stored value is headers.</param>
+    /// <param name="copiedAt">The original timestamp of a record from another cluster.</param>
+    public static KeyRevisions NumbersOf(long offset, long headerBytes, HybridTimestamp copiedAt = default) =>
+        new(offset, copiedAt.Value, headerBytes, 0);
+
+    public static long OffsetOf(in Row record) => record.Revisions.Create;
+
+    public static int HeaderBytesOf(in KeyRevisions numbers) => (int)numbers.Changes;
 
     public static HybridTimestamp TimestampOf(in KeyValueRecord record) =>
-        record.Revisions.IsEmpty ? record.Timestamp : new(record.Revisions.Mod);
+        record.Revisions.Mod == 0 ? record.Timestamp : new(record.Revisions.Mod);
 
-    public static HybridTimestamp TimestampOf(Row version) =>
-        version.Revisions.IsEmpty ? version.Timestamp : new(version.Revisions.Mod);
+    public static HybridTimestamp TimestampOf(in Row version) =>
+        version.Revisions.Mod == 0 ? version.Timestamp : new(version.Revisions.Mod);
 
     /// <summary>Converts a record to format 1, whose keys have no such numbers.</summary>
     public static KeyValueRecord WithoutLinkState(in KeyValueRecord record) =>
         record with { Timestamp = TimestampOf(record), Revisions = default };
+
+    /// <summary>Finds the position of a range from which a condition holds, or else its end.</summary>
+    public static long Search(long from, long before, Func<long, bool> holds)
+    {
+        while (from < before)
+        {
+            long middle = from + ((before - from) / 2);
+            (from, before) = holds(middle) ? (from, middle) : (middle + 1, before);
+        }
+
+        return from;
+    }
 
     /// <summary>Reads the bounds of a log from one state.</summary>
     public static LogBounds ReadBounds(IKeyValueSnapshot snapshot) =>

@@ -49,7 +49,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         };
         LsmEngine.Load(Engine, () => _state = AppliedBounds());
         LinkEngine = engine as IRevisionEngine;
-        Guard = LinkEngine is null ? null : new(LinkEngine, command => command.Span is [LogCommandCodec.Version, ..]);
+        Guard = LinkEngine is null
+            ? null
+            : new(LinkEngine, command => command.Span is [LogCommandCodec.Version, ..] || IsForStreams(command.Span));
         if (LinkEngine is { CheckpointMetadata.IsEmpty: false })
         {
             _head = LogHead.Decode(LinkEngine.CheckpointMetadata);
@@ -100,7 +102,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public IMachineCompaction? Compaction => EngineCompaction.Of(Engine);
 
     /// <inheritdoc/>
-    public PendingCleanup Cleanup => new(
+    public PendingCleanup Cleanup => _head is { IsUpgraded: true } ? new(Upkeep, _head.IsCounted ? 0 : 1) : new(
         _head is null ? EmptyTrim : Upkeep,
         (_state.First - _state.FirstStored + RemovalsPerEntry - 1) / RemovalsPerEntry);
 
@@ -108,17 +110,17 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public bool CanApply(ReadOnlyMemory<byte> command) =>
         command.IsEmpty || command.Span[0] is 0 or > MessagePackCode.MaxFixInt or LogCommandCodec.Version
-        || IsForLinks(command.Span);
+        || IsForLinks(command.Span) || IsForStreams(command.Span);
 
     /// <inheritdoc/>
     public bool AddsData(ReadOnlyMemory<byte> command) => LinkCommand.IsOne(command.Span)
         ? LinkCommand.AddsData(command.Span) && LinkCommand.TryRead(command) is { Payload.IsEmpty: false }
-        : command.Span is not [_, (byte)LogCommandKind.Trim, ..] && LogUpkeep.TryRead(command.Span) is null;
+        : !IsMaintenance(command.Span);
 
     /// <inheritdoc/>
     public bool ReadsDisk(ReadOnlyMemory<byte> command) => LinkCommand.IsOne(command.Span)
         ? Engine.HasValuesOnDiskOnly || LinkCommand.MayBlock(command.Span)
-        : Engine.HasValuesOnDiskOnly && (Engine.AppliedNeedsDisk(LogKeys.Bounds.Span)
+        : Engine.HasValuesOnDiskOnly && (Engine.AppliedNeedsDisk(LogKeys.Bounds.Span) || ReadsRecords(command.Span)
             || (LinkEngine is not null && !LogRecords.AreInStream(LinkEngine, _state.FirstStored, _state.Next)));
 
     /// <inheritdoc/>
@@ -134,11 +136,17 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             return;
         }
 
+        if (IsForStreams(command))
+        {
+            ApplyForStreams(context, command).Write(result, _head);
+            return;
+        }
+
         bool isValid = LogCommandCodec.TryRead(command, out var kind, out ReadOnlySpan<byte> record, out long before);
         if (!isValid || _head is { IsPrimary: false })
         {
             Engine.Apply(context, []);
-            LogCommandCodec.WriteResult(result, isValid ? LogStatus.NotPrimary : LogStatus.Malformed, 0, _head);
+            new LogReply(isValid ? LogStatus.NotPrimary : LogStatus.Malformed).Write(result, _head);
             return;
         }
 
@@ -168,7 +176,21 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             WriteBounds(LinkEngine);
         }
 
-        LogCommandCodec.WriteResult(result, LogStatus.Done, position, _head);
+        new LogReply(LogStatus.Done, position).Write(result, _head);
+    }
+
+    // A session does not survive a promotion or a restore, and its writer must learn of those.
+    bool ICheckpointedStateMachine.TryRefuse(ReadOnlySpan<byte> command, IBufferWriter<byte> result)
+    {
+        if (_head is not { IsUpgraded: true } || !LogBatch.TryRead(command, out LogBatch batch)
+            || _head.HasHistory(batch.Condition.ExpectedHistoryId))
+        {
+            return false;
+        }
+
+        new LogReply(_head.IsPrimary ? LogStatus.ConditionFailed : LogStatus.NotPrimary, _state.Next)
+            .Write(result, _head);
+        return true;
     }
 
     /// <inheritdoc/>
@@ -206,10 +228,32 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public void Dispose() => Engine.Dispose();
 
+    private static bool IsMaintenance(ReadOnlySpan<byte> command) => command is [_, (byte)LogCommandKind.Trim, ..]
+        || LogControl.IsOne(command) || LogUpkeep.TryRead(command) is not null;
+
+    private bool ReadsRecords(ReadOnlySpan<byte> command) =>
+        _head is { IsUpgraded: true } ? IsMaintenance(command) : LogUpkeep.TryRead(command) is { Upgrades: true };
+
     private void ShareHead() => LinkEngine?.Metadata = _head is null ? null : _head with { };
 
     private bool IsForLinks(ReadOnlySpan<byte> command) =>
         LinkEngine is not null && (LinkCommand.IsOne(command) || LogUpkeep.TryRead(command) is not null);
+
+    private bool IsForStreams(ReadOnlySpan<byte> command) => LinkEngine is not null && LogStreamMachine.Handles(command);
+
+    private LogReply ApplyForStreams(in ApplyContext context, ReadOnlySpan<byte> command)
+    {
+        LinkEngine!.Apply(context, []);
+        if (_head is not { IsUpgraded: true, IsPrimary: true })
+        {
+            return new(_head is { IsUpgraded: true } ? LogStatus.NotPrimary : LogStatus.UpgradePending);
+        }
+
+        LogReply reply = new LogStreamMachine(LinkEngine, _head, context).Execute(command);
+        _state = _head.Bounds;
+        WriteBounds(LinkEngine);
+        return reply;
+    }
 
     private void ApplyForLinks(in ApplyContext context, byte[] command, IBufferWriter<byte> result)
     {
@@ -217,10 +261,15 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
         Engine.Apply(context, []);
         if (LogUpkeep.TryRead(command) is { } upkeep)
         {
-            if (upkeep.Upgrades)
+            if (upkeep.Upgrades && _head is not { IsUpgraded: true })
             {
                 _head ??= LogHead.Create(_state, context.Timestamp, upkeep.Incarnation, upkeep.Random);
-                _head.IsUpgraded = true;
+                (_head.IsUpgraded, _head.Size) = (true, LogSize.Uncounted(_state));
+            }
+
+            if (_head is { IsUpgraded: true })
+            {
+                _head.Size = _head.Size.CountMore(LinkEngine, _state);
             }
 
             // A recovered standby still holds a prefix of its source's history.
@@ -248,6 +297,11 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     {
         bool trimsAtOnce = _head is { IsUpgraded: true };
         long first = trimsAtOnce ? _state.First : Math.Min(_state.First, _state.FirstStored + RemovalsPerEntry);
+        if (trimsAtOnce)
+        {
+            _head!.Size = _head.Size.WithoutTrimmed(engine, _state);
+        }
+
         LogRecords.Remove(engine, _state.FirstStored, first);
         _state = _state with { FirstStored = first };
         _state.Write(_bounds);
@@ -271,7 +325,8 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     {
         if (LinkEngine is not null)
         {
-            LogRecords.Add(LinkEngine, KeySpace.User, _state.Next, record, default);
+            KeyRevisions numbers = LogKeys.NumbersOf(_head?.TakeOffset(record.Length) ?? 0, headerBytes: 0);
+            LogRecords.Add(LinkEngine, KeySpace.User, _state.Next, record, numbers);
             return;
         }
 

@@ -1,6 +1,7 @@
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
+using Replication.Groups.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Primitives;
@@ -9,7 +10,7 @@ using Replication.Storage.Engine.Snapshots;
 namespace Replication.Log.Shell;
 
 /// <summary>Reads a log for its links. Its records are both its state and its history.</summary>
-internal sealed class LogLinkData(string name) : ILinkedData
+internal sealed class LogLinkData(GroupClient group, LogStateMachine machine) : ILinkedData
 {
     public GroupKind Kind => GroupKind.ReplicatedLog;
 
@@ -37,21 +38,37 @@ internal sealed class LogLinkData(string name) : ILinkedData
     public IEnumerable<ShippedChange> ReadDifferences(EngineSnapshot state, long after) =>
         Records(state, Math.Max(after + 1, BoundsOf(state).First), BoundsOf(state).Next);
 
-    // A trim waits for no reader, and so for no standby.
-    public ValueTask HoldAsync(long id, long? revision, CancellationToken cancellationToken) => ValueTask.CompletedTask;
+    // Only retention waits for a standby, and only if it is told to.
+    public bool LacksHold(long id, long revision) =>
+        machine.PublishedHead is { IsPrimary: true, Settings.Retention.WaitUpToBytes: not null } head
+        && head.HoldOf(id) != revision;
+
+    // The hold of a deleted link has no effect, and the next probe repeats a proposal that failed.
+    public async ValueTask HoldAsync(long id, long? revision, CancellationToken cancellationToken)
+    {
+        if (revision is long position && LacksHold(id, position))
+        {
+            await group.ProposeAsync(LogControl.Hold(new(id, position)).ToPayload(), cancellationToken)
+                .ConfigureAwait(false);
+        }
+    }
 
     // Only snapshot reads ask for ticks, and a log serves none.
     public ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken) => ValueTask.CompletedTask;
 
     public ValueTask<ArbiterClaim?> ArbitrateAsync(
         long link, ArbiterClaim claim, CancellationToken cancellationToken) =>
-        throw new LinkException(LinkError.Incompatible, $"The arbiter '{name}' is a log. Name a key-value store.");
+        throw new LinkException(
+            LinkError.Incompatible, $"The arbiter '{group.Name}' is a log. Name a key-value store.");
 
     private static LogBounds BoundsOf(EngineSnapshot state) => ((LogHead)state.Metadata!).Bounds;
 
     private static IEnumerable<ShippedChange> Records(EngineSnapshot state, long from, long end) =>
         state.Scan(LogKeys.OfRecord(from), LogKeys.OfRecord(end)).Select(record => new ShippedChange(
-            LogKeys.PositionOf(record.Key.Span), LogKeys.TimestampOf(record), default, record.Value, IsDelete: false));
+            LogKeys.PositionOf(record.Key.Span), LogKeys.TimestampOf(record), default, record.Value, IsDelete: false)
+        {
+            HeaderBytes = LogKeys.HeaderBytesOf(record.Revisions),
+        });
 
     private static List<ShippedChange>? ReadPage(EngineSnapshot state, long from, long end, int maxBytes)
     {
@@ -63,11 +80,14 @@ internal sealed class LogLinkData(string name) : ILinkedData
         List<ShippedChange> page = [];
         foreach (ShippedChange record in Records(state, from, end))
         {
-            page.Add(record);
-            if ((maxBytes -= record.Bytes) <= 0)
+            // A page never ends inside a batch. Only the records of one batch share a timestamp.
+            if (maxBytes <= 0 && page is [.., var last] && record.Timestamp != last.Timestamp)
             {
                 break;
             }
+
+            page.Add(record);
+            maxBytes -= record.Bytes;
         }
 
         return page;

@@ -87,22 +87,15 @@ internal sealed class LogPages
 
         end = Math.Min(end, from + RecordsMax);
         long bytes = 0;
-        foreach (KeyValueRecord record in snapshot.Scan(LogKeys.OfRecord(from), LogKeys.OfRecord(end)))
+        foreach ((LogRecord record, int size) in RecordScan.Read(snapshot, from, end))
         {
-            long position = LogKeys.PositionOf(record.Key.Span);
-            if (position != from + page.Count)
+            if (record.Position != from + page.Count)
             {
                 break;
             }
 
-            page.Add(new()
-            {
-                Position = position,
-                Timestamp = LogKeys.TimestampOf(record),
-                Value = record.Value,
-                HistoryId = history,
-            });
-            bytes += record.Value.Length;
+            page.Add(record with { HistoryId = history });
+            bytes += size;
             if (bytes >= BytesMax)
             {
                 return;

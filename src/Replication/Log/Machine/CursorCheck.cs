@@ -1,20 +1,19 @@
 using Replication.Kv;
 using Replication.Log.Links;
-using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
-namespace Replication.Log.Shell;
+namespace Replication.Log.Machine;
 
-/// <summary>Compares a reader's cursor with one state of a log.</summary>
+/// <summary>Finds and checks cursors in one state of a log.</summary>
 /// <remarks>The history id also identifies a trimmed record. The timestamp also identifies a record of a log without
 /// a history id, and one that a lost majority committed in place of an entry that the recovered node kept.</remarks>
-internal readonly struct CursorCheck(IKeyValueSnapshot snapshot)
+internal readonly struct CursorCheck(IKeyValueSnapshot snapshot, LogHead? applied = null)
 {
-    public LogBounds Bounds { get; } = LogKeys.ReadBounds(snapshot);
+    public LogBounds Bounds { get; } = applied?.Bounds ?? LogKeys.ReadBounds(snapshot);
 
-    private LogHead? Head => (LogHead?)(snapshot as EngineSnapshot)?.Metadata;
+    public LogHead? Head => applied ?? (LogHead?)(snapshot as EngineSnapshot)?.Metadata;
 
     public bool Includes(LogCursor cursor) => cursor.Position == 0
         || (cursor.Position < Bounds.Next && CheckHistory(cursor) == StoreError.None
@@ -26,22 +25,26 @@ internal readonly struct CursorCheck(IKeyValueSnapshot snapshot)
 
     public LogCursor CursorAt(long position) => new(HistoryOf(position).Id, position, TimestampAt(position) ?? default);
 
-    /// <summary>Gets the history in which a position was written, and the first position of the next one.</summary>
-    public (long Id, long End) HistoryOf(long position)
+    /// <inheritdoc cref="LogHead.HistoryOf"/>
+    public (long Id, long End) HistoryOf(long position) => Head?.HistoryOf(position) ?? (0, long.MaxValue);
+
+    /// <summary>Finds the cursor before a start.</summary>
+    public LogReply Seek(LogStart start)
     {
-        long end = long.MaxValue;
-        for (int at = (Head?.Epochs.Length ?? 0) - 1; at >= 0; at--)
-        {
-            (long id, long after, _) = Head!.Epochs[at];
-            if (after < position)
-            {
-                return (id, end);
-            }
+        long position = start.Time is { } time
+            ? FirstSince(time.ToUnixTimeMilliseconds())
+            : start.Position ?? (start.IsEnd ? Bounds.Next : Bounds.First);
+        return position < Bounds.First ? new(LogStatus.Trimmed, Bounds.First)
+            : position > Bounds.Next ? new(LogStatus.BeyondEnd, Bounds.Next)
+            : new(LogStatus.Done) { Cursor = CursorAt(position - 1) };
+    }
 
-            end = after + 1;
-        }
-
-        return (0, end);
+    /// <summary>Finds the first kept record from a time on, or the end. Log time never falls along a log.</summary>
+    public long FirstSince(long unixMilliseconds)
+    {
+        CursorCheck state = this;
+        return LogKeys.Search(
+            Bounds.First, Bounds.Next, position => state.TimestampAt(position)?.UnixMilliseconds >= unixMilliseconds);
     }
 
     // A cursor without a history id predates the head, and so belongs to the first history.
@@ -50,7 +53,7 @@ internal readonly struct CursorCheck(IKeyValueSnapshot snapshot)
         : head.Check(new(
             0, cursor.HistoryId == 0 ? head.Epochs[0].HistoryId : cursor.HistoryId, cursor.Position, cursor.Timestamp));
 
-    private HybridTimestamp? TimestampAt(long position)
+    public HybridTimestamp? TimestampAt(long position)
     {
         Span<byte> key = stackalloc byte[LogKeys.RecordKeyBytes];
         LogKeys.WriteRecord(key, position);

@@ -1,0 +1,156 @@
+using System.Buffers.Binary;
+using MessagePack;
+using Replication.Codecs;
+using Replication.Groups.Formats;
+using Replication.StateMachines;
+
+namespace Replication.Log.Machine;
+
+/// <summary>The command that appends a batch: the format, the kind, the expected position and history id (8 bytes
+/// each, -1 for any), and for each record the sizes of its value (4) and headers (2), the headers and the value.
+/// </summary>
+internal ref struct LogBatch
+{
+    private const int PrefixBytes = 2 + (2 * sizeof(long));
+    private const int SizesBytes = sizeof(int) + sizeof(ushort);
+    private const long Any = -1;
+
+    private ReadOnlySpan<byte> _rest;
+
+    public LogAppendCondition Condition { get; private init; }
+
+    public bool HasHeaders { get; private set; }
+
+    public static bool IsOne(ReadOnlySpan<byte> command) =>
+        command is [GroupFormat.Upgraded, (byte)LogCommandKind.Batch, ..];
+
+    /// <summary>Validates a caller's batch, and returns the size of its command.</summary>
+    /// <exception cref="ArgumentException">It exceeds a limit.</exception>
+    public static int Check(IReadOnlyList<LogMessage> records, LogAppendCondition condition, int maxRecordBytes)
+    {
+        ArgumentNullException.ThrowIfNull(records);
+        if (condition is { ExpectedPosition: < 1 } or { ExpectedHistoryId: < 0 })
+        {
+            throw new ArgumentOutOfRangeException(
+                nameof(condition), condition, "Positions start at 1, and a history id is not negative.");
+        }
+
+        int count = records.Count;
+        if (count == 0 || count > LogLimits.MaxBatchRecords)
+        {
+            throw new ArgumentException(
+                $"The batch has {count} records; it must have 1 to {LogLimits.MaxBatchRecords}.", nameof(records));
+        }
+
+        (long bytes, int headerCount) = (0, 0);
+        for (int i = 0; i < count; i++)
+        {
+            (ReadOnlyMemory<byte> value, IReadOnlyDictionary<string, string>? headers) = records[i];
+            long textBytes = 0;
+            string? problem = value.IsEmpty || value.Length > maxRecordBytes
+                ? $"{value.Length} bytes; it must have 1 to {maxRecordBytes}"
+                : headers is null ? null : HeaderCodec.Check(headers, out textBytes);
+            if (problem is not null)
+            {
+                throw new ArgumentException(
+                    $"{(count == 1 ? "The record" : $"Record {i + 1} of the batch")} has {problem}.", nameof(records));
+            }
+
+            bytes += value.Length + textBytes;
+            headerCount += headers?.Count ?? 0;
+        }
+
+        return count == 1 || bytes <= LogLimits.MaxBatchBytes
+            ? PrefixBytes + (count * SizesBytes) + (headerCount * HeaderCodec.BytesPerHeader) + (int)bytes
+            : throw new ArgumentException(
+                $"The batch has {bytes} bytes; the limit is {LogLimits.MaxBatchBytes}. Split it.", nameof(records));
+    }
+
+    /// <inheritdoc cref="Check" path="/exception"/>
+    public static byte[] ToPayload(
+        in CommandEnvelope envelope, IReadOnlyList<LogMessage> records, LogAppendCondition condition,
+        int maxRecordBytes, ExactBufferWriter buffer)
+    {
+        int size = Check(records, condition, maxRecordBytes);
+        buffer.Begin(envelope.SizeBytes() + size);
+        MessagePackWriter writer = new(buffer);
+        envelope.Write(ref writer);
+        writer.Flush();
+
+        Span<byte> rest = buffer.GetSpan();
+        (rest[0], rest[1]) = (GroupFormat.Upgraded, (byte)LogCommandKind.Batch);
+        rest = rest[2..];
+        LittleEndian.Write(ref rest, condition.ExpectedPosition ?? Any, condition.ExpectedHistoryId ?? Any);
+        for (int i = 0; i < records.Count; i++)
+        {
+            (ReadOnlyMemory<byte> value, IReadOnlyDictionary<string, string>? headers) = records[i];
+            int headerBytes = headers is null ? 0 : HeaderCodec.Write(headers, rest[SizesBytes..]);
+            BinaryPrimitives.WriteInt32LittleEndian(rest, value.Length);
+            BinaryPrimitives.WriteUInt16LittleEndian(rest[sizeof(int)..], (ushort)headerBytes);
+            value.Span.CopyTo(rest[(SizesBytes + headerBytes)..]);
+            rest = rest[(SizesBytes + headerBytes + value.Length)..];
+        }
+
+        buffer.Advance(size - rest.Length);
+        return buffer.Take();
+    }
+
+    /// <summary>Validates a whole command, so that none of a malformed one is applied.</summary>
+    public static bool TryRead(ReadOnlySpan<byte> command, out LogBatch batch)
+    {
+        batch = default;
+        if (!IsOne(command) || command.Length <= PrefixBytes)
+        {
+            return false;
+        }
+
+        (long position, long history) = (LittleEndian.At(command[2..], 0), LittleEndian.At(command[2..], 1));
+        batch = new()
+        {
+            _rest = command[PrefixBytes..],
+            Condition = new()
+            {
+                ExpectedPosition = position == Any ? null : position,
+                ExpectedHistoryId = history == Any ? null : history,
+            },
+        };
+        LogBatch copy = batch;
+        while (copy.TryTake(out ReadOnlySpan<byte> record, out int headerBytes))
+        {
+            batch.HasHeaders |= headerBytes > 0;
+            if (!IsRecord(record, headerBytes))
+            {
+                return false;
+            }
+        }
+
+        return copy._rest.IsEmpty;
+    }
+
+    /// <summary>Tells whether bytes are headers of a given size, followed by a value.</summary>
+    public static bool IsRecord(ReadOnlySpan<byte> record, long headerBytes) =>
+        headerBytes >= 0 && record.Length - headerBytes is >= 1 and <= LogCommandCodec.RecordBytesMax
+        && (headerBytes == 0 || HeaderCodec.IsValid(record[..(int)headerBytes]));
+
+    /// <summary>Takes the next record as it is stored: its headers, then its value.</summary>
+    public bool TryTake(out ReadOnlySpan<byte> record, out int headerBytes)
+    {
+        record = default;
+        headerBytes = 0;
+        if (_rest.Length < SizesBytes)
+        {
+            return false;
+        }
+
+        headerBytes = BinaryPrimitives.ReadUInt16LittleEndian(_rest[sizeof(int)..]);
+        long end = SizesBytes + headerBytes + (long)BinaryPrimitives.ReadUInt32LittleEndian(_rest);
+        if (end > _rest.Length)
+        {
+            return false;
+        }
+
+        record = _rest[SizesBytes..(int)end];
+        _rest = _rest[(int)end..];
+        return true;
+    }
+}

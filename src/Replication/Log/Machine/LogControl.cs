@@ -1,0 +1,174 @@
+using System.Buffers;
+using System.Text;
+using MessagePack;
+using Replication.Codecs;
+using Replication.Groups.Formats;
+using Replication.StateMachines;
+
+namespace Replication.Log.Machine;
+
+/// <summary>A command about consumers or retention: the format, the kind, and every field in MessagePack. The factory
+/// methods show which fields a kind uses, and validate a caller's arguments.</summary>
+internal sealed record LogControl(LogCommandKind Kind)
+{
+    private const int MaxNameLength = 128;
+    private const int MaxInstanceLength = 256;
+    private const long MinTimeout = 1000;
+    private const long MaxTimeout = TimeSpan.MillisecondsPerDay;
+
+    private enum StartKind
+    {
+        Beginning = 0,
+        End = 1,
+        Position = 2,
+        Time = 3,
+    }
+
+    public string Name { get; private init; } = "";
+
+    public string Instance { get; private init; } = "";
+
+    public long TimeoutMilliseconds { get; private init; }
+
+    public LogStart Start { get; private init; }
+
+    public (long HistoryId, long Generation) ClaimId { get; private init; }
+
+    public LogCursor Cursor { get; private init; }
+
+    public LogRetention Retention { get; private init; }
+
+    public StandbyHold Standby { get; private init; }
+
+    public static bool IsOne(ReadOnlySpan<byte> command) =>
+        command is [GroupFormat.Upgraded, >= (byte)LogCommandKind.SetRetention and <= (byte)LogCommandKind.Delete, ..];
+
+    public static LogControl SetRetention(LogRetention retention) => retention switch
+    {
+        { MaxAge.Ticks: <= 0 } or { MaxBytes: <= 0 } or { WaitUpToBytes: <= 0 } =>
+            throw new ArgumentOutOfRangeException(
+                nameof(retention), retention, "A retention limit must be positive. Leave it unset for no limit."),
+        { MaxAge: null } when retention.WaitUpToBytes < retention.MaxBytes => throw new ArgumentException(
+            $"WaitUpToBytes ({retention.WaitUpToBytes}) is below MaxBytes ({retention.MaxBytes}), so the log would "
+            + "never wait. Give the total size up to which it may grow.", nameof(retention)),
+        _ => new(LogCommandKind.SetRetention) { Retention = retention },
+    };
+
+    public static LogControl Hold(StandbyHold standby) => new(LogCommandKind.Hold) { Standby = standby };
+
+    public static LogControl Claim(string name, string instance, TimeSpan timeout, LogStart start) =>
+        new(LogCommandKind.Claim)
+        {
+            Name = CheckName(name),
+            Instance = IsInstance(instance) ? instance : throw new ArgumentException(
+                $"The instance name must have 1 to {MaxInstanceLength} printable characters.", nameof(instance)),
+            TimeoutMilliseconds = timeout.TotalMilliseconds is >= MinTimeout and <= MaxTimeout
+                ? (long)timeout.TotalMilliseconds
+                : throw new ArgumentOutOfRangeException(
+                    nameof(timeout), timeout, "A claim's timeout must be from 1 second to 1 day."),
+            Start = start,
+        };
+
+    public static LogControl Commit(LogConsumerClaim claim, LogCursor cursor, bool release)
+    {
+        ArgumentNullException.ThrowIfNull(claim);
+        _ = LogCursor.PositionAfter(cursor);
+        return new(release ? LogCommandKind.Release : LogCommandKind.Commit)
+        {
+            Name = CheckName(claim.Name),
+            ClaimId = (claim.HistoryId, claim.Generation),
+            Cursor = cursor,
+        };
+    }
+
+    public static LogControl Reset(string name, LogStart start) =>
+        new(LogCommandKind.Reset) { Name = CheckName(name), Start = start };
+
+    public static LogControl Delete(string name) => new(LogCommandKind.Delete) { Name = CheckName(name) };
+
+    public static bool IsName(string name) => name is { Length: >= 1 and <= MaxNameLength }
+        && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.');
+
+    public static string CheckName(string name)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        return IsName(name) ? name : throw new ArgumentException(
+            $"The consumer name '{name[..Math.Min(name.Length, 2 * MaxNameLength)]}' must have 1 to {MaxNameLength} "
+            + "ASCII letters, digits, '-', '_' or '.'.", nameof(name));
+    }
+
+    /// <summary>Decodes a command for which <see cref="IsOne"/> holds; null if it is malformed.</summary>
+    public static LogControl? TryRead(ReadOnlySpan<byte> command)
+    {
+        try
+        {
+            StrictReader reader = new(command[2..].ToArray());
+            LogControl control = new((LogCommandKind)command[1])
+            {
+                Name = reader.ReadString() ?? "",
+                Instance = reader.ReadString() ?? "",
+                TimeoutMilliseconds = reader.ReadInRange(0, MaxTimeout),
+                Start = ReadStart(ref reader),
+                ClaimId = (reader.ReadInt64(), reader.ReadInt64()),
+                Cursor = LogSettings.ReadCursor(ref reader),
+                Retention = LogSettings.ReadRetention(ref reader),
+                Standby = new(reader.ReadInt64(), reader.ReadInRange(0, long.MaxValue - 1)),
+            };
+            return reader.End
+                && (control.Kind != LogCommandKind.Claim || (IsName(control.Name) && IsInstance(control.Instance)))
+                ? control
+                : null;
+        }
+        catch (MessagePackSerializationException)
+        {
+            return null;
+        }
+    }
+
+    public byte[] ToPayload()
+    {
+        ArrayBufferWriter<byte> buffer = new();
+        MessagePackWriter writer = new(buffer);
+        writer.Write(Name);
+        writer.Write(Instance);
+        writer.Write(TimeoutMilliseconds);
+        WriteStart(ref writer);
+        writer.Write(ClaimId.HistoryId);
+        writer.Write(ClaimId.Generation);
+        LogSettings.Write(ref writer, Cursor);
+        LogSettings.Write(ref writer, Retention);
+        writer.Write(Standby.LinkId);
+        writer.Write(Standby.Position);
+        writer.Flush();
+        return [.. CommandEnvelope.Plain, GroupFormat.Upgraded, (byte)Kind, .. buffer.WrittenSpan];
+    }
+
+    // Unpaired surrogates would make different names equal once they are encoded.
+    private static bool IsInstance(string instance) => instance is { Length: >= 1 and <= MaxInstanceLength }
+        && !instance.EnumerateRunes().Any(rune => Rune.IsControl(rune) || rune == Rune.ReplacementChar);
+
+    private static LogStart ReadStart(ref StrictReader reader) =>
+        (StartKind)reader.ReadInRange(0, (long)StartKind.Time) switch
+        {
+            StartKind.End => LogStart.End,
+            StartKind.Position => LogStart.At(reader.ReadInRange(1, long.MaxValue)),
+            StartKind.Time =>
+                LogStart.At(new DateTimeOffset(reader.ReadInRange(0, DateTime.MaxValue.Ticks), TimeSpan.Zero)),
+            _ => LogStart.Beginning,
+        };
+
+    private void WriteStart(ref MessagePackWriter writer)
+    {
+        writer.Write((int)(Start switch
+        {
+            { IsEnd: true } => StartKind.End,
+            { Position: not null } => StartKind.Position,
+            { Time: not null } => StartKind.Time,
+            _ => StartKind.Beginning,
+        }));
+        if ((Start.Position ?? Start.Time?.UtcTicks) is long number)
+        {
+            writer.Write(number);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+using Replication.Log.Links;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Engine.Snapshots;
+
+namespace Replication.Log.Machine;
+
+/// <summary>Applies one batch, consumer or retention command to a primary in format 4. The caller stores the head's
+/// bounds and frees trimmed records.</summary>
+internal readonly struct LogStreamMachine(IRevisionEngine engine, LogHead head, ApplyContext context)
+{
+    private static LogReply Done => new(LogStatus.Done);
+
+    private static LogReply Declined => new(LogStatus.ConditionFailed);
+
+    private long Now => context.Timestamp.UnixMilliseconds;
+
+    public static bool Handles(ReadOnlySpan<byte> command) => LogBatch.IsOne(command) || LogControl.IsOne(command);
+
+    public LogReply Execute(ReadOnlySpan<byte> command)
+    {
+        if (LogBatch.IsOne(command))
+        {
+            return LogBatch.TryRead(command, out LogBatch batch) ? Append(batch) : new(LogStatus.Malformed);
+        }
+
+        if (LogControl.TryRead(command) is not { } control)
+        {
+            return new(LogStatus.Malformed);
+        }
+
+        using EngineSnapshot state = engine.CaptureApplied();
+        CursorCheck records = new(state, head);
+        StoredConsumer? consumer = head.Settings.Find(control.Name);
+        switch (control.Kind)
+        {
+            case LogCommandKind.SetRetention when control.Retention != default && !head.AreLinksUpgraded:
+                return new(LogStatus.UpgradePending);
+            case LogCommandKind.SetRetention:
+                head.Settings = head.Settings with { Retention = control.Retention };
+                return Done;
+            case LogCommandKind.Retain:
+                RetentionRules.Apply(head, state, context.Timestamp);
+                return Done;
+            case LogCommandKind.Hold:
+                head.Hold(control.Standby);
+                return Done;
+            case LogCommandKind.Claim:
+                return consumer is null ? Create(control, records) : Claim(control, consumer);
+            case LogCommandKind.Commit or LogCommandKind.Release when consumer is not null:
+                return Commit(control, consumer, records);
+            case LogCommandKind.Reset when consumer is not null:
+                LogReply start = records.Seek(control.Start);
+                return start.Status == LogStatus.Done ? Store(new(control.Name, start.Cursor)) : start;
+            case LogCommandKind.Delete when consumer is not null:
+                head.Settings = head.Settings.Without(control.Name);
+                return Done;
+            default:
+                return Declined;
+        }
+    }
+
+    private LogReply Append(LogBatch batch)
+    {
+        long first = head.Bounds.Next;
+        if (!head.HasHistory(batch.Condition.ExpectedHistoryId) || (batch.Condition.ExpectedPosition ?? first) != first)
+        {
+            return new(LogStatus.ConditionFailed, first);
+        }
+
+        if (batch.HasHeaders && !head.AreLinksUpgraded)
+        {
+            return new(LogStatus.UpgradePending);
+        }
+
+        long next = first;
+        while (batch.TryTake(out ReadOnlySpan<byte> record, out int headerBytes))
+        {
+            KeyRevisions numbers = LogKeys.NumbersOf(head.TakeOffset(record.Length), headerBytes);
+            LogRecords.Add(engine, KeySpace.User, next++, record, numbers);
+        }
+
+        head.Bounds = head.Bounds with { Next = next };
+        head.WrittenThrough = context.Timestamp.Value;
+        return new(LogStatus.Done, first);
+    }
+
+    private LogReply Create(LogControl control, CursorCheck records)
+    {
+        LogReply start = !head.AreLinksUpgraded ? new(LogStatus.UpgradePending)
+            : head.Settings.Consumers.Length >= LogLimits.MaxConsumers ? new(LogStatus.TooManyConsumers)
+            : records.Seek(control.Start);
+        return start.Status == LogStatus.Done ? Claim(control, new(control.Name, start.Cursor)) : start;
+    }
+
+    private LogReply Claim(LogControl control, StoredConsumer consumer)
+    {
+        // The owner keeps its generation, so that a delayed copy of its request cannot end its claim.
+        bool isOwner = consumer.OwnerIn(head.HistoryId) == control.Instance;
+        if (!isOwner && consumer.ActiveAt(head.HistoryId, Now) is not null)
+        {
+            return Declined;
+        }
+
+        consumer = consumer with
+        {
+            Instance = control.Instance,
+            ClaimId = isOwner ? consumer.ClaimId : (head.HistoryId, context.Id.Index.Value),
+            TimeoutMilliseconds = control.TimeoutMilliseconds,
+            RenewedAt = Now,
+        };
+        return Store(consumer) with { Generation = consumer.ClaimId.Generation, Cursor = consumer.Cursor };
+    }
+
+    private LogReply Commit(LogControl control, StoredConsumer consumer, CursorCheck records)
+    {
+        if (control.ClaimId != consumer.ClaimId || control.ClaimId.HistoryId != head.HistoryId)
+        {
+            return Declined;
+        }
+
+        bool releases = control.Kind == LogCommandKind.Release;
+        bool advances = control.Cursor.Position > consumer.Cursor.Position;
+        if (consumer.Instance is null)
+        {
+            // A repeated release gets the result of the first.
+            return releases && !advances ? Done : Declined;
+        }
+
+        return !records.Includes(control.Cursor) ? new(LogStatus.UnknownCursor, head.Revision) : Store(consumer with
+        {
+            Cursor = advances ? records.CursorAt(control.Cursor.Position) : consumer.Cursor,
+            Instance = releases ? null : consumer.Instance,
+            RenewedAt = Now,
+        });
+    }
+
+    private LogReply Store(StoredConsumer consumer)
+    {
+        head.Settings = head.Settings.With(consumer);
+        return Done;
+    }
+}

@@ -1,0 +1,104 @@
+using Replication.Errors;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
+using Replication.Groups.Formats;
+using Replication.Groups.Shell;
+using Replication.Kv;
+using Replication.Log.Machine;
+using Replication.Primitives;
+
+namespace Replication.Log.Shell;
+
+/// <summary>Proposes a log's commands, and turns refusals into exceptions. Thread-safe.</summary>
+internal sealed class LogWriter(GroupClient group, LogStateMachine machine, LinkedGroup? links, FormatGate? gate)
+{
+    private readonly FormatWait _format = new(group, gate);
+
+    public bool IsUpgraded => machine.PublishedHead is { IsUpgraded: true };
+
+    private CompletionReader<LogAppendResult> ResultOf => field ??= (in completion) => ReplyOf(completion).Result;
+
+    /// <summary>Throws if a start or a command was refused for its arguments.</summary>
+    public static LogReply Require(LogReply reply, string log, LogStart start) => reply.Status switch
+    {
+        LogStatus.Trimmed => throw new LogTrimmedException(log, start.Position!.Value, reply.Position),
+        LogStatus.BeyondEnd => throw new ArgumentException(
+            $"Position {start.Position} lies beyond the end of log '{log}'. Start at {reply.Position} or before.",
+            nameof(start)),
+        LogStatus.TooManyConsumers => throw new KeyValueStoreException(
+            StoreError.TooManyConsumers,
+            $"Log '{log}' already has {LogLimits.MaxConsumers} consumers, which is the limit. Delete an unused one."),
+        LogStatus.UnknownCursor => throw new KeyValueStoreException(
+            StoreError.SessionLost,
+            $"The cursor is not in the history of log '{log}', whose last position is {reply.Position}. Nothing was "
+            + "committed. Commit the cursor of a record that was read from this log under the current claim."),
+        _ => reply,
+    };
+
+    /// <summary>Waits briefly for format 4, which a new log is about to get.</summary>
+    public async ValueTask<bool> TryUpgradeAsync(CancellationToken cancellationToken) => IsUpgraded
+        || (machine.LinkEngine is not null
+            && await _format.ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false));
+
+    /// <summary>Proposes an append, a batch or a trim.</summary>
+    public ValueTask<LogAppendResult> WriteAsync(
+        byte[] payload, bool isBatch, WriteDurability durability, CancellationToken cancellationToken) =>
+        durability.Link is null && (!isBatch || IsUpgraded)
+            ? group.ProposeAsync(payload, durability.Rule, ResultOf, cancellationToken)
+            : ResultAsync(ProposeAsync(payload, isBatch ? "a batch" : null, durability, cancellationToken));
+
+    public async ValueTask<LogReply> ExecuteAsync(
+        LogControl control, WriteDurability durability, CancellationToken cancellationToken)
+    {
+        string feature = control.Kind == LogCommandKind.SetRetention ? "retention" : "a named consumer";
+        LogReply reply =
+            await ProposeAsync(control.ToPayload(), feature, durability, cancellationToken).ConfigureAwait(false);
+        return Require(reply, group.Name, control.Start);
+    }
+
+    private static async ValueTask<LogAppendResult> ResultAsync(ValueTask<LogReply> reply) =>
+        (await reply.ConfigureAwait(false)).Result;
+
+    private async ValueTask<LogReply> ProposeAsync(
+        byte[] payload, string? newFeature, WriteDurability durability, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (newFeature is not null && !await TryUpgradeAsync(cancellationToken).ConfigureAwait(false))
+            {
+                throw new KeyValueStoreException(StoreError.UpgradePending, machine.LinkEngine is null
+                    ? $"Log '{group.Name}' uses a custom engine, and {newFeature} needs the built-in engine."
+                    : _format.Explain(newFeature));
+            }
+        }
+        catch (QuorumUnavailableException error)
+        {
+            return new()
+            {
+                Result = new() { Outcome = WriteOutcome.Rejected, Reason = error.Reason, Leader = error.Leader },
+            };
+        }
+
+        Link? link = durability.Link is { } name
+            ? await links!.FindAsync(name, cancellationToken).ConfigureAwait(false)
+            : null;
+        LogReply reply = await group.ProposeAsync<LogReply>(payload, durability.Rule, ReplyOf, cancellationToken)
+            .ConfigureAwait(false);
+        return link is null || reply.Result.Outcome != WriteOutcome.Committed
+            || await links!.ConfirmAsync(link, reply.Reached, cancellationToken).ConfigureAwait(false)
+            ? reply
+            : new() { Result = reply.Result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 } };
+    }
+
+    private LogReply ReplyOf(in ProposalCompletion completion) => LogReply.Read(completion) switch
+    {
+        { Status: LogStatus.NotPrimary } or { Result.Reason: RejectReason.NotPrimary } => throw links!.Refusal(),
+        { Status: LogStatus.UpgradePending } => throw new KeyValueStoreException(
+            StoreError.UpgradePending,
+            $"Log '{group.Name}' is linked to a cluster that has not finished its upgrade to release 0.3, which "
+            + "headers, consumers and retention need. Upgrade that cluster, or delete the link."),
+        { Status: LogStatus.Malformed } => throw new ReplicationException(
+            $"Log '{group.Name}' could not read the command of entry {completion.Id} and did not execute it."),
+        var reply => reply,
+    };
+}
