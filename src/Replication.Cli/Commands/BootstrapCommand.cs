@@ -14,7 +14,7 @@ internal static class BootstrapCommand
         bool founded = await Terminal.WithProgressAsync("Founding the cluster", context.Client.BootstrapAsync());
         if (context.IsJson)
         {
-            ReportLine.Write(new { founded });
+            ReportLine.Write(new() { ["founded"] = founded });
         }
         else
         {

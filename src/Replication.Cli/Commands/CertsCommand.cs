@@ -63,7 +63,7 @@ internal static class CertsCommand
 
         if (parsed.GetValue(CommandLine.Json))
         {
-            ReportLine.Write(new { cluster, path, files = files.Keys });
+            ReportLine.Write(new() { ["cluster"] = cluster, ["path"] = path, ["files"] = files.Keys.ToJsonArray() });
             return ExitCode.Stopped;
         }
 

@@ -68,7 +68,13 @@ internal static class DevCommand
         if (isJson)
         {
             ReportLine.Http(http);
-            ReportLine.Write(new { @event = "ready", endpoints, path = cluster.Root, pid = Environment.ProcessId });
+            ReportLine.Write(new()
+            {
+                ["event"] = "ready",
+                ["endpoints"] = endpoints.ToJsonArray(),
+                ["path"] = cluster.Root,
+                ["pid"] = Environment.ProcessId,
+            });
             return;
         }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Errors;
@@ -106,32 +107,32 @@ internal static class DoctorCommand
                     + $"{Count(equal.Sum(comparison => comparison.Keys), "key")}."));
     }
 
-    private static void WriteJson(Diagnosis diagnosis) => ReportLine.Write(new
+    private static void WriteJson(Diagnosis diagnosis) => ReportLine.Write(new()
     {
-        nodes = diagnosis.Nodes,
-        groups = diagnosis.Groups,
-        complete = diagnosis.IsComplete,
-        findings = diagnosis.Findings.Select(finding => new
+        ["nodes"] = diagnosis.Nodes,
+        ["groups"] = diagnosis.Groups,
+        ["complete"] = diagnosis.IsComplete,
+        ["findings"] = diagnosis.Findings.ToJsonArray(finding => new JsonObject
         {
-            kind = NameOf(finding.Kind),
-            severity = NameOf(finding.Severity),
-            nodes = finding.Nodes,
-            groups = finding.Groups,
-            evidence = finding.Evidence,
-            remedy = finding.Remedy,
+            ["kind"] = NameOf(finding.Kind),
+            ["severity"] = NameOf(finding.Severity),
+            ["nodes"] = finding.Nodes.ToJsonArray(),
+            ["groups"] = finding.Groups.ToJsonArray(),
+            ["evidence"] = finding.Evidence,
+            ["remedy"] = finding.Remedy,
         }),
-        skipped = diagnosis.Skipped.Select(check => new
+        ["skipped"] = diagnosis.Skipped.ToJsonArray(check => new JsonObject
         {
-            nodes = check.Nodes,
-            groups = check.Groups,
-            reason = check.Reason,
-            expected = check.IsExpected,
+            ["nodes"] = check.Nodes.ToJsonArray(),
+            ["groups"] = check.Groups.ToJsonArray(),
+            ["reason"] = check.Reason,
+            ["expected"] = check.IsExpected,
         }),
-        compared = diagnosis.Comparisons.Select(comparison => new
+        ["compared"] = diagnosis.Comparisons.ToJsonArray(comparison => new JsonObject
         {
-            group = comparison.Group,
-            equalNodes = comparison.Equal,
-            keys = comparison.Keys,
+            ["group"] = comparison.Group,
+            ["equalNodes"] = comparison.Equal.ToJsonArray(),
+            ["keys"] = comparison.Keys,
         }),
     });
 

@@ -58,7 +58,7 @@ internal static class LogCommands
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         if (context.IsJson)
         {
-            ReportLine.Write(new { outcome = "committed", position = result.Position });
+            ReportLine.Write(new() { ["outcome"] = "committed", ["position"] = result.Position });
         }
         else
         {

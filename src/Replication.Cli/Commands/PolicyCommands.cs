@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Text.Json.Nodes;
 using Replication.Access;
 using Replication.Access.Rules;
 using Replication.Cli.Output;
@@ -66,9 +67,14 @@ internal static class PolicyCommands
 
         int rules = policy.Document.Rules.Length + policy.Document.Residency.Length;
         string warnings = policy.Warnings.Count > 0 ? $", warnings: {policy.Warnings.Count}" : "";
-        Print(
-            parsed, new { valid = true, rules, fingerprint = policy.Fingerprint, warnings = policy.Warnings },
-            $"{policy.Source} is valid (rules: {rules}{warnings}, sha256 {policy.Fingerprint}).");
+        JsonObject result = new()
+        {
+            ["valid"] = true,
+            ["rules"] = rules,
+            ["fingerprint"] = policy.Fingerprint,
+            ["warnings"] = policy.Warnings.ToJsonArray(),
+        };
+        Print(parsed, result, $"{policy.Source} is valid (rules: {rules}{warnings}, sha256 {policy.Fingerprint}).");
         return ExitCode.Stopped;
     }
 
@@ -77,11 +83,12 @@ internal static class PolicyCommands
         PolicyTest[] tests = policy.Document.Tests is [_, ..] found
             ? found
             : throw new ArgumentException($"{policy.Source} has no tests. Add a 'tests' section.");
-        var failures = tests.Select(test => new { line = test.Line, problem = test.Run(policy) })
+        var failures = tests.Select(test => (line: test.Line, problem: test.Run(policy)))
             .Where(result => result.problem is not null).ToList();
         int passed = tests.Length - failures.Count;
+        JsonArray failed = failures.ToJsonArray(f => new JsonObject { ["line"] = f.line, ["problem"] = f.problem });
         Print(
-            parsed, new { passed, failures },
+            parsed, new() { ["passed"] = passed, ["failures"] = failed },
             failures.Select(failure => $"{policy.Source}:{failure.line}: {failure.problem}")
                 .Append($"{passed} passed, {failures.Count} failed"));
         return failures.Count == 0 ? ExitCode.Stopped : ExitCode.ConditionFailed;
@@ -97,17 +104,18 @@ internal static class PolicyCommands
         };
         (Principal caller, string store) = (CallerOf(parsed), parsed.GetValue(Store) ?? "kv");
         StoreRights rights = policy.RightsOf(caller, store);
-        var result = new
+        string[] reasons = [.. policy.Explain(caller, store, range)];
+        JsonObject result = new()
         {
-            read = Verdict(AccessRights.Read),
-            write = Verdict(AccessRights.Write),
-            admin = Verdict(AccessRights.Admin),
-            masked = rights.IsMasked(range),
-            reasons = policy.Explain(caller, store, range),
+            ["read"] = Verdict(AccessRights.Read),
+            ["write"] = Verdict(AccessRights.Write),
+            ["admin"] = Verdict(AccessRights.Admin),
+            ["masked"] = rights.IsMasked(range),
+            ["reasons"] = reasons.ToJsonArray(),
         };
         Print(
             parsed, result,
-            [$"read: {result.read}", $"write: {result.write}", $"admin: {result.admin}", .. result.reasons]);
+            [$"read: {result["read"]}", $"write: {result["write"]}", $"admin: {result["admin"]}", .. reasons]);
         return ExitCode.Stopped;
 
         string Verdict(AccessRights right) =>
@@ -127,7 +135,7 @@ internal static class PolicyCommands
         ? new(name, value)
         : throw new ArgumentException($"--claim is \"{text}\": NAME=VALUE is expected.");
 
-    private static void Print(ParseResult parsed, object json, params IEnumerable<string> lines)
+    private static void Print(ParseResult parsed, JsonObject json, params IEnumerable<string> lines)
     {
         if (parsed.GetValue(CommandLine.Json))
         {

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Errors;
@@ -129,29 +130,29 @@ internal static class StatusCommand
             : loss.Outcome == RegionLossOutcome.SurvivesIfCaughtUp ? "kept, if caught up" : "may be lost",
     ];
 
-    private static void WriteJson(SurveyedNode node, IEnumerable<Replica> groups) => ReportLine.Write(new
+    private static void WriteJson(SurveyedNode node, IEnumerable<Replica> groups) => ReportLine.Write(new()
     {
-        node = node.Id,
-        address = AddressOf(node),
-        error = node.Error,
-        uptimeSeconds = node.Report?.UptimeMs / 1000.0,
-        groups = groups.Select(group => new
+        ["node"] = node.Id,
+        ["address"] = AddressOf(node),
+        ["error"] = node.Error,
+        ["uptimeSeconds"] = node.Report?.UptimeMs / 1000.0,
+        ["groups"] = groups.ToJsonArray(group => new JsonObject
         {
-            group = group.Status.Group,
-            role = group.Role,
-            term = group.Status.Term,
-            leader = group.Status.Leader.Value,
-            commitIndex = group.Status.CommitIndex,
-            appliedIndex = group.Status.AppliedIndex,
-            logBytes = group.Status.LogBytes,
-            damage = group.Status.Damage,
-            keyCount = group.KeyCount,
-            dataBytes = group.DataBytes,
-            regionLosses = group.Status.RegionLosses.Select(loss => new
+            ["group"] = group.Status.Group,
+            ["role"] = group.Role,
+            ["term"] = group.Status.Term,
+            ["leader"] = group.Status.Leader.Value,
+            ["commitIndex"] = group.Status.CommitIndex,
+            ["appliedIndex"] = group.Status.AppliedIndex,
+            ["logBytes"] = group.Status.LogBytes,
+            ["damage"] = group.Status.Damage,
+            ["keyCount"] = group.KeyCount,
+            ["dataBytes"] = group.DataBytes,
+            ["regionLosses"] = group.Status.RegionLosses.ToJsonArray(loss => new JsonObject
             {
-                region = loss.Region,
-                outcome = JsonNamingPolicy.CamelCase.ConvertName($"{loss.Outcome}"),
-                mayLoseWrites = loss.MayLoseWrites,
+                ["region"] = loss.Region,
+                ["outcome"] = JsonNamingPolicy.CamelCase.ConvertName($"{loss.Outcome}"),
+                ["mayLoseWrites"] = loss.MayLoseWrites,
             }),
         }),
     });

@@ -58,7 +58,7 @@ internal static class TokenCommand
 
         if (parsed.GetValue(CommandLine.Json))
         {
-            ReportLine.Write(new { token, expires });
+            ReportLine.Write(new() { ["token"] = token, ["expires"] = expires });
         }
         else
         {

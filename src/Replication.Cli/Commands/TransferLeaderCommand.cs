@@ -28,7 +28,7 @@ internal static class TransferLeaderCommand
                 $"Transferring '{group}'", context.Client.TransferLeadershipAsync(group, new NodeId(node)));
             if (context.IsJson)
             {
-                ReportLine.Write(new { group, leader = node });
+                ReportLine.Write(new() { ["group"] = group, ["leader"] = node });
             }
             else
             {

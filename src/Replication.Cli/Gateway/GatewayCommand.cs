@@ -70,8 +70,12 @@ internal static class GatewayCommand
             }
 
             operations.Attach(server);
-            ReportLine.Write(
-                new { @event = "ready", address = ReportLine.Plain(server.Address!), pid = Environment.ProcessId });
+            ReportLine.Write(new()
+            {
+                ["event"] = "ready",
+                ["address"] = ReportLine.Plain(server.Address!),
+                ["pid"] = Environment.ProcessId,
+            });
             await RunCommand.UntilAsync(signals.Requested);
         }
 
