@@ -94,15 +94,24 @@ internal static class LinkText
         ["complete"] = report.IsComplete,
     };
 
-    public static JsonObject ToJson(DivergenceReport report, DivergentChange change) => new()
+    public static JsonObject ToJson(DivergenceReport report, DivergentChange change)
     {
-        { "report", report.Id },
-        { "revision", change.Revision },
-        { "timestamp", $"{change.Timestamp.Value}" },
-        { "type", TypeOf(change) },
-        DataText.Property("key", change.Key.Span),
-        DataText.Property("value", change.Value.Span),
-    };
+        JsonObject json = new()
+        {
+            { "report", report.Id },
+            { "revision", change.Revision },
+            { "timestamp", $"{change.Timestamp.Value}" },
+            { "type", TypeOf(change) },
+            DataText.Property("key", change.Key.Span),
+            DataText.Property("value", change.Value.Span),
+        };
+        foreach ((string name, string value) in change.Headers)
+        {
+            (json["headers"] ??= new JsonObject())[name] = value;
+        }
+
+        return json;
+    }
 
     private static JsonObject ToJson(LinkStatus link) => new()
     {

@@ -78,6 +78,7 @@ internal static class LinkResponses
         Key = ApiConversions.Wrap(change.Key),
         Value = ApiConversions.Wrap(change.Value),
         IsDelete = change.IsDelete,
+        Headers = { change.Headers.ToDictionary() },
     };
 
     public static LinkConflict Of(MergeConflict conflict) => new()

@@ -1,3 +1,4 @@
+using System.Collections.ObjectModel;
 using Replication.Primitives;
 
 namespace Replication.Geo;
@@ -20,4 +21,12 @@ public sealed record DivergenceReport(
 /// <param name="Value">The value or record.</param>
 /// <param name="IsDelete">Whether the key was deleted.</param>
 public readonly record struct DivergentChange(
-    long Revision, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsDelete);
+    long Revision, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsDelete)
+{
+    /// <summary>Gets the headers of a log record; empty if it has none.</summary>
+    public IReadOnlyDictionary<string, string> Headers
+    {
+        get => field ?? ReadOnlyDictionary<string, string>.Empty;
+        init => field = value is { Count: > 0 } ? value : null;
+    }
+}

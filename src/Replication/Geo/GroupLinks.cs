@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
@@ -121,7 +122,11 @@ public sealed class GroupLinks
         {
             foreach (ShippedChange change in ShippedChange.Decode(page.Payload)!)
             {
-                yield return new(change.Revision, change.Timestamp, change.Key, change.Value, change.IsDelete);
+                int start = (int)change.HeaderBytes;
+                yield return new(change.Revision, change.Timestamp, change.Key, change.Value[start..], change.IsDelete)
+                {
+                    Headers = HeaderCodec.Read(change.Value.Span[..start]),
+                };
             }
 
             request = request with { Row = request.Row + 1 };

@@ -180,7 +180,8 @@ internal sealed class FixtureCluster(string root, double day) : IAsyncDisposable
 
 /// <summary>What the release that wrote a fixture read back from it, and the session writes that it made.</summary>
 internal sealed record FixtureManifest(
-    List<string> Contents, List<SessionWrite> SessionWrites, List<string>? History = null);
+    List<string> Contents, List<SessionWrite> SessionWrites, List<string>? History = null,
+    List<string>? Streams = null);
 
 /// <summary>A write whose retry must return the same result and change nothing.</summary>
 internal sealed record SessionWrite(string Group, int Number, int Bytes, long Session, string Result);

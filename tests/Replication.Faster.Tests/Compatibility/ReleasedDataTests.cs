@@ -6,6 +6,7 @@ using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Machine;
+using Replication.Log;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
@@ -40,6 +41,7 @@ public sealed class ReleasedDataTests : IDisposable
             await cluster.StartAsync();
             await AssertContentsAsync(cluster, manifest.Contents);
             Assert.NotEmpty(manifest.SessionWrites);
+            await Assert.AllAsync(cluster.Hosts, each => AssertStreamsAsync(each, manifest.Streams));
             foreach (SessionWrite write in manifest.SessionWrites)
             {
                 RequestId retry = new(write.Session, 1, 0);
@@ -231,6 +233,24 @@ public sealed class ReleasedDataTests : IDisposable
             Assert.True(await store.RevokeLeaseAsync(item.LeaseId));
             Assert.Null(await store.GetStringAsync(key));
         }
+    }
+
+    private static async Task AssertStreamsAsync(ReplicaHost host, List<string>? expected)
+    {
+        if (expected is not null)
+        {
+            Assert.Equal(expected, await FixtureStreams.ReadAllAsync(host));
+            return;
+        }
+
+        // These records were written without their offsets.
+        ReplicatedLog log = host.ReplicatedLog("log");
+        LogRecord[] records = await log.ReadAsync(FirstLogPosition).ToArrayAsync();
+        Assert.Equal(records.Sum(record => record.Value.Length), (await log.GetInfoAsync()).SizeBytes);
+        long time = records[^3].Timestamp.UnixMilliseconds;
+        Assert.Equal(
+            records.First(record => record.Timestamp.UnixMilliseconds == time).Position - 1,
+            (await log.SeekAsync(LogStart.At(DateTimeOffset.FromUnixTimeMilliseconds(time)))).Position);
     }
 
     private static async Task<long> OldestAsync(KeyValueStore store) =>

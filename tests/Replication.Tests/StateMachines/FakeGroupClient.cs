@@ -31,6 +31,8 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
 
     public long NowMilliseconds { get; set; } = 1_000;
 
+    public override long UtcUnixMilliseconds => NowMilliseconds;
+
     /// <summary>Gets or sets whether committed entries wait for the next read index before they are applied
     /// here.</summary>
     public bool IsLagging { get; set; }
@@ -49,6 +51,11 @@ internal sealed class FakeGroupClient(TestReplica replica) : GroupClient
     public int ReadIndexCalls { get; private set; }
 
     public byte[] LastPayload { get; private set; } = [];
+
+    public Task Delay { get; set; } = Task.CompletedTask;
+
+    public override Task DelayAsync(TimeSpan delay, CancellationToken cancellationToken) =>
+        Delay.WaitAsync(cancellationToken);
 
     public override void ThrowIfStopped()
     {

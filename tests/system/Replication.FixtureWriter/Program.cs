@@ -56,6 +56,9 @@ FixtureManifest manifest = new(contents[0], sessionWrites);
 #if REVISIONS
 manifest = manifest with { History = await FixtureHistory.ReadAllAsync(host) };
 #endif
+#if STREAMS
+manifest = manifest with { Streams = await FixtureStreams.ReadAllAsync(host) };
+#endif
 
 // Node 3 is copied while it runs idle, which gives the files that a killed process leaves.
 Copy("node3");
@@ -92,6 +95,9 @@ async Task WriteEveryCommandAsync(string group, GroupKind kind, int first)
     else if (kind == GroupKind.ReplicatedLog)
     {
         RequireCommitted((await host.ReplicatedLog(group).TrimAsync(FirstLogPosition)).Outcome);
+#if STREAMS
+        await FixtureStreams.WriteEveryCommandAsync(host.ReplicatedLog(group), first);
+#endif
         session = await host.ReplicatedLog(group).OpenSessionAsync();
     }
     else

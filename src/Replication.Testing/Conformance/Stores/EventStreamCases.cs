@@ -80,11 +80,14 @@ internal static class EventStreamCases
         Dictionary<string, string> largest = new() { ["n"] = new('v', LogLimits.MaxHeaderBytes - 1) };
         (await log.AppendBatchAsync(Batch(1, 1 << 20, largest))).EnsureCommitted();
         (await log.AppendBatchAsync(Batch(LogLimits.MaxBatchRecords, 104))).EnsureCommitted();
+        Dictionary<string, string> most =
+            Enumerable.Range('0', LogLimits.MaxHeaders).ToDictionary(i => $"{(char)i}", _ => "");
+        (await log.AppendBatchAsync(Batch(1, 1, most))).EnsureCommitted();
         LogMessage[][] invalid =
         [
             [], [.. Batch(1), default], Batch(LogLimits.MaxBatchRecords + 1), Batch(1, (1 << 20) + 1),
             Batch(2, LogLimits.MaxBatchBytes / 2, new() { ["n"] = "" }), Batch(1, 1, new(largest) { ["x"] = "" }),
-            Batch(1, 1, Enumerable.Range(0, LogLimits.MaxHeaders + 1).ToDictionary(i => $"{i}", _ => "")),
+            Batch(1, 1, new(most) { ["more"] = "" }),
             Batch(1, 1, new() { [""] = "v" }), Batch(1, 1, new() { ["n"] = "\ud800" }),
         ];
         foreach (LogMessage[] batch in invalid)
@@ -92,7 +95,7 @@ internal static class EventStreamCases
             await Expect.ThrowsAsync<ArgumentException>(() => log.AppendBatchAsync(batch).AsTask());
         }
 
-        Expect.Equal(1 + LogLimits.MaxBatchRecords, await log.ReadAsync(1).CountAsync());
+        Expect.Equal(2 + LogLimits.MaxBatchRecords, await log.ReadAsync(1).CountAsync());
     }
 
     private static async Task SeekAsync(IReplicatedLog log)
@@ -174,8 +177,9 @@ internal static class EventStreamCases
         await Expect.ThrowsAsync<LogTrimmedException>(() => log.ResetConsumerAsync("c", LogStart.At(2)).AsTask());
 
         LogCursor last = await log.SeekAsync(LogStart.End);
-        foreach (LogCursor cursor in (LogCursor[])
-            [last with { Position = 4 }, last with { HistoryId = last.HistoryId + 1 }, last with { Timestamp = new(1) }])
+        LogCursor[] unknown =
+            [last with { Position = 4 }, last with { HistoryId = last.HistoryId + 1 }, new(0, 3, new(1))];
+        foreach (LogCursor cursor in unknown)
         {
             KeyValueStoreException error =
                 await Expect.ThrowsAsync<KeyValueStoreException>(() => log.CommitConsumerAsync(claim, cursor).AsTask());

@@ -108,7 +108,7 @@ internal sealed class GroupRestore(
         head?.LearnEpoch(saved!.Geo.Epoch);
         RestoreEpochs.Prepare(head, copy.State.Name, _floors);
         bool keepsNumbers = isStore;
-        if (!isStore && installation is StateInstallation log)
+        if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)
         {
             log.IsLog = true;
             log.Metadata = RestoreEpochs.BranchLog(reader.Metadata, copy.State.Name, incarnation, _floors);

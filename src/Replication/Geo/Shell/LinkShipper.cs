@@ -25,8 +25,9 @@ internal sealed class LinkShipper(LinkedReplica replica)
     {
         long revision = standby.Needs!.Value;
         revision = revision == standby.Position.Revision ? revision : HoldForSeed(revision);
-        if (_holds.TryGetValue(link.Id, out var last) && replica.Group.Now - last.At
-            < (last.Revision == revision && !replica.Data.LacksHold(link.Id, revision) ? MaxHoldInterval : MinHoldInterval))
+        TimeSpan repeatAfter = replica.Data.LacksHold(link.Id, revision) ? MinHoldInterval : MaxHoldInterval;
+        if (_holds.TryGetValue(link.Id, out var last)
+            && replica.Group.Now < last.At + (last.Revision == revision ? repeatAfter : MinHoldInterval))
         {
             return ValueTask.CompletedTask;
         }

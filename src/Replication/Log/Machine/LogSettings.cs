@@ -110,7 +110,8 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
     public LogSettings Through(LogCursor last) => this with
     {
         Consumers = Array.ConvertAll(
-            Consumers, each => new StoredConsumer(each.Name, each.Cursor.Position > last.Position ? last : each.Cursor)),
+            Consumers,
+            each => new StoredConsumer(each.Name, each.Cursor.Position > last.Position ? last : each.Cursor)),
     };
 
     private static long ReadNumber(ref StrictReader reader) => reader.ReadInRange(0, long.MaxValue);

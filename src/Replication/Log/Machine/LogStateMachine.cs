@@ -239,7 +239,8 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     private bool IsForLinks(ReadOnlySpan<byte> command) =>
         LinkEngine is not null && (LinkCommand.IsOne(command) || LogUpkeep.TryRead(command) is not null);
 
-    private bool IsForStreams(ReadOnlySpan<byte> command) => LinkEngine is not null && LogStreamMachine.Handles(command);
+    private bool IsForStreams(ReadOnlySpan<byte> command) =>
+        LinkEngine is not null && LogStreamMachine.Handles(command);
 
     private LogReply ApplyForStreams(in ApplyContext context, ReadOnlySpan<byte> command)
     {

@@ -30,7 +30,7 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
             // The role changed during the wait.
             await MeetOnStandbyAsync(level.MaxStaleness, cancellationToken).ConfigureAwait(false);
         }
-        else if (machine.PublishedHead is { } head)
+        else if (machine.PublishedHead is { Geo.Version: > 0 } head)
         {
             links!.RequirePrimary(head);
         }

@@ -14,6 +14,9 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
 {
     private readonly FormatWait _format = new(group, gate);
 
+    // Ends when the last write that waits for format 4, or behind such a write, has been proposed or has failed.
+    private Task _waiting = Task.CompletedTask;
+
     public bool IsUpgraded => machine.PublishedHead is { IsUpgraded: true };
 
     private CompletionReader<LogAppendResult> ResultOf => field ??= (in completion) => ReplyOf(completion).Result;
@@ -43,7 +46,7 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     /// <summary>Proposes an append, a batch or a trim.</summary>
     public ValueTask<LogAppendResult> WriteAsync(
         byte[] payload, bool isBatch, WriteDurability durability, CancellationToken cancellationToken) =>
-        durability.Link is null && (!isBatch || IsUpgraded)
+        durability.Link is null && !MustWait(isBatch)
             ? group.ProposeAsync(payload, durability.Rule, ResultOf, cancellationToken)
             : ResultAsync(ProposeAsync(payload, isBatch ? "a batch" : null, durability, cancellationToken));
 
@@ -59,9 +62,27 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
     private static async ValueTask<LogAppendResult> ResultAsync(ValueTask<LogReply> reply) =>
         (await reply.ConfigureAwait(false)).Result;
 
-    private async ValueTask<LogReply> ProposeAsync(
+    private static async Task EndAfterAsync(Task earlier, TaskCompletionSource own)
+    {
+        await earlier.ConfigureAwait(false);
+        own.SetResult();
+    }
+
+    private bool MustWait(bool needsUpgrade) =>
+        (needsUpgrade && !IsUpgraded) || !Volatile.Read(ref _waiting).IsCompleted;
+
+    private ValueTask<LogReply> ProposeAsync(
+        byte[] payload, string? newFeature, WriteDurability durability, CancellationToken cancellationToken) =>
+        MustWait(newFeature is not null)
+            ? ProposeInOrderAsync(payload, newFeature, durability, cancellationToken)
+            : ProposeNowAsync(payload, durability, cancellationToken);
+
+    private async ValueTask<LogReply> ProposeInOrderAsync(
         byte[] payload, string? newFeature, WriteDurability durability, CancellationToken cancellationToken)
     {
+        TaskCompletionSource own = new();
+        Task earlier = Interlocked.Exchange(ref _waiting, own.Task);
+        Task<LogReply> proposed;
         try
         {
             if (newFeature is not null && !await TryUpgradeAsync(cancellationToken).ConfigureAwait(false))
@@ -70,6 +91,9 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
                     ? $"Log '{group.Name}' uses a custom engine, and {newFeature} needs the built-in engine."
                     : _format.Explain(newFeature));
             }
+
+            await earlier.WaitAsync(cancellationToken).ConfigureAwait(false);
+            proposed = ProposeNowAsync(payload, durability, cancellationToken).AsTask();
         }
         catch (QuorumUnavailableException error)
         {
@@ -78,7 +102,17 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
                 Result = new() { Outcome = WriteOutcome.Rejected, Reason = error.Reason, Leader = error.Leader },
             };
         }
+        finally
+        {
+            _ = EndAfterAsync(earlier, own);
+        }
 
+        return await proposed.ConfigureAwait(false);
+    }
+
+    private async ValueTask<LogReply> ProposeNowAsync(
+        byte[] payload, WriteDurability durability, CancellationToken cancellationToken)
+    {
         Link? link = durability.Link is { } name
             ? await links!.FindAsync(name, cancellationToken).ConfigureAwait(false)
             : null;
@@ -87,7 +121,10 @@ internal sealed class LogWriter(GroupClient group, LogStateMachine machine, Link
         return link is null || reply.Result.Outcome != WriteOutcome.Committed
             || await links!.ConfirmAsync(link, reply.Reached, cancellationToken).ConfigureAwait(false)
             ? reply
-            : new() { Result = reply.Result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 } };
+            : new()
+            {
+                Result = reply.Result with { Outcome = WriteOutcome.Indeterminate, Position = 0, DataCopies = 0 },
+            };
     }
 
     private LogReply ReplyOf(in ProposalCompletion completion) => LogReply.Read(completion) switch

@@ -73,7 +73,7 @@ public sealed class RevisionGateTests
         Assert.Equal("a=1", Show(await store.EnumerateAsync().ToListAsync()));
     }
 
-    private sealed class CustomEngines : IKeyValueEngineFactory
+    internal sealed class CustomEngines : IKeyValueEngineFactory
     {
         public IKeyValueEngine Open(
             IFileSystem files, IRecordLogFactory records, string directory, KeyValueEngineOptions options) =>

@@ -1,0 +1,292 @@
+using Replication.Kv;
+using Replication.Log;
+using Replication.Log.Links;
+using Replication.Log.Machine;
+using Replication.Storage.Files;
+using Replication.Testing.Conformance.Stores;
+using Replication.Tests.Kv.Revisions;
+using Replication.Tests.StateMachines;
+using static Replication.Tests.Log.LogStreams;
+
+namespace Replication.Tests.Log;
+
+/// <summary>Batches, sizes, retention and consumers on one stepped replica.</summary>
+public sealed class StreamMachineTests : IDisposable
+{
+    private TestReplica _replica = new(isLog: true);
+    private FakeGroupClient _group = null!;
+    private ReplicatedLog _log = null!;
+
+    public StreamMachineTests() => Attach(1000);
+
+    private LogHead Head => _replica.Log!.PublishedHead!;
+
+    public void Dispose() => _replica.Dispose();
+
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(2, 40)]
+    [InlineData(3, 150)]
+    public async Task Size_seeking_and_retention_agree_with_a_list(int seed, int upgradeAt)
+    {
+        Random random = new(seed);
+        List<(long Position, long Time, int Bytes)> kept = [];
+        long next = 1;
+        for (int step = 0; step < 400; step++)
+        {
+            long now = _group.NowMilliseconds += random.Next(3);
+            int bytes = random.Next(20) == 0 ? 5000 : random.Next(1, 100);
+            switch (step == upgradeAt ? -1 : random.Next(step < upgradeAt ? 12 : 20))
+            {
+                case -1:
+                    await UpgradeAsync();
+                    break;
+                case 0:
+                    Reopen(fromSnapshot: random.Next(2) == 0);
+                    break;
+                case 1:
+                    long first = (await _log.TrimAsync(next - kept.Count + random.Next(6))).Position;
+                    kept.RemoveAll(record => record.Position < first);
+                    break;
+                case < 12:
+                    await _log.AppendAsync(new byte[bytes]);
+                    kept.Add((next++, now, bytes));
+                    break;
+                case < 17:
+                    await _log.AppendBatchAsync(Batch(3, bytes, "é"));
+                    kept.AddRange(Enumerable.Range(0, 3).Select(_ => (next++, now, bytes + 5)));
+                    break;
+                default:
+                    await RetainRandomlyAsync(random, kept, next);
+                    break;
+            }
+
+            LogInfo info = await _log.GetInfoAsync();
+            Assert.Equal((kept.Count, kept.Sum(record => record.Bytes)), (info.Count, info.SizeBytes));
+            long time = now + 2 - random.Next(30);
+            Assert.Equal(
+                next - 1 - kept.Count(record => record.Time >= time),
+                (await _log.SeekAsync(LogStart.At(DateTimeOffset.FromUnixTimeMilliseconds(time)))).Position);
+        }
+    }
+
+    [Fact]
+    public async Task Older_records_are_counted_in_steps_while_the_log_is_in_use()
+    {
+        const int Count = (2 * LogSize.RecordsPerStep) + 100;
+        for (int i = 0; i < Count; i++)
+        {
+            await _log.AppendAsync(new byte[2]);
+        }
+
+        await UpgradeAsync();
+        for (int step = 1; step <= 2; step++)
+        {
+            Assert.Equal(1, _replica.Log!.Cleanup.Entries);
+            await _log.TrimAsync(1 + (5 * step));
+            await _log.AppendBatchAsync(Batch(1));
+            Reopen();
+            Assert.Equal(2 * Count, (await _log.GetInfoAsync()).SizeBytes);
+            await _group.ProposeAsync(_replica.Log!.Cleanup.Payload, default);
+        }
+
+        Assert.Equal((0, 2 * Count), (_replica.Log!.Cleanup.Entries, _log.LocalInfo!.SizeBytes));
+    }
+
+    [Fact]
+    public async Task Retention_is_due_only_when_the_oldest_record_expires_also_after_a_restart()
+    {
+        await UpgradeAsync();
+        await _log.AppendBatchAsync(Batch(2));
+        Assert.Null(RetentionRules.DueAt(Head));
+        await _log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromSeconds(5) });
+        _group.NowMilliseconds = 5999;
+        await RetainAsync();
+        Reopen();
+        Assert.Equal((2, 6000), (_log.LocalInfo!.Count, RetentionRules.DueAt(Head)));
+
+        _group.NowMilliseconds = 6000;
+        await RetainAsync();
+        Assert.Equal((0, null), (_log.LocalInfo!.Count, RetentionRules.DueAt(Head)));
+    }
+
+    [Fact]
+    public async Task A_claim_times_out_after_its_last_commit_and_ends_with_the_takeover()
+    {
+        await UpgradeAsync();
+        LogConsumerClaim first = (await _log.ClaimConsumerAsync("c", "ä", TimeSpan.FromSeconds(1)))!;
+        _group.NowMilliseconds = 5000;
+        Assert.Null(_log.LocalInfo!.Consumers[0].ActiveInstance);
+        Assert.True(await _log.CommitConsumerAsync(first, default));
+        Reopen(fromSnapshot: true);
+
+        _group.NowMilliseconds = 5999;
+        Assert.Null(await _log.ClaimConsumerAsync("c", "b", Hour));
+        Assert.Equal("ä", _log.LocalInfo!.Consumers[0].ActiveInstance);
+        _group.NowMilliseconds = 6000;
+        LogConsumerClaim second = (await _log.ClaimConsumerAsync("c", "b", Hour))!;
+        Assert.False(await _log.CommitConsumerAsync(first, default, release: true));
+        Assert.True(await _log.CommitConsumerAsync(second, default, release: true));
+        Assert.True(await _log.CommitConsumerAsync(second, default, release: true));
+    }
+
+    [Fact]
+    public async Task Writes_keep_their_order_behind_a_batch_that_waits_for_the_upgrade()
+    {
+        TaskCompletionSource delay = new();
+        _group.Delay = delay.Task;
+        ReplicatedLog log =
+            new(_group, _replica.Log!, 100, Hour, gate: new LogDuties(_replica.Log!, new(1), () => 1, 7));
+        Task<LogAppendResult> first = log.AppendBatchAsync(Batch(1)).AsTask();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(
+            () => log.AppendAsync(new byte[1], default, new(true)).AsTask());
+        await UpgradeAsync();
+        Task<LogAppendResult[]> all =
+            Task.WhenAll(first, log.AppendAsync(new byte[1]).AsTask(), log.AppendBatchAsync(Batch(1)).AsTask());
+
+        delay.SetResult();
+
+        Assert.Equal([1, 2, 3], (await all).Select(result => result.Position));
+    }
+
+    [Fact]
+    public async Task A_recovery_ends_claims_and_keeps_cursors()
+    {
+        await UpgradeAsync();
+        await _log.AppendBatchAsync(Batch(3));
+        LogConsumerClaim claim = await _log.ConsumeAllAsync();
+
+        await _group.ProposeAsync(new LogUpkeep(2, 9) { Upgrades = true }.ToPayload(), default);
+
+        await _log.AssertResumesAsync(claim, 4);
+    }
+
+    [Fact]
+    public async Task Only_a_new_consumer_is_refused_at_the_limit()
+    {
+        await UpgradeAsync();
+        string[] names = [.. Enumerable.Range(0, LogLimits.MaxConsumers).Select(i => $"{i}".PadRight(128, 'x'))];
+        foreach (string name in names)
+        {
+            await _log.ConsumeAllAsync(name);
+        }
+
+        Reopen();
+        Assert.Equal(names.Order(StringComparer.Ordinal), _log.LocalInfo!.Consumers.Select(each => each.Name));
+        await RefusedAsync(StoreError.TooManyConsumers, "256", _log.ConsumeAllAsync());
+        await _log.ConsumeAllAsync(names[7]);
+        await _log.DeleteConsumerAsync(names[7]);
+        await _log.ConsumeAllAsync();
+    }
+
+    [Fact]
+    public async Task Only_batches_need_disk_space_and_all_other_commands_leave_the_executor()
+    {
+        await UpgradeAsync();
+        byte[] large = new byte[100_000];
+        new Random(1).NextBytes(large);
+        await _log.AppendAsync(large);
+        Reopen();
+        Func<Task>[] calls =
+        [
+            () => _log.AppendBatchAsync(Batch(1)).AsTask(), () => _log.ClaimConsumerAsync("d", "a", Hour).AsTask(),
+            () => _log.ConsumeAllAsync(), () => _log.DeleteConsumerAsync("c").AsTask(),
+            () => _log.SetRetentionAsync(default).AsTask(), RetainAsync, () => _log.TrimAsync(1).AsTask(),
+        ];
+        foreach (Func<Task> call in calls)
+        {
+            await call();
+            Assert.Equal(call == calls[0], _replica.Machine.AddsData(_group.LastPayload));
+            Assert.Equal(call != calls[0], _replica.Machine.ReadsDisk(_group.LastPayload));
+        }
+    }
+
+    [Fact]
+    public async Task A_page_allocates_little_more_than_its_bytes()
+    {
+        await UpgradeAsync();
+        await _log.AppendBatchAsync(Batch(256, 100, "same"));
+        List<LogRecord> page = [];
+        _log.ReadPage(1, 257, page, default);
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        _log.ReadPage(1, 257, page, default);
+
+        Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / page.Count, 100, 145);
+    }
+
+    [Fact]
+    public async Task A_custom_engine_explains_its_limits_and_passes_the_suite()
+    {
+        foreach (string name in new ReplicatedLogSuite(() => null!).Cases.Skip(6).Select(each => each.Name))
+        {
+            using TestReplica inner = new();
+            LogStateMachine machine = new(new RevisionGateTests.CustomEngine(inner.Engine), new InMemoryFileSystem());
+            FakeGroupClient group = new(new TestReplica(machine));
+            ReplicatedLog log = new(group, machine, 1 << 20, Hour);
+            bool isSupported = name.StartsWith("Information", StringComparison.Ordinal);
+
+            ReplicatedLogSuite suite =
+                new(() => Task.FromResult<IReplicatedLog>(log)) { RequiresEventStreams = isSupported };
+            await suite.RunAsync(name);
+
+            await RefusedAsync(StoreError.UpgradePending, "custom engine", log.AppendBatchAsync(Batch(1)).AsTask());
+        }
+    }
+
+    private async Task RetainRandomlyAsync(Random random, List<(long Position, long Time, int Bytes)> kept, long next)
+    {
+        long needed = next - kept.Count + random.Next(Math.Min(kept.Count, 8));
+        await _log.DeleteConsumerAsync("c");
+        await _log.ClaimConsumerAsync("c", "a", Hour, LogStart.At(needed));
+        (long age, long? size, long? wait) = (random.Next(20, 400), Limit(), Limit());
+        await _log.SetRetentionAsync(
+            new() { MaxAge = TimeSpan.FromMilliseconds(age), MaxBytes = size, WaitUpToBytes = wait });
+        while (kept is [var oldest, ..] && kept.Sum(record => record.Bytes) is var total
+            && (total > size || _group.NowMilliseconds - oldest.Time >= age)
+            && !(oldest.Position >= needed && total <= wait))
+        {
+            kept.RemoveAt(0);
+        }
+
+        if (RetentionRules.DueAt(Head) <= _group.NowMilliseconds)
+        {
+            await RetainAsync();
+        }
+
+        Assert.False(RetentionRules.DueAt(Head) <= _group.NowMilliseconds);
+
+        long? Limit() => random.Next(3) == 0
+            ? null
+            : Math.Max(1, kept.Skip(random.Next(25)).Sum(record => record.Bytes) + random.Next(-1, 2));
+    }
+
+    private async Task UpgradeAsync() =>
+        await _group.ProposeAsync(new LogUpkeep(1, 7) { Upgrades = true }.ToPayload(), default);
+
+    private async Task RetainAsync() =>
+        await _group.ProposeAsync(new LogControl(LogCommandKind.Retain).ToPayload(), default);
+
+    private void Reopen(bool fromSnapshot = false)
+    {
+        if (fromSnapshot)
+        {
+            using TestReplica source = _replica;
+            source.SendTo(_replica = new(isLog: true));
+            _replica.Install();
+        }
+        else
+        {
+            _replica.Checkpoint();
+            _replica.Restart();
+        }
+
+        Attach(_group.NowMilliseconds);
+    }
+
+    private void Attach(long now)
+    {
+        _group = new(_replica) { NowMilliseconds = now };
+        _log = new(_group, _replica.Log!, 1 << 20, Hour);
+    }
+}
