@@ -1,10 +1,12 @@
 using System.Buffers;
 using Replication.Hosting;
 using Replication.Kv;
+using Replication.Log;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
+using Replication.Tests.Log;
 using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Hosting;
@@ -14,6 +16,22 @@ public sealed class DiskReserveTests
     private const long BelowReserve = 128 << 20;
     private const long BelowFloor = 32 << 20;
     private const long Plenty = 1L << 40;
+
+    [Fact]
+    public async Task Consumers_and_retention_use_the_reserve()
+    {
+        await using HostCluster cluster = await StartAsync(founders: [Member(1)]);
+        ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
+        await log.AppendStringAsync("old");
+        SetFree(cluster.DiskOf(1), BelowReserve);
+        await UntilAsync(async () => (await log.AppendBatchAsync(LogStreams.Batch(1))).Reason == RejectReason.DiskFull);
+
+        await log.ConsumeAllAsync();
+        await log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromMilliseconds(100), WaitUpToBytes = 1 << 20 });
+
+        await UntilAsync(() => log.LocalInfo!.Count == 0);
+        Assert.True(await log.DeleteConsumerAsync("c"));
+    }
 
     [Fact]
     public async Task Deletes_use_the_reserve_down_to_its_floor()
