@@ -51,7 +51,7 @@ public sealed partial class FolderLayerTests
             .. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel",
             "Replication.Geo", "Replication.Kv.WriteDurability", "Replication.Kv.StorePosition",
             "Replication.Kv.StoreError", "Replication.Kv.KeyValueStoreException", "Replication.Kv.History.HistoryIds",
-            "Replication.Kv.Shell.RequestMeter", "Replication.Kv.Shell.RequestTags",
+            "Replication.Kv.Shell.RequestMeter", "Replication.Kv.Shell.RequestTags", "Replication.WriteFailedException",
         ],
         ["Replication.Hosting"] =
         [

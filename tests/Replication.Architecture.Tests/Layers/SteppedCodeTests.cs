@@ -20,6 +20,9 @@ public sealed class SteppedCodeTests
         "Replication.Log.ReplicatedLog",
         "Replication.Sessions.ClientSession",
         "Replication.Storage.Identity.DataDirectory",
+
+        // It holds a date that the caller gives, and reads no clock.
+        "Replication.Log.LogStart",
     ];
 
     // Readers and background work share these. The simulator calls them on one thread, where a lock never waits.

@@ -111,7 +111,7 @@ public sealed class StreamCodecTests
         0 => LogStart.Beginning,
         1 => LogStart.End,
         2 => LogStart.At(Number()),
-        _ => LogStart.At(new DateTimeOffset(Number() % DateTime.MaxValue.Ticks, TimeSpan.Zero)),
+        _ => LogStart.AtUnixMilliseconds(_random.NextInt64(LogStart.MinUnixMilliseconds, LogStart.MaxUnixMilliseconds)),
     };
 
     private LogControl Control() => _random.Next(7) switch

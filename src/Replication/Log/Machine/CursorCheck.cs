@@ -31,8 +31,8 @@ internal readonly struct CursorCheck(IKeyValueSnapshot snapshot, LogHead? applie
     /// <summary>Finds the cursor before a start.</summary>
     public LogReply Seek(LogStart start)
     {
-        long position = start.Time is { } time
-            ? FirstSince(time.ToUnixTimeMilliseconds())
+        long position = start.UnixMilliseconds is long time
+            ? FirstSince(time)
             : start.Position ?? (start.IsEnd ? Bounds.Next : Bounds.First);
         return position < Bounds.First ? new(LogStatus.Trimmed, Bounds.First)
             : position > Bounds.Next ? new(LogStatus.BeyondEnd, Bounds.Next)

@@ -152,8 +152,8 @@ internal sealed record LogControl(LogCommandKind Kind)
         {
             StartKind.End => LogStart.End,
             StartKind.Position => LogStart.At(reader.ReadInRange(1, long.MaxValue)),
-            StartKind.Time =>
-                LogStart.At(new DateTimeOffset(reader.ReadInRange(0, DateTime.MaxValue.Ticks), TimeSpan.Zero)),
+            StartKind.Time => LogStart.AtUnixMilliseconds(
+                reader.ReadInRange(LogStart.MinUnixMilliseconds, LogStart.MaxUnixMilliseconds)),
             _ => LogStart.Beginning,
         };
 
@@ -163,10 +163,10 @@ internal sealed record LogControl(LogCommandKind Kind)
         {
             { IsEnd: true } => StartKind.End,
             { Position: not null } => StartKind.Position,
-            { Time: not null } => StartKind.Time,
+            { UnixMilliseconds: not null } => StartKind.Time,
             _ => StartKind.Beginning,
         }));
-        if ((Start.Position ?? Start.Time?.UtcTicks) is long number)
+        if ((Start.Position ?? Start.UnixMilliseconds) is long number)
         {
             writer.Write(number);
         }
