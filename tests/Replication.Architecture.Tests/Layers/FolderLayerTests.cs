@@ -49,6 +49,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Log"] =
         [
             .. Groups, "Replication.IReplicatedLog", "Replication.Kv.ReadConsistency", "Replication.Kv.ReadLevel",
+            "Replication.Backoff", "Replication.RetrySchedule",
             "Replication.Geo", "Replication.Kv.WriteDurability", "Replication.Kv.StorePosition",
             "Replication.Kv.StoreError", "Replication.Kv.KeyValueStoreException", "Replication.Kv.History.HistoryIds",
             "Replication.Kv.Shell.RequestMeter", "Replication.Kv.Shell.RequestTags", "Replication.WriteFailedException",

@@ -18,6 +18,8 @@ public sealed class SteppedCodeTests
     [
         "Replication.Kv.KeyValueStore",
         "Replication.Log.ReplicatedLog",
+        "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
+        "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
         "Replication.Sessions.ClientSession",
         "Replication.Storage.Identity.DataDirectory",
 

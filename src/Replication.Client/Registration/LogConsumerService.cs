@@ -1,0 +1,50 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Replication.Diagnostics;
+using Replication.Log;
+
+namespace Replication;
+
+/// <summary>Runs a consumer with scoped handlers, and restarts it after a failure.</summary>
+/// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
+internal sealed class LogConsumerService<THandler>(
+    IServiceProvider services, IReplicatedLog log, string name, LogConsumerOptions options) : BackgroundService
+    where THandler : class, ILogHandler
+{
+    private readonly LogConsumer _consumer = log.CreateConsumer(name, options);
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        while (!stoppingToken.IsCancellationRequested)
+        {
+            try
+            {
+                // A handler that cannot be created would otherwise send every record to the dead-letter log.
+                AsyncServiceScope scope = services.CreateAsyncScope();
+                await using (scope.ConfigureAwait(false))
+                {
+                    scope.ServiceProvider.GetRequiredService<THandler>();
+                }
+
+                await _consumer.RunAsync(HandleAsync, stoppingToken).ConfigureAwait(false);
+                return;
+            }
+            catch (Exception error)
+            {
+                options.Logger?.ConsumerFailed(error, _consumer.Name, log.Name);
+            }
+
+            await Task.Delay(options.MaxRetryDelay + options.Tick, options.Time, stoppingToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async ValueTask HandleAsync(LogRecord record, CancellationToken token)
+    {
+        AsyncServiceScope scope = services.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+        {
+            await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(record, token).ConfigureAwait(false);
+        }
+    }
+}

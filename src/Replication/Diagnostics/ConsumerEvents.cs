@@ -1,0 +1,39 @@
+using Microsoft.Extensions.Logging;
+
+namespace Replication.Diagnostics;
+
+/// <summary>Log events of consumer instances, 3740 to 3759.</summary>
+internal static partial class ConsumerEvents
+{
+    [LoggerMessage(3740, LogLevel.Information,
+        "Consumer '{Consumer}' of log '{GroupName}' is active as '{Instance}', after position {Position}.")]
+    public static partial void ConsumerActive(
+        this ILogger logger, string consumer, string groupName, string instance, long position);
+
+    [LoggerMessage(3741, LogLevel.Information,
+        "Consumer '{Consumer}' of log '{GroupName}' has another active instance. This one waits to take over.")]
+    public static partial void ConsumerWaiting(this ILogger logger, string consumer, string groupName);
+
+    [LoggerMessage(3742, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' lost its claim. Records may be delivered again.")]
+    public static partial void ClaimLost(this ILogger logger, string consumer, string groupName);
+
+    [LoggerMessage(3743, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' was interrupted and keeps trying: {Reason}")]
+    public static partial void ConsumerInterrupted(
+        this ILogger logger, string consumer, string groupName, string reason);
+
+    [LoggerMessage(3744, LogLevel.Warning,
+        "Consumer '{Consumer}' of log '{GroupName}' failed to handle record {Position}, and will retry it.")]
+    public static partial void HandlerFailed(
+        this ILogger logger, Exception error, string consumer, string groupName, long position);
+
+    [LoggerMessage(3745, LogLevel.Error,
+        "Consumer '{Consumer}' of log '{GroupName}' gave up on record {Position}, and copied it to '{DeadLetterLog}'.")]
+    public static partial void RecordDeadLettered(
+        this ILogger logger, Exception error, string consumer, string groupName, long position, string deadLetterLog);
+
+    [LoggerMessage(3746, LogLevel.Error,
+        "Consumer '{Consumer}' of log '{GroupName}' failed, and will restart from its committed position.")]
+    public static partial void ConsumerFailed(this ILogger logger, Exception error, string consumer, string groupName);
+}

@@ -1,0 +1,158 @@
+using System.Runtime.ExceptionServices;
+using Replication.Diagnostics;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Log.Consuming.Shell;
+using Replication.Log.Machine;
+
+namespace Replication.Log;
+
+/// <summary>Delivers a log's records to a handler in order and at least once, and keeps the position in the cluster
+/// under a name. Thread-safe.</summary>
+/// <remarks>Each run is an instance. One instance of a name is active, and the others wait to take over.</remarks>
+public sealed class LogConsumer
+{
+    private readonly IReplicatedLog _log;
+    private readonly LogConsumerOptions _options;
+
+    internal LogConsumer(IReplicatedLog log, string name, LogConsumerOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        LogControl.CheckName(name);
+        if (options.DeadLetterLog?.Name == log.Name)
+        {
+            throw new ArgumentException(
+                $"Log '{log.Name}' cannot be its own dead-letter log. Choose a log of another name.", nameof(options));
+        }
+
+        (_log, Name, _options) = (log, name, options.ValidatedCopy());
+    }
+
+    /// <summary>Gets the consumer's name.</summary>
+    public string Name { get; }
+
+    /// <summary>Runs an instance, through outages, failovers and resets.</summary>
+    /// <param name="handler">Gets one record at a time, which counts as handled when it returns. Its token fires when
+    /// the run is stopped or the claim is lost.</param>
+    /// <param name="cancellationToken">Stops the run, which waits for the handler, tries for up to 10 s to commit and
+    /// release its claim, and returns normally.</param>
+    /// <exception cref="LogTrimmedException">The next record was trimmed. Reset the consumer.</exception>
+    /// <exception cref="ReplicationException">The cluster refused a call for good; or the last retry of a record threw
+    /// the inner exception, and there is no dead-letter log.</exception>
+    public async Task RunAsync(
+        Func<LogRecord, CancellationToken, ValueTask> handler, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        RecordDispatcher dispatcher = new(_log.Name, Name, handler, _options);
+        string instance = _options.Instance ?? $"{Environment.MachineName}-{Random.Shared.NextInt64():x16}";
+        TimeProvider time = _options.Time;
+        Backoff errors = new();
+        long? failingSince = null;
+        bool isWaiting = false;
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            try
+            {
+                long requestedAt = time.GetTimestamp();
+                LogConsumerClaim? claim = await _log
+                    .ClaimConsumerAsync(Name, instance, _options.ClaimTimeout, _options.Start, cancellationToken)
+                    .ConfigureAwait(false);
+                if (claim is not null)
+                {
+                    // A run that must end also counts the errors that follow a claim.
+                    failingSince = _options.StopAtEnd ? failingSince : null;
+                    _options.Logger?.ConsumerActive(Name, _log.Name, instance, claim.Cursor.Position);
+                    if (await ConsumeAsync(claim, requestedAt, dispatcher, cancellationToken).ConfigureAwait(false))
+                    {
+                        return;
+                    }
+
+                    _options.Logger?.ClaimLost(Name, _log.Name);
+                }
+                else if (!isWaiting)
+                {
+                    _options.Logger?.ConsumerWaiting(Name, _log.Name);
+                }
+
+                (errors, failingSince, isWaiting) = (new(), null, claim is null);
+            }
+            catch (Exception error) when (cancellationToken.IsCancellationRequested
+                && error is OperationCanceledException or WriteFailedException)
+            {
+                return;
+            }
+            catch (ReplicationException error) when (ShouldRetry(error, errors, failingSince))
+            {
+                if (failingSince is null)
+                {
+                    failingSince = time.GetTimestamp();
+                    _options.Logger?.ConsumerInterrupted(Name, _log.Name, error.Message);
+                }
+            }
+
+            await Task.Delay(_options.Tick, time, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private bool ShouldRetry(ReplicationException error, Backoff errors, long? failingSince)
+    {
+        bool isOverdue = failingSince is long since && _options.Time.GetElapsedTime(since) >= _options.ClaimTimeout;
+        if (_options.StopAtEnd && (isOverdue || error is NotPrimaryException))
+        {
+            return false;
+        }
+
+        // The stored position is in the current history even if the records that this instance read are not.
+        return error is KeyValueStoreException { Error: StoreError.SessionLost } || errors.ShouldRetry(error);
+    }
+
+    /// <summary>Delivers records under one claim. Returns whether the run is complete and committed.</summary>
+    private async Task<bool> ConsumeAsync(
+        LogConsumerClaim claim, long requestedAt, RecordDispatcher dispatcher, CancellationToken stop)
+    {
+        bool isAtEnd = false;
+        ExceptionDispatchInfo? trimmed = null;
+        ClaimKeeper keeper = new(_log, claim, requestedAt, _options);
+        await using (keeper.ConfigureAwait(false))
+        {
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(stop, keeper.Ended);
+            try
+            {
+                IAsyncEnumerable<LogRecord> records = _options.StopAtEnd
+                    ? _log.ReadAfterAsync(claim.Cursor, default, end.Token)
+                    : _log.SubscribeAfterAsync(claim.Cursor, end.Token);
+                await foreach (LogRecord record in records.ConfigureAwait(false))
+                {
+                    end.Token.ThrowIfCancellationRequested();
+                    if (!keeper.MayDeliver(record.Position))
+                    {
+                        return false;
+                    }
+
+                    await dispatcher.DispatchAsync(record, end.Token).ConfigureAwait(false);
+                    keeper.OnHandled(record.Cursor);
+                }
+
+                isAtEnd = _options.StopAtEnd;
+            }
+            catch (OperationCanceledException) when (end.IsCancellationRequested)
+            {
+                // Disposal commits what was handled before.
+            }
+            catch (LogTrimmedException error)
+            {
+                trimmed = ExceptionDispatchInfo.Capture(error);
+            }
+        }
+
+        // If the claim had ended, a successor or a reset may have moved the consumer past the trim.
+        if (keeper.IsReleased)
+        {
+            trimmed?.Throw();
+        }
+
+        return keeper.IsReleased && (isAtEnd || stop.IsCancellationRequested);
+    }
+}

@@ -1,0 +1,85 @@
+using Replication.Primitives;
+using Replication.Sessions;
+
+namespace Replication.Log.Producing;
+
+/// <summary>The call that a producer makes next for its current batch.</summary>
+internal enum ProducerStep
+{
+    ReadHistory,
+    OpenSession,
+    Append,
+}
+
+/// <summary>Decides how a producer sends its batches, one at a time. Stepped.</summary>
+/// <remarks>Each request acknowledges all earlier ones, so the log refuses an abandoned batch once it has seen a later
+/// one. That holds only within a session, which is therefore kept until it has refused a request or its history has
+/// ended.</remarks>
+internal sealed class ProducerState
+{
+    private long? _historyId;
+    private long _sequence;
+    private RejectReason _lastReason = RejectReason.NoQuorum;
+
+    public ProducerStep Next => _historyId is null ? ProducerStep.ReadHistory
+        : SessionId == 0 ? ProducerStep.OpenSession
+        : ProducerStep.Append;
+
+    /// <summary>Gets the session in use; 0 if there is none.</summary>
+    public long SessionId { get; private set; }
+
+    public RequestId Request => new(SessionId, _sequence, AcknowledgedBelow: _sequence);
+
+    public LogAppendCondition Condition => new() { ExpectedHistoryId = _historyId };
+
+    /// <summary>Gets whether an attempt at the current batch may have been executed.</summary>
+    public bool IsUnresolved { get; private set; }
+
+    public void OnHistory(long historyId) => _historyId = historyId;
+
+    public void OnSession(long sessionId) => (SessionId, _sequence) = (sessionId, 1);
+
+    /// <summary>Takes the result of an attempt. One without a response counts as Indeterminate.</summary>
+    /// <returns>The batch's final result; null to continue with <see cref="Next"/>, or to give up.</returns>
+    public LogAppendResult? OnAppended(LogAppendResult result)
+    {
+        switch (result)
+        {
+            case { Outcome: WriteOutcome.Committed }:
+                return Finish(result);
+            case { Outcome: WriteOutcome.Indeterminate }:
+                IsUnresolved = true;
+                return null;
+            case { Outcome: WriteOutcome.ConditionFailed }:
+                // The history has changed.
+                return LoseSession();
+            case { Reason: RejectReason.SessionExpired }:
+            case { Reason: RejectReason.SequenceReused or RejectReason.SequenceOutOfWindow }:
+                // A wrong sequence means that a client from another history has used the same session id.
+                _lastReason = result.Reason;
+                return LoseSession();
+            default:
+                _lastReason = result.Reason;
+                return null;
+        }
+    }
+
+    /// <summary>Abandons the current batch, and returns its final result.</summary>
+    public LogAppendResult GiveUp() => Finish(IsUnresolved
+        ? new() { Outcome = WriteOutcome.Indeterminate }
+        : new() { Outcome = WriteOutcome.Rejected, Reason = _lastReason });
+
+    // A new session would not recognize a duplicate.
+    private LogAppendResult? LoseSession()
+    {
+        (_historyId, SessionId) = (null, 0);
+        return IsUnresolved ? GiveUp() : null;
+    }
+
+    private LogAppendResult Finish(LogAppendResult result)
+    {
+        _sequence++;
+        (IsUnresolved, _lastReason) = (false, RejectReason.NoQuorum);
+        return result;
+    }
+}

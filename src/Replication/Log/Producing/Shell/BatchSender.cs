@@ -1,0 +1,115 @@
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Sessions;
+
+namespace Replication.Log.Producing.Shell;
+
+/// <summary>Makes the calls that a <see cref="ProducerState"/> asks for. Not thread-safe.</summary>
+internal sealed class BatchSender(IReplicatedLog log, TimeSpan deliveryTimeout, TimeProvider time)
+{
+    private static readonly LogMessage[] Probe = [new(new byte[1])];
+
+    private readonly ProducerState _state = new();
+
+    // The session must outlast the retries of a batch.
+    private readonly TimeSpan _sessionTimeout = deliveryTimeout + TimeSpan.FromMinutes(1);
+    private long _lastCommit = long.MinValue;
+
+    /// <summary>Sends a batch until it has a result or its time is up.</summary>
+    /// <param name="records">The batch.</param>
+    /// <param name="queuedAt">When it was queued. Time spent behind batches that commit does not count.</param>
+    public async Task<LogAppendResult> SendAsync(IReadOnlyList<LogMessage> records, long queuedAt)
+    {
+        TimeSpan left = deliveryTimeout - time.GetElapsedTime(Math.Max(queuedAt, _lastCommit));
+        if (left <= TimeSpan.Zero)
+        {
+            return _state.GiveUp();
+        }
+
+        using CancellationTokenSource deadline = new(left, time);
+        Backoff backoff = new(time: time);
+        string? detail = null;
+        while (!deadline.IsCancellationRequested)
+        {
+            try
+            {
+                await PrepareAsync(deadline.Token).ConfigureAwait(false);
+                LogAppendResult attempt = await log
+                    .AppendBatchAsync(records, _state.Condition, _state.Request, deadline.Token).ConfigureAwait(false);
+                if (_state.OnAppended(attempt) is { } result)
+                {
+                    _lastCommit = result.Outcome == WriteOutcome.Committed ? time.GetTimestamp() : _lastCommit;
+                    return result;
+                }
+
+                detail = attempt.Detail ?? detail;
+                if (_state.Next == ProducerStep.Append && !backoff.ShouldRetry(FailureOf(attempt)))
+                {
+                    break;
+                }
+            }
+            catch (OperationCanceledException) when (deadline.IsCancellationRequested)
+            {
+                break;
+            }
+            catch (Exception error) when (error is not NotPrimaryException && backoff.ShouldRetry(error))
+            {
+                detail = error.Message.TrimEnd('.');
+            }
+            catch (Exception error) when (_state.IsUnresolved)
+            {
+                detail = error.Message.TrimEnd('.');
+                break;
+            }
+            catch (WriteFailedException error)
+            {
+                return _state.GiveUp() with { Reason = error.Reason };
+            }
+            catch
+            {
+                _state.GiveUp();
+                throw;
+            }
+
+            await backoff.DelayAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return _state.GiveUp() with { Detail = detail };
+    }
+
+    /// <summary>Tries to close the session, which otherwise expires.</summary>
+    public async Task CloseAsync()
+    {
+        if (_state.SessionId != 0)
+        {
+            using CancellationTokenSource deadline = new(TimeSpan.FromSeconds(2), time);
+            await log.CloseSessionAsync(new ClientSession(_state.SessionId, _sessionTimeout), deadline.Token)
+                .ConfigureAwait(false);
+        }
+    }
+
+    public static WriteFailedException FailureOf(LogAppendResult result) =>
+        new(result.Outcome, result.Reason, result.Detail);
+
+    private async ValueTask PrepareAsync(CancellationToken token)
+    {
+        if (_state.Next == ProducerStep.ReadHistory)
+        {
+            // A failed condition names the history. Unlike GetInfoAsync, it needs no permission to read.
+            LogAppendResult probe = await log
+                .AppendBatchAsync(Probe, new() { ExpectedPosition = long.MaxValue }, default, token)
+                .ConfigureAwait(false);
+            _state.OnHistory(probe.Outcome switch
+            {
+                WriteOutcome.ConditionFailed => probe.HistoryId,
+                WriteOutcome.Rejected => throw FailureOf(probe),
+                _ => throw FailureOf(probe with { Outcome = WriteOutcome.Rejected, Reason = RejectReason.NoQuorum }),
+            });
+        }
+
+        if (_state.Next == ProducerStep.OpenSession)
+        {
+            _state.OnSession((await log.OpenSessionAsync(_sessionTimeout, token).ConfigureAwait(false)).Id);
+        }
+    }
+}

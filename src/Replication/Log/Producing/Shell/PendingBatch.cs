@@ -1,0 +1,102 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
+using System.Runtime.ExceptionServices;
+using System.Threading.Tasks.Sources;
+using Replication.Primitives;
+
+namespace Replication.Log.Producing.Shell;
+
+/// <summary>The result of sending records, or the exception that it threw.</summary>
+internal readonly record struct SendOutcome(LogAppendResult Result, ExceptionDispatchInfo? Error = null);
+
+/// <summary>Copies of records that are sent together, and the source of their results.</summary>
+/// <remarks>A task's token is the index of its record, so an append allocates no task.</remarks>
+internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
+{
+    private const int ChunkBytes = 64 << 10;
+    private const int RecordOverheadBytes = 32;
+
+    private readonly TaskCompletionSource _done = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly List<byte[]> _chunks = [];
+    private Memory<byte> _free;
+    private SendOutcome[] _outcomes = [];
+
+    public List<LogMessage> Records { get; private set; } = [];
+
+    /// <summary>Gets the sum of its records' <see cref="SizeOf"/>.</summary>
+    public long Bytes { get; private set; }
+
+    public long QueuedAt { get; init; }
+
+    /// <summary>Gets whether its records were enqueued, so that nobody waits for their results.</summary>
+    public bool IsEnqueued { get; init; }
+
+    /// <summary>Gets a task that completes, without an exception, when every record has its result.</summary>
+    public Task Done => _done.Task;
+
+    /// <summary>Gets or sets what enqueuing callers wait on while the batch lies beyond the buffer's limit.</summary>
+    public TaskCompletionSource? Admission { get; set; }
+
+    public static long SizeOf(LogMessage message) =>
+        RecordOverheadBytes + MessageHeaders.SizeOf(message.Headers) + message.Value.Length;
+
+    public bool HasRoom(long bytes) =>
+        Records.Count < LogLimits.MaxBatchRecords && Bytes + bytes <= LogLimits.MaxBatchBytes;
+
+    /// <summary>Copies a record's value, and returns the record's index.</summary>
+    public short Add(LogMessage message, long bytes)
+    {
+        int length = message.Value.Length;
+        if (_free.Length < length)
+        {
+            _chunks.Add(ArrayPool<byte>.Shared.Rent(Math.Max(length, (int)Math.Min(4 * Bytes, ChunkBytes))));
+            _free = _chunks[^1];
+        }
+
+        message.Value.CopyTo(_free);
+        Records.Add(message with { Value = _free[..length] });
+        _free = _free[length..];
+        Bytes += bytes;
+        return (short)(Records.Count - 1);
+    }
+
+    /// <summary>Frees the records, and publishes one outcome for all of them or one for each.</summary>
+    public void Complete(SendOutcome[] outcomes)
+    {
+        _chunks.ForEach(static chunk => ArrayPool<byte>.Shared.Return(chunk));
+        _chunks.Clear();
+        (Records, _free, _outcomes) = ([], default, outcomes);
+        _done.SetResult();
+    }
+
+    public LogAppendResult GetResult(short token)
+    {
+        Done.GetAwaiter().GetResult();
+        (LogAppendResult result, ExceptionDispatchInfo? error) = OutcomeOf(token);
+        error?.Throw();
+        return _outcomes.Length == 1 && result.Outcome == WriteOutcome.Committed
+            ? result with { Position = result.Position + token }
+            : result;
+    }
+
+    public ValueTaskSourceStatus GetStatus(short token) => !Done.IsCompleted ? ValueTaskSourceStatus.Pending
+        : OutcomeOf(token).Error is null ? ValueTaskSourceStatus.Succeeded
+        : ValueTaskSourceStatus.Faulted;
+
+    public void OnCompleted(
+        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
+    {
+        ConfiguredTaskAwaitable done =
+            Done.ConfigureAwait(flags.HasFlag(ValueTaskSourceOnCompletedFlags.UseSchedulingContext));
+        if (flags.HasFlag(ValueTaskSourceOnCompletedFlags.FlowExecutionContext))
+        {
+            done.GetAwaiter().OnCompleted(() => continuation(state));
+        }
+        else
+        {
+            done.GetAwaiter().UnsafeOnCompleted(() => continuation(state));
+        }
+    }
+
+    private ref readonly SendOutcome OutcomeOf(short index) => ref _outcomes[_outcomes.Length == 1 ? 0 : index];
+}
