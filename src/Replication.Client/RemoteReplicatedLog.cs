@@ -14,12 +14,15 @@ namespace Replication.Grpc;
 public sealed class RemoteReplicatedLog : IReplicatedLog
 {
     private readonly RemoteCaller _caller;
+    private readonly LogCalls _calls;
+    private readonly DurabilityLevel? _durability;
     private readonly CopyRule? _acknowledgement;
     private readonly string _link;
 
     internal RemoteReplicatedLog(string name, RemoteCaller caller, WriteDurability durability = default)
     {
         (Name, _caller, _link) = (name, caller, durability.Link ?? "");
+        (_calls, _durability) = (new(name, caller), durability.ToApi());
         _acknowledgement = durability.Link is null ? durability.Rule.ToApi() : TxnConversions.GeoGuard;
     }
 
@@ -52,7 +55,7 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
         };
-        return WriteAsync(LogMethods.Append, message, request, cancellationToken);
+        return _calls.WriteAsync(LogMethods.Append, message, request, cancellationToken);
     }
 
     /// <inheritdoc/>
@@ -98,7 +101,136 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
             Acknowledgement = _acknowledgement,
             GeoLink = _link,
         };
-        return WriteAsync(LogMethods.Trim, message, request, cancellationToken);
+        return _calls.WriteAsync(LogMethods.Trim, message, request, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
+        CancellationToken cancellationToken = default)
+    {
+        _ = LogBatch.Check(records, condition, LogCommandCodec.RecordBytesMax);
+        LogAppendBatchRequest message = new()
+        {
+            Group = Name,
+            Records = { records.Map(record => record.ToApi()) },
+            Request = request.ToApi(),
+            Durability = _durability,
+        };
+        if (condition.ExpectedPosition is long position)
+        {
+            message.ExpectedPosition = position;
+        }
+
+        if (condition.ExpectedHistoryId is long historyId)
+        {
+            message.ExpectedHistoryId = historyId;
+        }
+
+        return _calls.WriteAsync(LogMethods.AppendBatch, message, request, cancellationToken);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LogInfo> GetInfoAsync(
+        ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        LogInfoRequest request = new() { Group = Name, Level = ReadConversions.BasicLevelOf(consistency) };
+        if (consistency.Level == Kv.ReadLevel.BoundedStaleness)
+        {
+            request.MaxStalenessMs = consistency.MaxStaleness.TotalMilliseconds;
+        }
+
+        return (await _calls.ReadAsync(LogMethods.GetInfo, request, consistency, default, cancellationToken)
+            .ConfigureAwait(false)).ToLog();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        LogSeekRequest request =
+            new() { Group = Name, Start = start.ToApi(), Level = ReadConversions.BasicLevelOf(consistency) };
+        if (consistency.Level == Kv.ReadLevel.BoundedStaleness)
+        {
+            request.MaxStalenessMs = consistency.MaxStaleness.TotalMilliseconds;
+        }
+
+        return (await _calls.ReadAsync(LogMethods.Seek, request, consistency, start, cancellationToken)
+            .ConfigureAwait(false)).ToLog();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default)
+    {
+        LogControl valid = LogControl.SetRetention(retention);
+        LogSetRetentionRequest request =
+            new() { Group = Name, Retention = valid.Retention.ToApi(), Durability = _durability };
+        await _calls.ControlAsync(LogMethods.SetRetention, request, CallKind.Write, default, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start = default,
+        CancellationToken cancellationToken = default)
+    {
+        LogControl valid = LogControl.Claim(name, instance, timeout, start);
+        LogClaimRequest request = new()
+        {
+            Group = Name,
+            Consumer = valid.Name,
+            Instance = valid.Instance,
+            TimeoutMs = valid.TimeoutMilliseconds,
+            Start = start.ToApi(),
+            Durability = _durability,
+        };
+        return (await _calls
+            .ControlAsync(LogMethods.ClaimConsumer, request, CallKind.SessionWrite, start, cancellationToken)
+            .ConfigureAwait(false)).Claim?.ToLog();
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release = false, CancellationToken cancellationToken = default)
+    {
+        LogControl valid = LogControl.Commit(claim, cursor, release);
+        LogCommitRequest request = new()
+        {
+            Group = Name,
+            Claim = claim.ToApi(),
+            Cursor = valid.Cursor.ToApi(),
+            Release = release,
+            Durability = _durability,
+        };
+        return (await _calls
+            .ControlAsync(LogMethods.CommitConsumer, request, CallKind.SessionWrite, default, cancellationToken)
+            .ConfigureAwait(false)).Stored;
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> ResetConsumerAsync(
+        string name, LogStart start, CancellationToken cancellationToken = default)
+    {
+        // Not resent: a second reset to the end would skip further records.
+        LogResetConsumerRequest request = new()
+        {
+            Group = Name,
+            Consumer = LogControl.CheckName(name),
+            Start = start.ToApi(),
+            Durability = _durability,
+        };
+        return (await _calls.ControlAsync(LogMethods.ResetConsumer, request, CallKind.Write, start, cancellationToken)
+            .ConfigureAwait(false)).Found;
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default)
+    {
+        LogDeleteConsumerRequest request =
+            new() { Group = Name, Consumer = LogControl.CheckName(name), Durability = _durability };
+        return (await _calls
+            .ControlAsync(LogMethods.DeleteConsumer, request, CallKind.Write, default, cancellationToken)
+            .ConfigureAwait(false)).Found;
     }
 
     /// <inheritdoc cref="IReplicatedLog.OpenSessionAsync"/>
@@ -109,33 +241,4 @@ public sealed class RemoteReplicatedLog : IReplicatedLog
     /// <inheritdoc cref="IReplicatedLog.CloseSessionAsync"/>
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default) =>
         _caller.CloseSessionAsync(LogMethods.CloseSession, Name, session, cancellationToken);
-
-    private async ValueTask<LogAppendResult> WriteAsync<TRequest>(
-        RemoteMethod<TRequest, LogWriteResponse> method, TRequest message, RequestId request,
-        CancellationToken cancellationToken)
-    {
-        RemoteResult<LogWriteResponse> result =
-            await _caller.CallAsync(method, message, CallKinds.Of(request), cancellationToken).ConfigureAwait(false);
-        if (result.Response is not { } response)
-        {
-            KeyValueWriteResult failed = RemoteOutcomes.OfFailedWrite(result, Name, cancellationToken);
-            return new()
-            {
-                Outcome = failed.Outcome,
-                Reason = failed.Reason,
-                Detail = failed.Detail,
-                Leader = failed.Leader,
-                Id = failed.Id,
-            };
-        }
-
-        return new()
-        {
-            Outcome = Primitives.WriteOutcome.Committed,
-            Leader = RemoteOutcomes.LeaderOf(response.Header),
-            Id = response.Header.Applied.ToLogId(),
-            DataCopies = response.DataCopies,
-            Position = response.Position,
-        };
-    }
 }

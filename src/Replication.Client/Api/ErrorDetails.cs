@@ -93,7 +93,7 @@ internal static class ErrorDetails
         StoreErrorCode.TokenForeign => StatusCode.InvalidArgument,
         StoreErrorCode.LeaseNotFound => StatusCode.NotFound,
         StoreErrorCode.TransactionTooLarge or StoreErrorCode.TooManyLeases or StoreErrorCode.TooManyWatchers
-            or StoreErrorCode.TooManyHolds => StatusCode.ResourceExhausted,
+            or StoreErrorCode.TooManyHolds or StoreErrorCode.TooManyConsumers => StatusCode.ResourceExhausted,
         _ => StatusCode.FailedPrecondition,
     };
 }

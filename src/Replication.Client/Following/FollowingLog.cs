@@ -1,3 +1,4 @@
+using Replication.Grpc.Api;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Primitives;
@@ -57,6 +58,46 @@ internal sealed class FollowingLog(string name, PrimaryCaller caller, WriteDurab
             (at, last, end) => at.Log.SubscribeAfterAsync(last.Position > 0 ? last.Cursor : cursor, end),
             waits: true, cancellationToken);
 
+    public ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
+        CancellationToken cancellationToken)
+    {
+        LogMessage[] copy = LogConversions.Copy(records);
+        return caller.WriteAsync(
+            request, (at, id, end) => at.Log.WithDurability(level).AppendBatchAsync(copy, condition, id, end),
+            Rejected, cancellationToken);
+    }
+
+    public ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        caller.CallAsync((at, end) => at.Log.GetInfoAsync(consistency, end), cancellationToken);
+
+    public ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        caller.CallAsync((at, end) => at.Log.SeekAsync(start, consistency, end), cancellationToken);
+
+    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken) =>
+        await ChangeAsync(
+            async (log, end) =>
+            {
+                await log.SetRetentionAsync(retention, end).ConfigureAwait(false);
+                return true;
+            },
+            cancellationToken).ConfigureAwait(false);
+
+    public ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start, CancellationToken cancellationToken) =>
+        ChangeAsync((log, end) => log.ClaimConsumerAsync(name, instance, timeout, start, end), cancellationToken);
+
+    public ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release, CancellationToken cancellationToken) =>
+        ChangeAsync((log, end) => log.CommitConsumerAsync(claim, cursor, release, end), cancellationToken);
+
+    public ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken) =>
+        ChangeAsync((log, end) => log.ResetConsumerAsync(name, start, end), cancellationToken);
+
+    public ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken) =>
+        ChangeAsync((log, end) => log.DeleteConsumerAsync(name, end), cancellationToken);
+
     public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         caller.CallAsync(
             async (at, end) => at.Tag(await at.Log.OpenSessionAsync(timeout, end).ConfigureAwait(false)),
@@ -72,4 +113,10 @@ internal sealed class FollowingLog(string name, PrimaryCaller caller, WriteDurab
 
     private static LogAppendResult Rejected(RejectReason reason) =>
         new() { Outcome = WriteOutcome.Rejected, Reason = reason };
+
+    private ValueTask<T> ChangeAsync<T>(
+        Func<RemoteReplicatedLog, CancellationToken, ValueTask<T>> write, CancellationToken token) =>
+        caller.WriteAsync(
+            default, (at, _, end) => write(at.Log.WithDurability(level), end),
+            reason => throw new WriteFailedException(WriteOutcome.Rejected, reason), token);
 }

@@ -19,6 +19,9 @@ internal sealed class NodeConnection(NodeChannel channel, TimeSpan openTimeout, 
     /// <summary>Gets the way for calls that take no part in the stream.</summary>
     public NodeChannel Channel { get; } = channel;
 
+    /// <summary>Gets after how long without a heartbeat a stream counts as broken.</summary>
+    public TimeSpan SilenceTimeout => openTimeout;
+
     /// <summary>Gets <see cref="BatchWriter{T}.HasRoomInNextWrite"/> of the stream.</summary>
     public bool HasRoomInNextWrite => Volatile.Read(ref _pipeline)?.HasRoomInNextWrite == true;
 

@@ -94,7 +94,7 @@ internal sealed class RemoteCaller(
                 NodeConnection node = endpoint.NextConnection(isPipelined);
                 TResponse response = await method.CallAsync(node, request, isPipelined, options).ConfigureAwait(false);
                 Succeeded(endpoint, kind, method.LeaderOf(response));
-                return new RemoteResult<TResponse> { Response = response, Endpoint = endpoint };
+                return new() { Response = response, Endpoint = endpoint, MayHaveEntered = result.MayHaveEntered };
             }
             catch (OperationCanceledException)
             {

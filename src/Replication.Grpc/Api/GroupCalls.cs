@@ -110,6 +110,21 @@ internal sealed class GroupCalls(NodeId self, NodeAddresses addresses, ApiErrors
         }
     }
 
+    /// <summary>As <see cref="RunAsync"/>, for an operation that checks arguments against the group's state. It must
+    /// throw an <see cref="ArgumentException"/> only if it had no effect.</summary>
+    public async Task<T> RunCheckedAsync<T>(string group, WriteOutcome outcome, Func<ValueTask<T>> operation)
+    {
+        try
+        {
+            return await RunAsync(group, outcome, operation).ConfigureAwait(false);
+        }
+        catch (ArgumentException e)
+        {
+            string message = e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal);
+            throw errors.Of(group, RejectReason.InvalidArgument, outcome, message);
+        }
+    }
+
     /// <summary>Ends the call with INVALID_ARGUMENT if a check throws an <see cref="ArgumentException"/>.</summary>
     public void Validate(string group, WriteOutcome outcome, Action check) => errors.Validate(group, outcome, () =>
     {

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Serving;
@@ -10,9 +9,6 @@ namespace Replication.Grpc.Api;
 /// <summary>Serves <c>replication.v1.History</c>.</summary>
 internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger logger) : History.HistoryBase
 {
-    // The HTTP/2 error that gRPC clients report as UNAVAILABLE. It invites a retry, which is safe for a watch.
-    private const int RefusedStream = 7;
-
     // With a policy, two watches of the same keys may see different changes.
     private readonly ChangeEncoder _encoder = new() { SharesBatches = !api.HasPolicy };
 
@@ -20,8 +16,8 @@ internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
-        return ResetOnStopAsync(
-            context, RunWatchAsync(api.For(context), request, batch => SendAsync(responseStream, batch, token), token));
+        return context.ResetOnStopAsync(
+            RunWatchAsync(api.For(context), request, batch => SendAsync(responseStream, batch, token), token));
     }
 
     public override Task WatchMany(
@@ -32,7 +28,7 @@ internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger
         ServedWatches watches = new(
             (request, send, token) => RunWatchAsync(view, request, send, token),
             _encoder, responseStream, logger, context.WorkToken());
-        return ResetOnStopAsync(context, watches.ServeAsync(requestStream, time));
+        return context.ResetOnStopAsync(watches.ServeAsync(requestStream, time));
     }
 
     public override async Task ReadChanges(
@@ -59,21 +55,6 @@ internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger
                 .ConfigureAwait(false);
             return new HoldResponse();
         }).AsTask();
-
-    // A status would queue behind responses that the client has not read, and the server would wait for it.
-    private static async Task ResetOnStopAsync(ServerCallContext context, Task serving)
-    {
-        try
-        {
-            await serving.ConfigureAwait(false);
-        }
-        catch (Exception e) when (context.ConnectionToken().IsCancellationRequested
-            || (e is RpcException rpc && ErrorDetails.Find(rpc)?.Reason == RejectReason.Stopping))
-        {
-            context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
-            throw;
-        }
-    }
 
     private static async Task SendAsync(
         IServerStreamWriter<ChangesResponse> stream, ChangeBatch batch, CancellationToken token)

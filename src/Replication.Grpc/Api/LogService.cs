@@ -11,12 +11,29 @@ namespace Replication.Grpc.Api;
 internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.LogBase
 {
     private const double MaxWaitMs = 60_000;
-    private static readonly TimeSpan QuorumCheckInterval = TimeSpan.FromSeconds(2);
 
     public override Task<LogWriteResponse> Append(LogAppendRequest request, ServerCallContext context) => WriteAsync(
         request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
         log => log.CheckRecord(request.Value.Memory),
         log => log.AppendAsync(request.Value.Memory, context.RequestOf(request.Request), context.ShortWorkToken()));
+
+    public override async Task<LogWriteResponse> AppendBatch(LogAppendBatchRequest request, ServerCallContext context)
+    {
+        (string group, CancellationToken token) = (request.Group, context.ShortWorkToken());
+        ReplicatedLog log = await FindForWriteAsync(group, request.Durability, token).ConfigureAwait(false);
+        LogMessage[] records = request.Records.Map(item => item.ToLog());
+        LogAppendCondition condition = new()
+        {
+            ExpectedPosition = request.HasExpectedPosition ? request.ExpectedPosition : null,
+            ExpectedHistoryId = request.HasExpectedHistoryId ? request.ExpectedHistoryId : null,
+        };
+        calls.ValidateWrite(group, request.Request, rule: null, () => log.CheckBatch(records, condition));
+        LogAppendResult result = await calls.RunAsync(
+            group, WriteOutcome.Rejected,
+            () => log.AppendBatchAsync(records, condition, context.RequestOf(request.Request), token))
+            .ConfigureAwait(false);
+        return ResponseOf(group, result);
+    }
 
     public override Task<LogWriteResponse> Trim(LogTrimRequest request, ServerCallContext context) => WriteAsync(
         request.Group, request.Request, request.Acknowledgement, request.GeoLink, context,
@@ -30,31 +47,72 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         return ReadAsync(Find(request.Group), request, wait, context.WorkToken());
     }
 
-    public override async Task Subscribe(
-        LogSubscribeRequest request, IServerStreamWriter<LogReadResponse> responseStream, ServerCallContext context)
-    {
-        ReplicatedLog log = Find(request.Group);
-        CancellationToken token = context.WorkToken();
-        LogReadRequest next = new()
-        {
-            From = request.From,
-            Cursor = request.Cursor,
-            Level = V1.ReadLevel.ConsistentPrefix,
-            WaitMs = (uint)QuorumCheckInterval.TotalMilliseconds,
-        };
-        while (true)
-        {
-            LogReadResponse page = await ReadAsync(log, next, QuorumCheckInterval, token).ConfigureAwait(false);
-            (next.From, next.Cursor) = (next.From + page.Records.Count, page.Cursor);
+    public override Task Subscribe(
+        LogSubscribeRequest request, IServerStreamWriter<LogReadResponse> responseStream, ServerCallContext context) =>
+        StreamAsync(
+            new() { Group = request.Group, From = request.From, Cursor = request.Cursor }, responseStream,
+            hasHeartbeats: false, context.WorkToken());
 
-            // An idle log and a partitioned node look alike, but the latter cannot catch up with its cluster.
-            next.WithinCluster = page.Records.Count == 0;
-            if (page.Records.Count > 0)
-            {
-                await responseStream.WriteAsync(page, token).ConfigureAwait(false);
-            }
-        }
-    }
+    public override Task ReadStream(
+        LogStreamRequest request, IServerStreamWriter<LogReadResponse> responseStream, ServerCallContext context) =>
+        context.ResetOnStopAsync(StreamAsync(request, responseStream, hasHeartbeats: true, context.WorkToken()));
+
+    public override Task<LogInfoResponse> GetInfo(LogInfoRequest request, ServerCallContext context) =>
+        calls.RunCheckedAsync(request.Group, WriteOutcome.Unspecified, async () =>
+        {
+            ReadConsistency level =
+                LevelOf(request.Group, request.Level, request.HasMaxStalenessMs ? request.MaxStalenessMs : null);
+            return (await Find(request.Group).GetInfoAsync(level, context.WorkToken()).ConfigureAwait(false)).ToApi();
+        });
+
+    public override Task<LogReadCursor> Seek(LogSeekRequest request, ServerCallContext context) =>
+        calls.RunCheckedAsync(request.Group, WriteOutcome.Unspecified, async () =>
+        {
+            ReadConsistency level =
+                LevelOf(request.Group, request.Level, request.HasMaxStalenessMs ? request.MaxStalenessMs : null);
+            return (await Find(request.Group).SeekAsync(request.Start.ToLog(), level, context.WorkToken())
+                .ConfigureAwait(false)).ToApi();
+        });
+
+    public override Task<LogSetRetentionResponse> SetRetention(
+        LogSetRetentionRequest request, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, context, async (log, token) =>
+        {
+            await log.SetRetentionAsync(request.Retention.ToLog(), token).ConfigureAwait(false);
+            return new LogSetRetentionResponse();
+        });
+
+    public override Task<LogClaimResponse> ClaimConsumer(LogClaimRequest request, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, context, async (log, token) =>
+        {
+            LogConsumerClaim? claim = await log.ClaimConsumerAsync(
+                request.Consumer, request.Instance, Durations.FromMs(request.TimeoutMs), request.Start.ToLog(), token)
+                .ConfigureAwait(false);
+            return new LogClaimResponse { Claim = claim?.ToApi() };
+        });
+
+    public override Task<LogCommitResponse> CommitConsumer(LogCommitRequest request, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, context, async (log, token) =>
+        {
+            LogClaim claim = request.Claim ?? throw new ArgumentException("Send the claim that ClaimConsumer gave.");
+            bool isStored = await log.CommitConsumerAsync(claim.ToLog(), request.Cursor.ToLog(), request.Release, token)
+                .ConfigureAwait(false);
+            return new LogCommitResponse { Stored = isStored };
+        });
+
+    public override Task<LogConsumerResponse> ResetConsumer(
+        LogResetConsumerRequest request, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, context, async (log, token) => new LogConsumerResponse
+        {
+            Found = await log.ResetConsumerAsync(request.Consumer, request.Start.ToLog(), token).ConfigureAwait(false),
+        });
+
+    public override Task<LogConsumerResponse> DeleteConsumer(
+        LogDeleteConsumerRequest request, ServerCallContext context) =>
+        ControlAsync(request.Group, request.Durability, context, async (log, token) => new LogConsumerResponse
+        {
+            Found = await log.DeleteConsumerAsync(request.Consumer, token).ConfigureAwait(false),
+        });
 
     public override Task<OpenSessionResponse> OpenSession(OpenSessionRequest request, ServerCallContext context)
     {
@@ -68,28 +126,58 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 
     private static void CheckPosition(long position) => ArgumentOutOfRangeException.ThrowIfLessThan(position, 1);
 
-    private static LogItem ItemOf(LogRecord record) => new()
-    {
-        Position = record.Position,
-        Timestamp = record.Timestamp.Value,
-        Value = ApiConversions.Wrap(record.Value),
-    };
-
     private ReplicatedLog Find(string group, WriteOutcome outcome = WriteOutcome.Unspecified) =>
         calls.Find(group, "replicated log", outcome, host => host.FindLog(group));
 
+    private async ValueTask<ReplicatedLog> FindForWriteAsync(
+        string group, DurabilityLevel? level, CancellationToken token)
+    {
+        ReplicatedLog log = Find(group, WriteOutcome.Rejected);
+        if (level is not null)
+        {
+            calls.Validate(group, WriteOutcome.Rejected, () => log = log.WithDurability(level.ToStore()));
+            await calls.RequireLinkAsync(group, level.GeoLink, token).ConfigureAwait(false);
+        }
+
+        return log;
+    }
+
+    private ReadConsistency LevelOf(string group, V1.ReadLevel level, double? maxStalenessMs)
+    {
+        ReadConsistency basic = calls.ConsistencyOf(level, group);
+        return maxStalenessMs is double bound
+            ? ReadConversions.ConsistencyOf(V1.ReadLevel.BoundedStaleness, new() { MaxStalenessMs = bound })
+            : basic;
+    }
+
     private ReadConsistency Validate(string group, LogReadRequest request)
     {
-        ReadConsistency level = calls.ConsistencyOf(request.Level, group);
+        ReadConsistency level = default;
         calls.Validate(group, WriteOutcome.Unspecified, () =>
         {
             CheckPosition(request.From);
-            level = request.HasMaxStalenessMs
-                ? ReadConversions.ConsistencyOf(
-                    V1.ReadLevel.BoundedStaleness, new() { MaxStalenessMs = request.MaxStalenessMs })
-                : request.WithinCluster ? ReadConsistency.ConsistentPrefix : level;
+            level = LevelOf(group, request.Level, request.HasMaxStalenessMs ? request.MaxStalenessMs : null);
         });
-        return level;
+        return request.WithinCluster ? ReadConsistency.ConsistentPrefix : level;
+    }
+
+    private Task<bool> StreamAsync(
+        LogStreamRequest request, IServerStreamWriter<LogReadResponse> pages, bool hasHeartbeats,
+        CancellationToken token) => calls.RunAsync(request.Group, WriteOutcome.Unspecified, async () =>
+        {
+            LogStreamer streamer = new(Find(request.Group), request, time);
+            calls.Validate(request.Group, WriteOutcome.Unspecified, () => CheckPosition(request.From));
+            await streamer.RunAsync(pages, hasHeartbeats, token).ConfigureAwait(false);
+            return true;
+        });
+
+    private async Task<T> ControlAsync<T>(
+        string group, DurabilityLevel? level, ServerCallContext context,
+        Func<ReplicatedLog, CancellationToken, ValueTask<T>> write)
+    {
+        CancellationToken token = context.ShortWorkToken();
+        ReplicatedLog log = await FindForWriteAsync(group, level, token).ConfigureAwait(false);
+        return await calls.RunCheckedAsync(group, WriteOutcome.Rejected, () => write(log, token)).ConfigureAwait(false);
     }
 
     private Task<LogReadResponse> ReadAsync(
@@ -97,7 +185,7 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         calls.RunAsync(log.Name, WriteOutcome.Unspecified, async () =>
         {
             ReadConsistency level = Validate(log.Name, request);
-            LogCursor cursor = request.Cursor is { } at ? new(at.HistoryId, at.Position, new(at.Timestamp)) : default;
+            LogCursor cursor = request.Cursor.ToLog();
             await log.ReachAsync(cursor, token).ConfigureAwait(false);
             if (request.WithinCluster)
             {
@@ -112,12 +200,12 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
             }
 
             List<LogRecord> page = [];
-            var (history, position, timestamp) = log.ReadPage(request.From, end, page, cursor);
+            cursor = log.ReadPage(request.From, end, page, cursor);
             return new LogReadResponse
             {
-                Records = { page.Select(ItemOf) },
+                Records = { page.Select(record => record.ToApi()) },
                 End = end,
-                Cursor = new() { HistoryId = history, Position = position, Timestamp = timestamp.Value },
+                Cursor = cursor.ToApi(),
             };
         });
 
@@ -140,11 +228,15 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 
         LogAppendResult result =
             await calls.RunAsync(group, WriteOutcome.Rejected, () => write(log)).ConfigureAwait(false);
-        return new LogWriteResponse
-        {
-            Header = calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader),
-            Position = result.Position,
-            DataCopies = result.DataCopies,
-        };
+        return ResponseOf(group, result);
     }
+
+    private LogWriteResponse ResponseOf(string group, LogAppendResult result) => new()
+    {
+        Header = calls.ConfirmWrite(group, result.Outcome, result.Reason, result.Id, result.Leader),
+        Position = result.Position,
+        DataCopies = result.DataCopies,
+        ConditionFailed = result.Outcome == Primitives.WriteOutcome.ConditionFailed,
+        HistoryId = result.HistoryId,
+    };
 }

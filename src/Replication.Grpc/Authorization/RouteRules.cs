@@ -22,6 +22,7 @@ internal sealed class RouteRules
         _groups = groups;
         AddStores();
         AddLogsAndMachines();
+        AddLogConsumers();
         Add<StatusRequest>("KeyValue/Status", (call, request) => DemandStatus(call, request.Group));
         Add<GetMembersRequest>("Membership/GetMembers", (call, request) => DemandStatus(call, request.Group));
         Add<ChangeMembersRequest>("Membership/ChangeMembers", (call, r) => Describe(call, r).Demand(Admin, r.Group));
@@ -105,8 +106,15 @@ internal sealed class RouteRules
     {
         Whole<LogReadRequest>("Log/Read", Read, r => r.Group);
         Whole<LogSubscribeRequest>("Log/Subscribe", Read, r => r.Group);
+        Whole<LogStreamRequest>("Log/ReadStream", Read, r => r.Group);
+        Whole<LogSeekRequest>("Log/Seek", Read, r => r.Group);
+
+        // This is status, as in a node report. A writer needs the end for a conditional append.
+        Visible<LogInfoRequest>("Log/GetInfo", r => r.Group);
+        Whole<LogAppendBatchRequest>("Log/AppendBatch", Write, r => r.Group);
         Whole<LogAppendRequest>("Log/Append", Write, r => r.Group);
         Whole<LogTrimRequest>("Log/Trim", Write | Admin, r => r.Group);
+        Whole<LogSetRetentionRequest>("Log/SetRetention", Write | Admin, r => r.Group);
         Whole<OpenSessionRequest>("Log/OpenSession", Write, r => r.Group);
         Whole<CloseSessionRequest>("Log/CloseSession", Write, r => r.Group);
         Whole<QueryRequest>("StateMachine/Query", Read, r => r.Group);
@@ -115,6 +123,22 @@ internal sealed class RouteRules
         Whole<ProposeRequest>("StateMachine/Propose", Read | Write, r => r.Group);
         Whole<OpenSessionRequest>("StateMachine/OpenSession", Write, r => r.Group);
         Whole<CloseSessionRequest>("StateMachine/CloseSession", Write, r => r.Group);
+    }
+
+    // None of these changes a record, so they need no write right and also work on the audit log.
+    private void AddLogConsumers()
+    {
+        Consumer<LogClaimRequest>("Log/ClaimConsumer", Read, r => (r.Group, r.Consumer));
+        Consumer<LogCommitRequest>("Log/CommitConsumer", Read, r => (r.Group, r.Claim?.Consumer ?? ""));
+        Consumer<LogResetConsumerRequest>("Log/ResetConsumer", Admin, r => (r.Group, r.Consumer));
+        Consumer<LogDeleteConsumerRequest>("Log/DeleteConsumer", Admin, r => (r.Group, r.Consumer));
+
+        void Consumer<T>(string route, AccessRights rights, Func<T, (string Group, string Name)> targetOf) =>
+            Add<T>(route, (call, request) =>
+            {
+                (string group, string name) = targetOf(request);
+                (call with { Operation = $"{route} {DisplayText.Of(name, 128)}" }).Demand(rights, group);
+            });
     }
 
     private void AddLinkAdmin()

@@ -68,7 +68,8 @@ public sealed class RouteTests : GuardedNodeTest
             "Catalog/ListStores GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession "
             + "KeyValue/GetOutcome "
             + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
-            + "Leases/KeepAlive Leases/Revoke LinkAdmin/GetStatus Membership/GetMembers NodeDiagnostics/GetReport",
+            + "Leases/KeepAlive Leases/Revoke LinkAdmin/GetStatus Log/GetInfo Membership/GetMembers "
+            + "NodeDiagnostics/GetReport",
             string.Join(' ', open.Order(StringComparer.Ordinal)));
         Assert.Equal(revision, (await Local.GetAsync("secret")).ModRevision);
     }

@@ -1,5 +1,7 @@
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Log;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Tests.Linking;
 
@@ -29,6 +31,37 @@ public sealed class LinkedLogTests : TwoSiteTest
         await primary.WithDurability(Geo).TrimAsync(2);
         await Assert.ThrowsAsync<LogTrimmedException>(
             () => standby.ReadAsync(1, ReadConsistency.Eventual).CountAsync().AsTask());
+    }
+
+    [Fact]
+    public async Task Consumers_and_streams_follow_a_failover_but_batches_and_claims_stay_in_their_history()
+    {
+        LogMessage[] batch = [.. Enumerable.Repeat(new LogMessage(Key), 300)];
+        await Task.WhenAll(new[] { East, West }.Select(at => at.Client.ReplicatedLog("log").GetInfoAsync().AsTask()));
+        await West.FollowAsync(East, "log");
+        using GeoReplicationClient both = new(East.Options(), West.Options());
+        IReplicatedLog log = both.ReplicatedLog("log");
+        long history = (await log.WithDurability(Geo).AppendBatchAsync(batch)).EnsureCommitted().HistoryId;
+        LogConsumerClaim old = (await log.ClaimConsumerAsync("c", "a", TimeSpan.FromHours(1)))!;
+        LogCursor cursor = await log.SeekAsync(LogStart.At(8));
+        Assert.True(await log.WithDurability(Geo).CommitConsumerAsync(old, cursor));
+        var session = await log.OpenSessionAsync();
+        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        var followed = log.SubscribeAsync(1).Take(600).ToArrayAsync(patience.Token).AsTask();
+
+        Partition();
+        await West.Client.Links("log").FailoverAsync("dr");
+        await LoopbackCluster.UntilAsync(async () => await both.GetPrimaryAsync("log") == both.Clusters[1]);
+
+        Assert.Equal(RejectReason.SessionExpired, (await log.AppendBatchAsync(batch, default, session.Next())).Reason);
+        LogAppendResult pinned = await log.AppendBatchAsync(batch, new() { ExpectedHistoryId = history });
+        Assert.Equal(WriteOutcome.ConditionFailed, pinned.Outcome);
+        Assert.False(await log.CommitConsumerAsync(old, cursor));
+        Assert.Equal(cursor, (await log.ClaimConsumerAsync("c", "b", TimeSpan.FromHours(1)))!.Cursor);
+        Assert.Equal(301, (await log.AppendBatchAsync(batch)).Position);
+        long[] expected = [.. Enumerable.Repeat(history, 300), .. Enumerable.Repeat(pinned.HistoryId, 300)];
+        Assert.Equal(expected, (await followed).Select(record => record.HistoryId));
+        Assert.Equal(expected, await log.ReadAsync(1).Select(record => record.HistoryId).ToArrayAsync());
     }
 
     [Fact]

@@ -17,7 +17,7 @@ public sealed class ConformanceTests : SingleNodeTest
     [Theory]
     [MemberData(nameof(LogCases))]
     public Task A_log_conforms(string name, bool isRemote) =>
-        new ReplicatedLogSuite(() => Task.FromResult(LogOf(isRemote))) { RequiresEventStreams = !isRemote }.RunAsync(name);
+        new ReplicatedLogSuite(() => Task.FromResult(LogOf(isRemote))) { RequiresEventStreams = true }.RunAsync(name);
 
     private static TheoryData<string, bool> CasesOf(ConformanceSuite suite)
     {

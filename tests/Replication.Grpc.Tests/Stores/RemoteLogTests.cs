@@ -59,8 +59,7 @@ public sealed class RemoteLogTests
 
         Assert.True(await next.WaitAsync(Patience));
         Assert.Equal("b", records.Current.ReadString());
-        await log.TrimAsync(await log.AppendStringAsync("c") + 1);
-        await Assert.ThrowsAsync<LogTrimmedException>(() => records.MoveNextAsync().AsTask().WaitAsync(Patience));
+        await records.DisposeAsync();
 
         IAsyncEnumerable<LogRecord> Subscribe() => client.ReplicatedLog("log").SubscribeAsync(1);
     }

@@ -18,7 +18,7 @@ public abstract class ThreeNodeTest : IAsyncLifetime
         ClientRelay = new(_members[2].Address.Port);
         Cluster = new(_members)
         {
-            Define = definition => definition.Options.StoreDefaults.MaxWatchers = 1,
+            Define = Define,
             Configure = (node, options) =>
             {
                 foreach (int peer in node == 3 ? [1, 2] : new[] { 3 })
@@ -30,6 +30,8 @@ public abstract class ThreeNodeTest : IAsyncLifetime
     }
 
     protected IKeyValueStore Writer => Cluster[1].KeyValueStore("kv");
+
+    protected ReplicationClient LastClient => _clients[^1];
 
     private protected LoopbackCluster Cluster { get; }
 
@@ -49,6 +51,8 @@ public abstract class ThreeNodeTest : IAsyncLifetime
         await Cluster.DisposeAsync();
         await Task.WhenAll(_peerRelays.Append(ClientRelay).Select(relay => relay.DisposeAsync().AsTask()));
     }
+
+    protected virtual void Define(Hosting.ReplicaHostDefinition node) => node.Options.StoreDefaults.MaxWatchers = 1;
 
     protected void PartitionNode3() => Array.ForEach(_peerRelays, relay => relay.IsFrozen = true);
 

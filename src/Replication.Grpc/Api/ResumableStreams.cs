@@ -1,0 +1,28 @@
+using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Serving;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Ends watches and log streams when their node stops.</summary>
+internal static class ResumableStreams
+{
+    // The HTTP/2 error that gRPC clients report as UNAVAILABLE. It invites a retry, which is safe for a read.
+    private const int RefusedStream = 7;
+
+    // A status would queue behind responses that the client has not read, and the server would wait for it.
+    public static async Task ResetOnStopAsync(this ServerCallContext context, Task serving)
+    {
+        try
+        {
+            await serving.ConfigureAwait(false);
+        }
+        catch (Exception e) when (context.ConnectionToken().IsCancellationRequested
+            || (e is RpcException rpc && ErrorDetails.Find(rpc)?.Reason == RejectReason.Stopping))
+        {
+            context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
+            throw;
+        }
+    }
+}
