@@ -53,6 +53,7 @@ internal sealed partial class DashboardFeed : IAsyncDisposable
                     .Select(node => isAdmin ? node : node with { Error = null }),
             ],
             Links = [.. state.Links.Where(link => viewer.Sees(link.Group))],
+            Consumers = [.. state.Consumers.Where(consumer => viewer.Sees(consumer.Group))],
             Sources = isAdmin ? state.Sources : [],
             Samples = _requests.Read(name => state.IsGateway || viewer.Sees(name)),
             Events = _events.Read(viewer).ConvertAll(

@@ -23,6 +23,8 @@ internal sealed record DashboardState(string Server)
 
     public IReadOnlyList<LinkView> Links { get; init; } = [];
 
+    public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
+
     public IReadOnlyList<SourceView> Sources { get; init; } = [];
 
     public IReadOnlyList<RequestSample> Samples { get; init; } = [];
@@ -88,6 +90,10 @@ internal sealed record LinkView(
 
     public string? Error { get; init; }
 }
+
+/// <summary>A named consumer of a log. Its position is the last one that it committed.</summary>
+internal sealed record ConsumerView(
+    string Group, string Name, Condition Health, string Status, long Position, long Lag, string? Instance);
 
 internal sealed record SourceView(string Name, Condition Health, string Status)
 {

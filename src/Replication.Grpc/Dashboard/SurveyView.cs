@@ -8,6 +8,7 @@ namespace Replication.Grpc.Dashboard;
 internal static class SurveyView
 {
     private const long LaggingEntries = 10_000;
+    private const long LaggingRecords = 100_000;
     private const long SilenceMs = 10_000;
     private const long HighRpoMs = 30_000;
 
@@ -21,6 +22,7 @@ internal static class SurveyView
             Nodes = nodes,
             Groups = [.. survey.Groups.Select(group => ViewOf(group, up))],
             Links = [.. survey.Groups.SelectMany(group => group.Links, ViewOf)],
+            Consumers = [.. survey.Groups.SelectMany(group => group.Log?.Consumers ?? [], ViewOf)],
         };
     }
 
@@ -91,7 +93,7 @@ internal static class SurveyView
             Term = group.Status.Term,
             CommitIndex = group.Status.CommitIndex,
             KeyCount = group.HasKeyCount ? group.KeyCount : null,
-            DataBytes = group.HasDataBytes ? group.DataBytes : null,
+            DataBytes = group.HasDataBytes ? group.DataBytes : group.Log?.SizeBytes,
         };
     }
 
@@ -135,6 +137,17 @@ internal static class SurveyView
             SinceContact = link.HasSinceContactMs ? link.SinceContactMs / 1000.0 : null,
             Error = link.Error is "" ? null : link.Error,
         };
+    }
+
+    private static ConsumerView ViewOf(GroupReport group, LogConsumerStatus consumer)
+    {
+        string? instance = consumer.ActiveInstance is "" ? null : consumer.ActiveInstance;
+        long position = consumer.Cursor.Position;
+        (Condition health, string status) = position + 1 < group.Log.FirstPosition ? (Condition.Critical, "Trimmed")
+            : consumer.Lag >= LaggingRecords ? (Condition.Warning, "Lagging")
+            : instance is null ? (Condition.Idle, "Inactive")
+            : (Condition.Ok, "Active");
+        return new(group.Status.Group, consumer.Name, health, status, position, consumer.Lag, instance);
     }
 
     private static PeerReport? PeerOf(GroupReport group, Member member) =>

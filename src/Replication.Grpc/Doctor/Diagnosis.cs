@@ -22,6 +22,7 @@ internal sealed record Diagnosis(
     {
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
             .Concat(groups.SelectMany(GroupRules.Check))
+            .Concat(groups.SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => finding.Evidence)

@@ -33,6 +33,8 @@ internal enum FindingKind
     MixedVersions,
     UpgradePending,
     NotAMember,
+    TrimmedConsumer,
+    LaggingConsumer,
 }
 
 internal enum Severity

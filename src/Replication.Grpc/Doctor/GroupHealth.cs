@@ -15,6 +15,9 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets the newest view in the second survey.</summary>
     public GroupReport View => view;
 
+    /// <summary>Gets the newest view in the first survey; null for a new group.</summary>
+    public GroupReport? Earlier => _earlier;
+
     public IEnumerable<Member> Members => Survey.MembersOf(view);
 
     /// <summary>Gets whether the group had a leader in either survey, or is newer than the first.</summary>

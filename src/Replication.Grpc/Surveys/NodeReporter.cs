@@ -130,6 +130,7 @@ internal sealed class NodeReporter(
             Links = { geo?.Links.Select(LinkResponses.Of) ?? [] },
             IndexBytes = indexBytes,
             GrownBytes = grownBytes,
+            Log = group.Client.IsWitness ? null : group.Log?.LocalInfo?.ToApi(),
             UpgradeWaitsFor = group is { Engine: LsmEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
                 ? gate.NameMissing(status.Raft.Leader)
                 : "",

@@ -74,6 +74,21 @@ public static class MetricNames
     /// <summary>Gauge, on a leader: 0 if the link reports an error, else 1. Absent while paused.</summary>
     public const string LinkUp = "replication.link.up";
 
+    /// <summary>Gauge, bytes, on a leader: the size of the records that a replicated log keeps.</summary>
+    public const string LogRecordsSize = "replication.log.size";
+
+    /// <summary>Gauge, on a leader: the records that a named consumer has not committed.</summary>
+    public const string ConsumerLag = "replication.log.consumer.lag";
+
+    /// <summary>Gauge, on a leader: 1 if a named consumer has an active instance, else 0.</summary>
+    public const string ConsumerActive = "replication.log.consumer.active";
+
+    /// <summary>Gauge, on a leader: the records that were trimmed before a named consumer committed them.</summary>
+    public const string ConsumerTrimmed = "replication.log.consumer.trimmed";
+
+    /// <summary>Tag: the name of a log's consumer.</summary>
+    public const string ConsumerName = "replication.consumer.name";
+
     /// <summary>Gauge, bytes: use of the quota that <see cref="QuotaName"/> names.</summary>
     public const string QuotaUsage = "replication.quota.usage";
 

@@ -19,6 +19,7 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
     {
         RegisterConsensus();
         new EngineGauges(metrics, groups).Register();
+        new LogGauges(groups).Register(metrics);
         PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
         PerGroup(MetricNames.Watchers, "{watch}", "Open watches.", group => group.Store?.WatchCount);
         PerStatus(MetricNames.Damaged, null, "1 while this replica is damaged.", s => s.Damage is null ? 0 : 1);

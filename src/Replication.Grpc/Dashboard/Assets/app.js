@@ -3,13 +3,13 @@ import { drawChart } from './charts.js';
 import { drawDiagram } from './diagram.js';
 import { byId, html, render } from './dom.js';
 import { clock, count, duration } from './format.js';
-import { eventList, groupTable, linkTable, pageSize, sourceTable, summary, verdict } from './panels.js';
+import { consumerTable, eventList, groupTable, linkTable, pageSize, sourceTable, summary, verdict } from './panels.js';
 import { clusterModel, gatewayModel } from './topology.js';
 
 const interval = 1000, timeout = 8000;
 const tokenKey = `replication-token:${location.pathname}`;
 const main = document.querySelector('main');
-const limits = { groups: pageSize, links: pageSize, sources: pageSize };
+const limits = { groups: pageSize, consumers: pageSize, links: pageSize, sources: pageSize };
 const pointers = {};
 let token = stored(storage => storage.getItem(tokenKey));
 let state = null, failure = null, selected = null, timer = 0, polls = 0;
@@ -52,7 +52,7 @@ async function request() {
 function setToken(value) {
   [token, state, selected] = [value, null, null];
   stored(storage => value ? storage.setItem(tokenKey, value) : storage.removeItem(tokenKey));
-  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'links', 'sources', 'events']
+  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'consumers', 'links', 'sources', 'events']
     .forEach(id => render(byId(id)));
 }
 
@@ -126,9 +126,11 @@ function drawTables() {
   const filter = byId('filter').value.toLowerCase();
   const matches = name => name.toLowerCase().includes(filter);
   byId('groups-card').hidden = state.isGateway;
+  byId('consumers-card').hidden = state.consumers.length === 0;
   byId('links-card').hidden = state.links.length === 0;
   byId('sources-card').hidden = !state.isGateway && state.sources.length === 0;
   render(byId('groups'), groupTable(state.groups.filter(group => matches(group.name)), selected, limits.groups));
+  render(byId('consumers'), consumerTable(state.consumers.filter(each => matches(each.group)), limits.consumers));
   render(byId('links'), linkTable(state.links.filter(link => matches(link.group)), limits.links));
   render(byId('sources'), state.isGateway && state.sources.length === 0
     ? html('p', { class: 'empty' }, 'Source health needs the admin right on this store.')

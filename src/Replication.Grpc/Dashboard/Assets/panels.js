@@ -22,6 +22,7 @@ export function verdict(state) {
     sentence(withStatus('Lagging'), 'A replica lags in'),
     sentence(withStatus('Joining'), 'This node waits to be added to'),
     ...byStatus(state.links, 'Link'),
+    ...byStatus(state.consumers, 'Consumer'),
     ...byStatus(state.sources, 'Source'),
   ].filter(Boolean);
   return lost.length ? { health: 'critical', status: lost[0].status, problems }
@@ -80,6 +81,16 @@ export function linkTable(links, limit) {
     count(link.lag),
     duration(link.rpo),
     link.sinceContact == null ? '–' : `${duration(link.sinceContact)} ago`,
+  ]);
+}
+
+export function consumerTable(consumers, limit) {
+  return table('consumers', ['Consumer', 'Status', '~Instance', '#~Position', '#Lag'], consumers, limit, consumer => [
+    [html('b', {}, named(consumer.name)), html('small', {}, named(consumer.group))],
+    pill(consumer),
+    named(consumer.instance ?? '–'),
+    exact(consumer.position),
+    count(consumer.lag),
   ]);
 }
 

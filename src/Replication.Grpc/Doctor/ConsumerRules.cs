@@ -1,0 +1,48 @@
+using Replication.Grpc.Api.V1;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>Finds the named consumers of a log that have missed records or are not catching up. Pure.</summary>
+internal static class ConsumerRules
+{
+    public static IEnumerable<Finding> Check(GroupReport? before, GroupReport after)
+    {
+        // Consumers run on the primary. A standby's copy of their positions is only as current as its link.
+        if (after.Log is not { } log || after.GeoRole is LinkRole.Standby or LinkRole.Fenced)
+        {
+            return [];
+        }
+
+        string name = after.Status.Group;
+        return log.Consumers.Select(consumer => Trimmed(name, log, consumer) ?? Lagging(name, before?.Log, consumer))
+            .OfType<Finding>().Select(finding => finding with { Groups = [name] });
+    }
+
+    private static Finding? Trimmed(string name, LogInfoResponse log, LogConsumerStatus consumer) =>
+        consumer.Cursor.Position + 1 >= log.FirstPosition ? null : new(
+            FindingKind.TrimmedConsumer, Severity.Critical,
+            $"Records {consumer.Cursor.Position + 1} to {log.FirstPosition - 1} of log '{name}' were trimmed before "
+                + $"consumer '{consumer.Name}' committed them. It cannot resume.",
+            $"Skip them with 'replication log consumer reset {name} {consumer.Name} --from start', or delete the "
+                + "consumer. To make retention wait for consumers, use 'replication log retention --wait-up-to'.");
+
+    // A busy consumer always has some lag, so it must also lack a record that is older than the sample.
+    private static Finding? Lagging(string name, LogInfoResponse? before, LogConsumerStatus consumer)
+    {
+        if (before?.Consumers.FirstOrDefault(known => known.Name == consumer.Name) is not { } earlier
+            || consumer.Cursor.Position >= before.LastPosition || consumer.Lag < earlier.Lag)
+        {
+            return null;
+        }
+
+        string evidence = $"Consumer '{consumer.Name}' of log '{name}' has a lag of {consumer.Lag}";
+        return consumer.ActiveInstance.Length == 0
+            ? new(
+                FindingKind.LaggingConsumer, Severity.Warning, $"{evidence} and no active instance.",
+                $"Start it, or remove it with 'replication log consumer delete {name} {consumer.Name}'.")
+            : new(
+                FindingKind.LaggingConsumer, Severity.Warning,
+                $"{evidence} and is not catching up. The lag was {earlier.Lag} when the sample began.",
+                $"Check instance '{consumer.ActiveInstance}' for a slow handler or a record that keeps failing.");
+    }
+}
