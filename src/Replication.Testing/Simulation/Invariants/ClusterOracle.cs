@@ -147,6 +147,10 @@ internal sealed partial class ClusterOracle
     /// <summary>An answer to entries or to a heartbeat has arrived at a node.</summary>
     public void Answered(int node, NodeId from) => _stepDown.Answered(node, from.Value);
 
+    /// <inheritdoc cref="StepDownOracle.HealthReported"/>
+    public void HealthReported(int node, NodeId from, bool isDamaged) =>
+        _stepDown.HealthReported(node, from.Value, isDamaged);
+
     /// <summary>A node is about to send a message: what it speaks of must be durable here.</summary>
     public void Sending(int node, PeerMessage message)
     {

@@ -24,6 +24,9 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
     /// <summary>An answer has arrived at a node, for its next turn.</summary>
     public void Answered(int node, int from) => _nodes[node].Heard[from] = true;
 
+    /// <summary>A node has learned whether a peer is damaged. A damaged one cannot take over.</summary>
+    public void HealthReported(int node, int from, bool isDamaged) => _nodes[node].IsDamaged[from] = isDamaged;
+
     /// <summary>The disk of a node has finished a flush.</summary>
     public void Flushed(int node) => _nodes[node].Hang.End();
 
@@ -65,7 +68,8 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
     private void CheckHang(SimulatedNode node, LeaderView view, ReplicaGroup group)
     {
         RaftStatus status = group.Raft;
-        if (status.DurableIndex == status.LastLogId.Index || !status.TransferTarget.IsNone || !HasSuccessor(group))
+        if (status.DurableIndex == status.LastLogId.Index || !status.TransferTarget.IsNone
+            || !HasSuccessor(group, view))
         {
             view.Hang.End();
         }
@@ -76,13 +80,13 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
         }
     }
 
-    private static bool HasSuccessor(ReplicaGroup group)
+    private static bool HasSuccessor(ReplicaGroup group, LeaderView view)
     {
         IReadOnlyList<PeerStatus> peers = group.Peers;
         for (int i = 0; i < peers.Count; i++)
         {
             if (peers[i].IsActive && peers[i].MatchIndex == group.Raft.LastLogId.Index
-                && IsVoter(group.Raft.Membership, peers[i].Peer))
+                && IsVoter(group.Raft.Membership, peers[i].Peer) && !view.IsDamaged[peers[i].Peer.Value])
             {
                 return true;
             }
@@ -121,8 +125,11 @@ internal sealed class StepDownOracle(ClusterOracle oracle, SimulatedCluster clus
         public LeaderView(int nodes)
         {
             Heard = new bool[nodes + 1];
+            IsDamaged = new bool[nodes + 1];
             IsHeard = node => Heard[node];
         }
+
+        public bool[] IsDamaged { get; }
 
         public Term Term { get; set; }
 

@@ -138,6 +138,10 @@ internal sealed partial class SimulatedNode : SimulationActor
         {
             group.Oracle.Answered(Number, from);
         }
+        else if (message is RepairReport report)
+        {
+            group.Oracle.HealthReported(Number, from, report.IsDamaged);
+        }
 
         Process!.Home.Post(new PeerArrival(Process.Replicas[group.Index].Group, from, message));
     }
