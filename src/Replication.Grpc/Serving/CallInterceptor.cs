@@ -19,8 +19,15 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
     private static readonly Metadata CompressResponse =
         new() { { "grpc-internal-encoding-request", BoundedGzip.Name } };
 
-    public override async Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
+    public override Task<TResponse> UnaryServerHandler<TRequest, TResponse>(
+        TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation) =>
+        UnaryAsync(request, context, continuation);
+
+    // Not virtual, because each call of a generic virtual method needs a lookup.
+    public async Task<TResponse> UnaryAsync<TRequest, TResponse>(
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
+        where TRequest : class
+        where TResponse : class
     {
         CallGuard? guard = null;
         using Activity? span = ServerTracing.StartServer(context);

@@ -1,6 +1,9 @@
+using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
+using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Serving;
@@ -23,8 +26,7 @@ internal sealed class ServiceTable
         _services.ForEach(service => container.AddSingleton(service.Instance.GetType(), service.Instance));
         container.AddSingleton(interceptor).AddGrpcReflection().AddGrpc(options =>
         {
-            options.MaxReceiveMessageSize = BoundedGzip.MaxMessageBytes;
-            options.CompressionProviders = [new BoundedGzip()];
+            Configure(options);
             options.Interceptors.Add<CallInterceptor>();
         });
     }
@@ -37,6 +39,14 @@ internal sealed class ServiceTable
             _services.ForEach(service => service.Map(routes));
             routes.MapGrpcReflectionService();
         });
-        return new GrpcApplication(pipeline.Build(), container);
+        RequestDelegate routed = pipeline.Build();
+        var store = _services.Select(each => each.Instance).OfType<KeyValue.KeyValueBase>().FirstOrDefault();
+        return new(store is null ? routed : DirectRoutes.Before(routed, store, container, Configure), container);
+    }
+
+    private static void Configure(GrpcServiceOptions options)
+    {
+        options.MaxReceiveMessageSize = BoundedGzip.MaxMessageBytes;
+        options.CompressionProviders = [new BoundedGzip()];
     }
 }

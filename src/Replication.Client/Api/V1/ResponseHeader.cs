@@ -4,6 +4,10 @@ namespace Replication.Grpc.Api.V1;
 
 internal sealed partial class ResponseHeader
 {
+    // Reads that complete together have the same position.
+    [ThreadStatic]
+    private static (Kv.StorePosition Position, string? Text) _lastToken;
+
     public StorePosition Position => new(StoreId, HistoryId, Revision, new(Timestamp));
 
     public TimeSpan? Staleness => StalenessKnown ? Durations.FromMs(StalenessMs) : null;
@@ -22,7 +26,13 @@ internal sealed partial class ResponseHeader
     {
         if (SessionToken.Length == 0)
         {
-            SessionToken = Kv.SessionToken.At(Position).ToString();
+            ref (Kv.StorePosition Position, string? Text) last = ref _lastToken;
+            if (last.Text is null || last.Position != Position)
+            {
+                last = (Position, Kv.SessionToken.At(Position).ToString());
+            }
+
+            SessionToken = last.Text;
         }
     }
 }
