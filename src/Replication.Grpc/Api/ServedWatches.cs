@@ -78,7 +78,7 @@ internal sealed class ServedWatches(
         switch (command)
         {
             case { Next: true }:
-                watch?.Confirmation?.TrySetResult();
+                watch?.Confirm();
                 break;
             case { Cancel: true }:
                 watch?.Cancellation.Cancel();
@@ -122,9 +122,9 @@ internal sealed class ServedWatches(
         {
             foreach (ByteString response in encoder.Encode(request, batch))
             {
-                watch.Confirmation = new(TaskCreationOptions.RunContinuationsAsynchronously);
+                // The previous response is usually confirmed by now, so a delivery wakes the watch only once.
+                await watch.Credit.WaitAsync(token).ConfigureAwait(false);
                 _events.Add([new WatchEvent { Id = id, Response = response }]);
-                await watch.Confirmation.Task.WaitAsync(token).ConfigureAwait(false);
             }
         }
     }
@@ -134,8 +134,16 @@ internal sealed class ServedWatches(
         // Has no timer or link, so it needs no disposal.
         public CancellationTokenSource Cancellation { get; } = new();
 
-        public TaskCompletionSource? Confirmation { get; set; }
-
         public Task Running { get; set; } = Task.CompletedTask;
+
+        public SemaphoreSlim Credit { get; } = new(1);
+
+        public void Confirm()
+        {
+            if (Credit.CurrentCount == 0)
+            {
+                Credit.Release();
+            }
+        }
     }
 }

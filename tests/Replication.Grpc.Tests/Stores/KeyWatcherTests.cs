@@ -4,20 +4,23 @@ namespace Replication.Grpc.Tests.Stores;
 
 public sealed class KeyWatcherTests : SingleNodeTest
 {
-    [Fact]
-    public async Task A_change_costs_nothing_for_the_watchers_of_other_keys()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_change_costs_nothing_for_the_watchers_of_other_keys(bool byPrefix)
     {
         const int Watchers = 200;
         KeyValueStore store = Host.KeyValueStore("kv");
         StorePosition start = (await store.PutAsync("start", "")).Position;
-        Task<long[]>[] watchers = [.. Enumerable.Range(0, Watchers).Select(i => WatchAsync(store, $"{i}", start, 1))];
+        Task<long[]>[] watchers = [.. Enumerable.Range(0, Watchers).Select(i =>
+            WatchAsync(store, byPrefix ? KeyRange.Prefix($"{i}/") : KeyRange.Key($"{i}/"), start, 1))];
 
         for (int i = 0; i < Watchers; i++)
         {
-            Assert.Equal((await store.PutAsync($"{i}", "")).Revision, Assert.Single(await watchers[i]));
+            Assert.Equal((await store.PutAsync($"{i}/", "")).Revision, Assert.Single(await watchers[i]));
         }
 
-        Assert.InRange(store.WatcherVisits, 1, 5 * Watchers);
+        Assert.InRange(store.WatcherVisits, 0, 5 * Watchers);
     }
 
     [Fact]
@@ -30,7 +33,8 @@ public sealed class KeyWatcherTests : SingleNodeTest
 
         await Task.WhenAll(keys.Select(key => Task.Run(async () =>
         {
-            Task<long[]>[] watchers = [WatchAsync(store, key, start, Writes), WatchAsync(store, key, start, Writes)];
+            KeyRange one = KeyRange.Key(key);
+            Task<long[]>[] watchers = [WatchAsync(store, one, start, Writes), WatchAsync(store, one, start, Writes)];
             List<long> written = [];
             while (written.Count < Writes)
             {
@@ -41,8 +45,33 @@ public sealed class KeyWatcherTests : SingleNodeTest
         })));
     }
 
-    private static Task<long[]> WatchAsync(KeyValueStore store, string key, StorePosition after, int changes) => store
-        .WatchAsync(new ChangeQuery(KeyRange.Key(key)).ContinueAfter(after)).SelectMany(batch => batch.Changes)
+    [Fact]
+    public async Task A_change_wakes_every_range_that_contains_its_key()
+    {
+        byte[] alphabet = [0, 1, 2, 255];
+        byte[][] keys = [.. alphabet.SelectMany(a => alphabet.Select(b => new[] { a, b }).Prepend([a]))];
+        KeyValueStore store = Host.KeyValueStore("kv");
+        StorePosition start = (await store.PutAsync("start", "")).Position;
+        var watches = keys.Prepend([])
+            .SelectMany((from, i) => keys.Skip(i).Append([]).Select(to => new KeyRange { From = from, To = to }))
+            .Select(range => (Range: range, Changes: store.WatchAsync(new ChangeQuery(range).ContinueAfter(start))
+                .SelectMany(batch => batch.Changes).GetAsyncEnumerator())).ToArray();
+        Task<bool>[] next = [.. watches.Select(watch => watch.Changes.MoveNextAsync().AsTask())];
+
+        foreach (byte[] key in keys)
+        {
+            long revision = (await store.PutAsync(key, key)).Revision;
+            foreach (int i in Enumerable.Range(0, watches.Length).Where(i => watches[i].Range.Contains(key)))
+            {
+                Assert.True(await next[i].WaitAsync(LoopbackCluster.Patience));
+                Assert.Equal(revision, watches[i].Changes.Current.Revision);
+                next[i] = watches[i].Changes.MoveNextAsync().AsTask();
+            }
+        }
+    }
+
+    private static Task<long[]> WatchAsync(KeyValueStore store, KeyRange keys, StorePosition at, int changes) => store
+        .WatchAsync(new ChangeQuery(keys).ContinueAfter(at)).SelectMany(batch => batch.Changes)
         .Select(change => change.Item.ModRevision).Take(changes).ToArrayAsync().AsTask()
         .WaitAsync(LoopbackCluster.Patience);
 }

@@ -1,6 +1,5 @@
 using Replication.Groups.Shell;
 using Replication.Kv.History;
-using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Shell;
 
@@ -10,7 +9,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
 {
     private const int PassBytes = 4 << 20;
 
-    // A pass costs time for each watcher that it visits. Pausing after it leaves the processors to the writers.
+    // Ranges that are not prefixes may be examined in vain. A pause after many leaves the processors to the writers.
     private const int WatchersPerPauseMillisecond = 250;
 
     private readonly Lock _gate = new();
@@ -20,13 +19,13 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
     private Exception? _end;
     private int _signals;
 
-    /// <summary>Gets how many watchers all passes together have visited.</summary>
+    /// <summary>Gets how many watchers all passes together have examined without waking them.</summary>
     public long Visits { get; private set; }
 
     /// <summary>Notes that the store has published changes. Never blocks.</summary>
     public void Signal()
     {
-        // Pairs with the barrier in WaitAsync: either this sees the waiter, or the waiter sees the changes.
+        // Pairs with the barrier in BeginWait: either this sees the waiter, or the waiter sees the changes.
         Interlocked.MemoryBarrier();
         if (_hasWaiters && Interlocked.Increment(ref _signals) == 1)
         {
@@ -55,18 +54,17 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         }
     }
 
-    /// <summary>Waits for a change in a range or for a deadline, and returns a position that skips no change in the
-    /// range. May return early.</summary>
-    public async ValueTask<HistoryMark> WaitAsync(
-        KeyRange range, HistoryMark position, Instant deadline, CancellationToken cancellationToken)
+    /// <summary>Starts a wait that completes when one of some keys changes, or earlier.</summary>
+    public Waiter BeginWait(WatchedKeys keys, HistoryMark position)
     {
+        Waiter waiter = new(keys) { Position = position };
         if (replica.Head!.EndOffset - position.Offset > PassBytes / 4)
         {
             // A slow consumer catches up by itself, so that passes do not go back for it.
-            return position;
+            waiter.SetResult();
+            return waiter;
         }
 
-        Waiter waiter = new(range) { Position = position };
         lock (_gate)
         {
             _hasWaiters = _end is null ? _byKey.TryAdd(waiter) || _waiters.Add(waiter) : throw HostErrors.For(_end);
@@ -82,10 +80,12 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
             Signal();
         }
 
-        TimeSpan timeout = deadline == Instant.Never
-            ? Timeout.InfiniteTimeSpan
-            : TimeSpan.FromMilliseconds(Math.Max(0, (deadline - replica.Group.Now).TotalMilliseconds) + 1);
-        await waiter.Task.WaitAsync(timeout, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return waiter;
+    }
+
+    /// <summary>Ends a completed wait, and returns a position that skips no change of its keys.</summary>
+    public HistoryMark EndWait(Waiter waiter)
+    {
         lock (_gate)
         {
             _waiters.Remove(waiter);
@@ -115,7 +115,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         {
             handled = Volatile.Read(ref _signals);
             Waiter[] waiters = Waiters();
-            int visits = waiters.Length + CatchUp([.. waiters], replica.Head!);
+            int visits = CatchUp([.. waiters], replica.Head!) + waiters.Count(waiter => !waiter.Task.IsCompleted);
             lock (_gate)
             {
                 _waiters.RemoveWhere(waiter => !waiter.Task.IsCompleted && _end is null && _byKey.TryAdd(waiter));
@@ -127,10 +127,10 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         while (Interlocked.Add(ref _signals, -handled) > 0);
     }
 
-    // Returns how many watchers it has woken by their key.
+    // Returns how many watchers at the shared position it has examined in vain.
     private int CatchUp(List<Waiter> behind, StoreHead head)
     {
-        int woken = 0;
+        int unaffected = 0;
         Predicate<Waiter> isDone = waiter => waiter.Task.IsCompleted || !IsBehind(waiter.Position, head);
         try
         {
@@ -140,7 +140,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
                 lock (_gate)
                 {
                     behind.ForEach(waiter => waiter.Offer(keys, end));
-                    woken += _byKey.Offer(from, keys, end);
+                    unaffected += _byKey.Offer(from, keys, end);
                 }
             }
         }
@@ -154,7 +154,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
             }
         }
 
-        return woken;
+        return unaffected;
     }
 
     private HistoryMark? Oldest(List<Waiter> behind, StoreHead head)
@@ -167,10 +167,13 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         }
     }
 
-    internal sealed class Waiter(KeyRange range)
+    internal sealed class Waiter(WatchedKeys watched)
         : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
-        public byte[]? Key { get; } = KeyWatchers.KeyOf(range);
+        public WatchedKeys Keys => watched;
+
+        /// <summary>Gets or sets the set of <see cref="KeyWatchers"/> that holds it.</summary>
+        public HashSet<Waiter>? Bucket { get; set; }
 
         public HistoryMark Position { get; set; }
 
@@ -181,7 +184,7 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
                 return;
             }
 
-            if (keys.Find(range) is var (first, last) && first < last)
+            if (watched.AnyIn(keys))
             {
                 TrySetResult();
             }

@@ -36,6 +36,8 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
             HistoryMark position = await feed.SeekAsync(query, cancellationToken).ConfigureAwait(false);
             yield return feed.BatchOf([], position, replica.Head!);
 
+            WatchedKeys keys = new(query.Range);
+            using WatchAlarm alarm = new(replica.Group, cancellationToken);
             Instant progressAt = After(query.ProgressInterval);
             Instant checkAt = After(query.RequireLeader ? LeaderCheckInterval : null);
             for (int leaderless = 0; ;)
@@ -56,9 +58,10 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
 
                 if (!batch.HasMore)
                 {
-                    position = await Idle.WaitAsync(
-                        query.Range, position, Instant.Min(progressAt, checkAt), cancellationToken)
-                        .ConfigureAwait(false);
+                    IdleWatchers.Waiter wait = Idle.BeginWait(keys, position);
+                    alarm.Set(wait, Instant.Min(progressAt, checkAt));
+                    await wait.Task.ConfigureAwait(false);
+                    position = Idle.EndWait(wait);
                 }
             }
         }
