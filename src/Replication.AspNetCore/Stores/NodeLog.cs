@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Replication.Grpc.Api;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Sessions;
@@ -62,6 +63,47 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
             .WithDurability(level).TrimAsync(before, request, cancellationToken).ConfigureAwait(false);
 
+    public async ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
+        CancellationToken cancellationToken)
+    {
+        ValueTask<IReplicatedLog> opening = OpenAsync(cancellationToken);
+        records = opening.IsCompleted ? records : LogConversions.Copy(records);
+        return await (await opening.ConfigureAwait(false))
+            .AppendBatchAsync(records, condition, request, cancellationToken).ConfigureAwait(false);
+    }
+
+    public async ValueTask<LogInfo> GetInfoAsync(ReadConsistency consistency, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .GetInfoAsync(consistency, cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask<LogCursor> SeekAsync(
+        LogStart start, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .SeekAsync(start, consistency, cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .SetRetentionAsync(retention, cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .ClaimConsumerAsync(name, instance, timeout, start, cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .CommitConsumerAsync(claim, cursor, release, cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask<bool> ResetConsumerAsync(string name, LogStart start, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .ResetConsumerAsync(name, start, cancellationToken).ConfigureAwait(false);
+
+    public async ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken) =>
+        await (await OpenAsync(cancellationToken).ConfigureAwait(false))
+            .DeleteConsumerAsync(name, cancellationToken).ConfigureAwait(false);
+
     public async ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
             .OpenSessionAsync(timeout, cancellationToken).ConfigureAwait(false);
@@ -69,4 +111,7 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
     public async ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
         await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
             .CloseSessionAsync(session, cancellationToken).ConfigureAwait(false);
+
+    private async ValueTask<IReplicatedLog> OpenAsync(CancellationToken cancellationToken) =>
+        (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name).WithDurability(level);
 }
