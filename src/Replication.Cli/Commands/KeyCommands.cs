@@ -92,7 +92,7 @@ internal static class KeyCommands
         }
     }
 
-    private static byte[] Literal(string value)
+    public static byte[] Literal(string value)
     {
         if (value == "-" && Console.IsInputRedirected)
         {

@@ -1,127 +1,165 @@
 using System.CommandLine;
-using Replication.Cli.Output;
-using Replication.Errors;
+using System.Text.Json.Nodes;
+using Replication.Cli.Settings;
 using Replication.Grpc;
+using Replication.Grpc.Doctor;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>The commands for replicated logs.</summary>
+/// <summary>The <c>log</c> command, and its subcommands about what a log keeps.</summary>
 internal static class LogCommands
 {
-    private static readonly Argument<string> Name = new("LOG") { Description = "a name from the nodes' --logs" };
+    private static readonly Option<LogStart?> Before = CommandLine.Option<LogStart?>(
+        "--before", "POSITION", "the first position or ISO 8601 time to keep; end removes all records",
+        text => LogText.Start(text));
 
-    private static readonly Option<long?> From = CommandLine.Option<long?>(
-        "--from", "POSITION", "first position (default: the oldest record)",
-        text => Quantities.LongCount(text) is > 0 and long position
-            ? position
-            : throw new FormatException("positions start at 1"));
+    private static readonly Option<TimeSpan?> MaxAge = CommandLine.Option<TimeSpan?>(
+        "--max-age", "DURATION", "trim records of this age, such as 7d; none for no limit",
+        text => LogText.Limit(text, Quantities.Duration));
 
-    private static readonly Option<LogCursor?> After = CommandLine.Option<LogCursor?>(
-        "--after", "CURSOR", "continue after the cursor of a record, from --json; fails if that record was lost",
-        text => LogCursor.Parse(text.Trim().Trim('"')));
+    private static readonly Option<long?> MaxBytes = CommandLine.Option<long?>(
+        "--max-bytes", "SIZE", "trim the oldest records above this size, such as 10GiB; none for no limit",
+        text => LogText.Limit(text, Quantities.Size));
 
-    private static readonly Option<int?> Limit =
-        CommandLine.Number("--limit", "maximum records to print (default: all)", int.MaxValue);
+    private static readonly Option<long?> WaitUpTo = CommandLine.Option<long?>(
+        "--wait-up-to", "SIZE", "up to this total size, keep what consumers and standbys need; none to never wait",
+        text => LogText.Limit(text, Quantities.Size));
 
-    private static readonly Option<bool> Follow =
-        new("--follow", "-f") { Description = "wait for new records until Ctrl+C", Arity = ArgumentArity.Zero };
+    private static readonly Option<bool> Off = CommandLine.Flag("--off", "remove all limits, and keep every record");
 
-    private static readonly Option<WriteDurability> Durability = CommandLine.Option(
-        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
-        WriteDurability.Parse);
-
-    private static readonly Option<ReadConsistency?> Consistency = CommandLine.Option<ReadConsistency?>(
-        "--consistency", "LEVEL", "linearizable (default), lease, bounded:2s or prefix; a standby serves the last two",
-        text => ReadConsistency.Parse(text));
-
-    public static Command Create() => new("log", "Append to or read a replicated log.")
+    public static Command Create() => new("log", "Append to, read or manage a replicated log.")
     {
+        LogAppendCommand.Create(),
+        LogReadCommand.Create(),
         ClientContext.Define(
-            new("append", "Append a record and print its position.")
+            new("info", "Show a log's positions, size and retention.") { LogOptions.Name, LogOptions.Consistency },
+            InfoAsync, hasStore: false),
+        ClientContext.Define(
+            new("trim", "Remove the oldest records.")
             {
-                Name, KeyCommands.Value, KeyCommands.ValueFile, Durability,
+                LogOptions.Name, Before, Confirmation.Yes, LogOptions.Durability,
             },
-            AppendAsync, hasStore: false),
+            TrimAsync, hasStore: false),
         ClientContext.Define(
-            new("read", "Print records in order.") { Name, From, After, Limit, Follow, Consistency },
-            context => OutputPipe.WhileOpenAsync(stop => ReadAsync(context, stop)), hasStore: false),
+            new("retention", "Show or change when a log trims itself. Limits that you omit stay.")
+            {
+                LogOptions.Name, MaxAge, MaxBytes, WaitUpTo, Off, LogOptions.Durability,
+            },
+            RetentionAsync, hasStore: false),
+        LogConsumerCommands.Create(),
     };
 
-    private static async Task AppendAsync(ClientContext context)
+    private static async Task InfoAsync(ClientContext context)
     {
-        byte[] value = KeyCommands.ValueOf(context);
-        RemoteReplicatedLog log = await OpenAsync(context);
-        LogAppendResult result = await log.WithDurability(context.Arguments.GetValue(Durability)).AppendAsync(value);
+        LogInfo info = await context.GetLogInfoAsync();
+        string[] lines =
+        [
+            $"First position: {info.FirstPosition}",
+            $"Last position:  {info.LastPosition}",
+            $"Records:        {info.Count}",
+            $"Size:           {Amounts.Bytes(info.SizeBytes)}",
+            $"Retention:      {Describe(info.Retention)}",
+            $"Consumers:      {info.Consumers.Count}",
+        ];
+        context.Print(string.Join(Environment.NewLine, lines), new()
+        {
+            ["firstPosition"] = info.FirstPosition,
+            ["lastPosition"] = info.LastPosition,
+            ["count"] = info.Count,
+            ["sizeBytes"] = info.SizeBytes,
+            ["historyId"] = $"{info.HistoryId}",
+            ["retention"] = ToJson(info.Retention),
+            ["consumers"] = new JsonArray([.. LogConsumerCommands.ToJson(info)]),
+        });
+    }
+
+    private static async Task TrimAsync(ClientContext context)
+    {
+        LogStart kept = context.Arguments.GetValue(Before)
+            ?? throw new ArgumentException("Give --before with the first position or time to keep, or --before end.");
+        RemoteReplicatedLog log = await context.OpenLogAsync();
+        long before = kept.Position ?? (await log.SeekAsync(kept)).Position + 1;
+        try
+        {
+            CheckTrim(context, await log.GetInfoAsync(), before);
+        }
+        catch (KeyValueStoreException e) when (e.Error == StoreError.UpgradePending)
+        {
+            Confirmation.Require(
+                context.Arguments, $"This removes all records before {before}. The node is too old to show its end.");
+        }
+
+        LogAppendResult result = await log.TrimAsync(before);
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
-        if (context.IsJson)
+        context.Print(
+            $"The log now starts at position {result.Position}.",
+            new() { ["outcome"] = "committed", ["firstPosition"] = result.Position });
+    }
+
+    private static void CheckTrim(ClientContext context, LogInfo info, long before)
+    {
+        if (before > info.LastPosition + 1)
         {
-            ReportLine.Write(new() { ["outcome"] = "committed", ["position"] = result.Position });
+            throw new ArgumentException(
+                $"--before {before} lies beyond the last position, {info.LastPosition}. Nothing was trimmed. To remove "
+                + "all records, use --before end.");
         }
-        else
+
+        string[] behind = [.. info.Consumers.Where(each => each.Cursor.Position + 1 < before).Select(c => c.Name)];
+        if (behind.Length > 0 && before > info.FirstPosition)
         {
-            Console.WriteLine(result.Position);
+            Confirmation.Require(
+                context.Arguments,
+                $"These consumers will miss records, and stop until they are reset: {string.Join(", ", behind)}.");
         }
     }
 
-    private static async Task ReadAsync(ClientContext context, CancellationToken stop)
+    private static async Task RetentionAsync(ClientContext context)
     {
-        ReadConsistency level = (context.Arguments.GetValue(Follow), context.Arguments.GetValue(Consistency)) switch
+        ParseResult given = context.Arguments;
+        var (age, size, waitSize) = (given.GetValue(MaxAge), given.GetValue(MaxBytes), given.GetValue(WaitUpTo));
+        bool hasLimit = age is not null || size is not null || waitSize is not null;
+        bool isOff = given.GetValue(Off);
+        if (hasLimit && isOff)
         {
-            (false, var given) => given ?? default,
-            (true, null or { Level: ReadLevel.ConsistentPrefix }) => ReadConsistency.ConsistentPrefix,
-            _ => throw new ArgumentException("--follow prints records as a node receives them. Omit --consistency."),
+            throw new ArgumentException("Give either --off or limits. To remove one limit, set it to none.");
+        }
+
+        RemoteReplicatedLog log = await context.OpenLogAsync();
+        LogRetention old = isOff ? default : (await log.GetInfoAsync()).Retention;
+        LogRetention retention = new()
+        {
+            MaxAge = age == TimeSpan.Zero ? null : age ?? old.MaxAge,
+            MaxBytes = size == 0 ? null : size ?? old.MaxBytes,
+            WaitUpToBytes = waitSize == 0 ? null : waitSize ?? old.WaitUpToBytes,
         };
-        (long? from, LogCursor? after) = (context.Arguments.GetValue(From), context.Arguments.GetValue(After));
-        if (from is not null && after is not null)
+        if (hasLimit || isOff)
         {
-            throw new ArgumentException("Give either --from or --after.");
+            await log.SetRetentionAsync(retention);
         }
 
-        context.IsResuming = after is not null;
-        RemoteReplicatedLog log = await OpenAsync(context);
-        IAsyncEnumerable<LogRecord> records = (context.Arguments.GetValue(Follow), after) switch
-        {
-            (true, { } cursor) => log.SubscribeAfterAsync(cursor, stop),
-            (false, { } cursor) => log.ReadAfterAsync(cursor, level, stop),
-            (true, null) => log.SubscribeAsync(from ?? await OldestAsync(log, level), stop),
-            (false, null) => log.ReadAsync(from ?? await OldestAsync(log, level), level, stop),
-        };
-        records = context.Arguments.GetValue(Limit) is int limit ? records.Take(limit) : records;
-        try
-        {
-            await foreach (LogRecord record in records)
-            {
-                Console.WriteLine(context.IsJson
-                    ? DataText.ToJson(record).ToJsonString()
-                    : $"{record.Position}\t{DataText.Escape(record.Value.Span)}");
-            }
-        }
-        catch (LogTrimmedException e)
-        {
-            throw new NodeException(ExitCode.KeyNotFound, $"{e.Message} Use --from {e.FirstPosition}.", e);
-        }
+        context.Print($"Retention: {Describe(retention)}", ToJson(retention));
     }
 
-    private static async Task<long> OldestAsync(RemoteReplicatedLog log, ReadConsistency level)
+    private static string Describe(LogRetention retention)
     {
-        try
-        {
-            await log.ReadAsync(1, level).AnyAsync();
-            return 1;
-        }
-        catch (LogTrimmedException e)
-        {
-            return e.FirstPosition;
-        }
+        string?[] parts =
+        [
+            retention is { MaxAge: null, MaxBytes: null } ? "off" : null,
+            retention.MaxAge is { } age ? $"max age {Amounts.Of(age)}" : null,
+            retention.MaxBytes is long size ? $"max size {Amounts.Bytes(size)}" : null,
+            retention.WaitUpToBytes is long max ? $"waits for consumers and standbys up to {Amounts.Bytes(max)}" : null,
+        ];
+        return string.Join(", ", parts.OfType<string>());
     }
 
-    // Connects first, because a rejected write does not say why no node could be reached.
-    private static async Task<RemoteReplicatedLog> OpenAsync(ClientContext context)
+    private static JsonObject ToJson(LogRetention retention) => new()
     {
-        await context.GetGroupsAsync();
-        return context.Client.ReplicatedLog(context.Arguments.GetRequiredValue(Name));
-    }
+        ["maxAgeMs"] = (long?)retention.MaxAge?.TotalMilliseconds,
+        ["maxBytes"] = retention.MaxBytes,
+        ["waitUpToBytes"] = retention.WaitUpToBytes,
+    };
 }

@@ -21,13 +21,23 @@ internal static class DataText
     public static string Row(KeyValueItem item, bool keyOnly = false) =>
         keyOnly ? Escape(item.Key.Span) : $"{Escape(item.Key.Span)}\t{Escape(item.Value.Span)}";
 
-    public static JsonObject ToJson(LogRecord record) => new()
+    public static JsonObject ToJson(LogRecord record)
     {
-        { "position", record.Position },
-        { "time", DateTimeOffset.FromUnixTimeMilliseconds(record.Timestamp.UnixMilliseconds).UtcDateTime },
-        Property("value", record.Value.Span),
-        { "cursor", record.Cursor.ToString() },
-    };
+        JsonObject json = new()
+        {
+            { "position", record.Position },
+            { "time", DateTimeOffset.FromUnixTimeMilliseconds(record.Timestamp.UnixMilliseconds).UtcDateTime },
+            Property("value", record.Value.Span),
+            { "cursor", record.Cursor.ToString() },
+        };
+        if (record.Headers.Count > 0)
+        {
+            json["headers"] =
+                new JsonObject(record.Headers.Select(pair => KeyValuePair.Create(pair.Key, (JsonNode?)pair.Value)));
+        }
+
+        return json;
+    }
 
     public static KeyValuePair<string, JsonNode?> Property(string name, ReadOnlySpan<byte> data) => Utf8.IsValid(data)
         ? new(name, Encoding.UTF8.GetString(data))
