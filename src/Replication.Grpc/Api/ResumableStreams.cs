@@ -14,6 +14,11 @@ internal static class ResumableStreams
     // A status would queue behind responses that the client has not read, and the server would wait for it.
     public static async Task ResetOnStopAsync(this ServerCallContext context, Task serving)
     {
+        // A stopping Kestrel does not notice a reset that follows its GOAWAY until the client sends something. The
+        // callback runs before that GOAWAY, which the handler's exception may not.
+        IHttpResetFeature stream = context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>();
+        using CancellationTokenRegistration stop =
+            context.ConnectionToken().Register(() => stream.Reset(RefusedStream));
         try
         {
             await serving.ConfigureAwait(false);
@@ -21,7 +26,7 @@ internal static class ResumableStreams
         catch (Exception e) when (context.ConnectionToken().IsCancellationRequested
             || (e is RpcException rpc && ErrorDetails.Find(rpc)?.Reason == RejectReason.Stopping))
         {
-            context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
+            stream.Reset(RefusedStream);
             throw;
         }
     }
