@@ -4,6 +4,7 @@ using Replication.Cli.Commands;
 using Replication.Cli.Gateway;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Cli.Transfer;
 using Replication.Errors;
 
 namespace Replication.Cli;
@@ -53,7 +54,7 @@ internal static class Tool
         [
             DevCommand.Create(), KeyCommands.Put(), KeyCommands.Get(), KeyCommands.Delete(), ScanCommand.Create(),
             KeyCommands.Increment(), TxnCommand.Create(), OutcomeCommand.Create(), WatchCommand.Create(),
-            ExpiryCommands.Ttl(), ExpiryCommands.Expire(),
+            ExpiryCommands.Ttl(), ExpiryCommands.Expire(), ImportCommand.Create(), ExportCommand.Create(),
             CompactCommand.Create(), LeaseCommands.Create(), LockCommands.Lock(), LockCommands.Elect(),
             LinkCommands.Create(), GatewayCommand.Create(), ExplainCommand.Create(),
             StoreCommands.Create(),

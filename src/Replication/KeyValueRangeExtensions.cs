@@ -75,20 +75,16 @@ public static class KeyValueRangeExtensions
 
     /// <summary>Deletes a range of any size in steps of up to 1,000 keys, and returns their number.</summary>
     /// <exception cref="WriteFailedException">A step failed. Earlier steps remain; call again to finish.</exception>
+    public static Task<long> DeleteInStepsAsync(
+        this IKeyValueStore store, KeyRange range, CancellationToken cancellationToken = default) =>
+        store.DeleteInStepsAsync(range, null, cancellationToken);
+
+    /// <summary>Deletes a range of any size in steps, and reports the number of keys so far after each.</summary>
+    /// <inheritdoc cref="DeleteInStepsAsync(IKeyValueStore, KeyRange, CancellationToken)" path="/exception"/>
     public static async Task<long> DeleteInStepsAsync(
-        this IKeyValueStore store, KeyRange range, CancellationToken cancellationToken = default)
-    {
-        long count = 0;
-        TxnOperationResult step;
-        do
-        {
-            step = (await store.RunAsync(TxnOperation.DeleteRange(range, DeleteStep), default, cancellationToken)
-                .ConfigureAwait(false)).Results[0];
-            count += step.Count;
-        }
-        while (step.HasMore);
-        return count;
-    }
+        this IKeyValueStore store, KeyRange range, IProgress<long>? progress,
+        CancellationToken cancellationToken = default) =>
+        (await store.RunDeleteStepsAsync(range, default, progress, cancellationToken).ConfigureAwait(false)).Count;
 
     /// <summary>Deletes the keys that start with a prefix in steps of up to 1,000, and returns their number.</summary>
     /// <exception cref="ArgumentException">The prefix is empty.</exception>
@@ -115,6 +111,24 @@ public static class KeyValueRangeExtensions
         this IKeyValueHistory store, string prefix, long fromRevision = 0,
         CancellationToken cancellationToken = default) =>
         WatchAsync(store, KeyRange.Prefix(Encode(prefix)), fromRevision, cancellationToken);
+
+    internal static async Task<(long Count, TransactionResult Last)> RunDeleteStepsAsync(
+        this IKeyValueStore store, KeyRange range, CommitOptions options, IProgress<long>? progress,
+        CancellationToken cancellationToken)
+    {
+        long count = 0;
+        TransactionResult step;
+        do
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            step = await store.RunAsync(TxnOperation.DeleteRange(range, DeleteStep), options, cancellationToken)
+                .ConfigureAwait(false);
+            count += step.Results[0].Count;
+            progress?.Report(count);
+        }
+        while (step.Results[0].HasMore);
+        return (count, step);
+    }
 
     private static IAsyncEnumerable<KeyValuePage> PagesOf(
         IKeyValueReader reader, RangeQuery query, ReadConsistency consistency, bool precedesWatch,

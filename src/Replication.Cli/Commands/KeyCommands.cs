@@ -49,7 +49,7 @@ internal static class KeyCommands
 
     public static Command Delete() => ClientContext.Define(
         new Command("delete", "Remove a key or a range of keys.") { StoreOptions.OptionalKey }
-            .WithRange().With(All, Limit).WithDurability(),
+            .WithRange().With(All, Limit, RangeDeletion.InSteps).WithDurability(),
         DeleteAsync);
 
     public static Command Increment() => ClientContext.Define(
@@ -124,14 +124,14 @@ internal static class KeyCommands
         int? limit = parsed.GetValue(Limit);
         return (parsed.GetValue(StoreOptions.OptionalKey), bounds.IsGiven, parsed.GetValue(All)) switch
         {
-            (string key, false, false) when limit is null => StoreWriter.WriteAsync(context, TxnOperation.Delete(key)),
+            (string key, false, false) when limit is null && !parsed.GetValue(RangeDeletion.InSteps) =>
+                StoreWriter.WriteAsync(context, TxnOperation.Delete(key)),
             (null, true, false) => DeleteRangeAsync(bounds.ToDeletedRange()),
             (null, false, true) => DeleteRangeAsync(KeyRange.All),
             _ => throw new ArgumentException("Give either KEY alone, a range (--prefix, --from, --to), or --all."),
         };
 
-        Task DeleteRangeAsync(KeyRange range) => StoreWriter.WriteAsync(
-            context, TxnOperation.DeleteRange(range, limit ?? int.MaxValue), result => $"{result.Count}");
+        Task DeleteRangeAsync(KeyRange range) => RangeDeletion.RunAsync(context, range, limit);
     }
 
     private static async Task GetAsync(ClientContext context)

@@ -72,7 +72,9 @@ internal static class StoreWriter
         return result;
     }
 
-    private static CommitOptions OptionsOf(ClientContext context) => new()
+    public static bool IsTentative(ClientContext context) => context.Arguments.GetValue(Level).IsTentative;
+
+    public static CommitOptions OptionsOf(ClientContext context) => new()
     {
         Durability = context.Arguments.GetValue(Level).Copies,
         Session = context.Session.IsEmpty ? null : context.Session,

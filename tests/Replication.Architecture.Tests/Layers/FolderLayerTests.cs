@@ -44,6 +44,7 @@ public sealed partial class FolderLayerTests
             "Replication.WriteFailedException", "Replication.Geo",
         ],
         ["Replication.Geo"] = [.. Groups, .. Revisions],
+        ["Replication.Transfer"] = ["Replication"],
         ["Replication.Access"] = Leaves,
         ["Replication.Coordination"] = ["Replication"],
         ["Replication.Log"] =

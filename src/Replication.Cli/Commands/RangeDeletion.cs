@@ -1,0 +1,57 @@
+using System.CommandLine;
+using System.Text.Json.Nodes;
+using Replication.Cli.Output;
+using Replication.Errors;
+using Replication.Kv;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Deletes a range of keys in one revision or, on request, in steps.</summary>
+internal static class RangeDeletion
+{
+    public static Option<bool> InSteps { get; } =
+        CommandLine.Flag("--in-steps", "delete a range of any size, in one revision per 1,000 keys");
+
+    public static async Task RunAsync(ClientContext context, KeyRange range, int? limit)
+    {
+        if (context.Arguments.GetValue(InSteps))
+        {
+            await (limit is null && !StoreWriter.IsTentative(context)
+                ? DeleteInStepsAsync(context, range)
+                : throw new ArgumentException("--in-steps cannot be combined with --limit or a tentative write."));
+            return;
+        }
+
+        try
+        {
+            await StoreWriter.WriteAsync(
+                context, TxnOperation.DeleteRange(range, limit ?? int.MaxValue), result => $"{result.Count}");
+        }
+        catch (KeyValueStoreException e) when (e.Error == StoreError.TransactionTooLarge)
+        {
+            throw new NodeException(ExitCode.NotDone, $"{e.Message} To delete any amount, add --in-steps.", e);
+        }
+    }
+
+    private static async Task DeleteInStepsAsync(ClientContext context, KeyRange range)
+    {
+        IKeyValueStore store = await context.OpenStoreAsync();
+        using ProgressLine<long> progress = new(count => $"Deleted {count:N0} keys");
+        try
+        {
+            (long deleted, TransactionResult last) =
+                await store.RunDeleteStepsAsync(range, StoreWriter.OptionsOf(context), progress, default);
+            progress.Clear();
+            JsonObject json = ResultJson.Of(last, context.Session);
+            json["deleted"] = deleted;
+            json["hasMore"] = false;
+            context.Print($"{deleted}", json);
+        }
+        catch (ReplicationException) when (progress.Latest > 0)
+        {
+            await Console.Error.WriteLineAsync(
+                $"Stopped after deleting at least {progress.Latest:N0} keys. Run the command again to finish.");
+            throw;
+        }
+    }
+}

@@ -1,0 +1,141 @@
+using System.Text;
+using CsvHelper;
+using Replication.Parsing;
+using Replication.Transfer;
+
+namespace Replication.Cli.Transfer;
+
+/// <summary>What the user said about a CSV file. Null means that it is detected.</summary>
+internal readonly record struct CsvSettings(char? Separator = null, int? HeaderLine = null, bool KeepCase = false);
+
+/// <summary>The header row of a CSV file, and the separator with which it was found.</summary>
+internal sealed record CsvHeader(char Separator, long Line, string[] Names)
+{
+    private const int SampleRows = 100;
+    private const string Separators = ",;\t|";
+
+    /// <summary>Gets whether a space follows each separator. Such spaces are then layout in all rows.</summary>
+    public bool IsPadded { get; private init; }
+
+    /// <summary>Gets whether rows with text come before it.</summary>
+    public bool HasTitle { get; private init; }
+
+    private bool FitsRows { get; init; }
+
+    /// <summary>Gets another line that could be the header.</summary>
+    private long? Rival { get; init; }
+
+    public static bool IsSameName(string left, string right) =>
+        left.Trim().Equals(right.Trim(), StringComparison.OrdinalIgnoreCase);
+
+    /// <summary>Finds the row that has the given columns in the start of a file.</summary>
+    /// <exception cref="ImportFormatException">No row has them, or the file is ambiguous.</exception>
+    public static CsvHeader Find(byte[] sample, string[] columns, CsvSettings settings)
+    {
+        List<CsvHeader> found = Candidates(sample, columns, settings);
+        if (found is not [CsvHeader best, ..])
+        {
+            throw NotFound(Candidates(sample, [], settings).FirstOrDefault(), columns, settings);
+        }
+
+        if (found is [_, { Names.Length: > 1, FitsRows: true, Rival: null } second, ..])
+        {
+            throw new ImportFormatException(best.Line, $"The separator could be '{best.Separator}' or "
+                + $"'{second.Separator}'. Choose one with --separator.");
+        }
+
+        return best.Rival is not long rival ? best : throw new ImportFormatException(
+            best.Line, $"The header could be this line or line {rival}. Choose one with --header-line.");
+    }
+
+    private static ImportFormatException NotFound(CsvHeader? likely, string[] columns, CsvSettings settings)
+    {
+        if (likely is null)
+        {
+            return settings.HeaderLine is int line
+                ? new(line, "No row with text starts on this line. Check --header-line.")
+                : new(1, "The input is empty. Check the program that saved it.");
+        }
+
+        string missing = columns.First(column => !likely.Names.Any(name => IsSameName(name, column)));
+        string names = string.Join(", ", likely.Names.Take(30).Select(name => name[..Math.Min(name.Length, 40)]));
+        return names.Contains('\uFFFD', StringComparison.Ordinal)
+            ? ImportFormatException.BadText(likely.Line)
+            : new(likely.Line, $"There is no column '{missing}'{Spelling.Hint(missing, likely.Names)}. The columns "
+                + $"are: {names}. If that is wrong, give --separator or --header-line.");
+    }
+
+    private static List<CsvHeader> Candidates(byte[] sample, string[] columns, CsvSettings settings)
+    {
+        string first = Encoding.UTF8.GetString(sample, 0, Math.Min(sample.Length, 8)).TrimStart('"');
+        char? hint = first is [_, _, _, _, char named, ..] && IsSeparator(named)
+            && first.StartsWith("sep=", StringComparison.OrdinalIgnoreCase) ? named : null;
+        long firstLine = settings.HeaderLine ?? (hint is null ? 1 : 2);
+        return
+        [
+            .. from separator in (settings.Separator ?? hint)?.ToString() ?? Separators
+               let header = Choose(ReadRows(sample, separator, firstLine), separator, columns, settings.HeaderLine)
+               where header is not null
+               orderby header.Names.Length > 1 descending, header.Rival is null descending, header.FitsRows descending
+               select header,
+        ];
+    }
+
+    public static bool IsSeparator(char character) =>
+        char.IsAscii(character) && !char.IsLetterOrDigit(character) && character is not ('"' or '\r' or '\n' or '\0');
+
+    private static CsvHeader? Choose(List<Row> rows, char separator, string[] columns, int? line)
+    {
+        // A row with one cell is a title, unless the table has only one column.
+        int index = rows.FindIndex(row => HasColumns(row) && (line is null ? row.Filled > 1 : row.Line == line));
+        index = index < 0 && line is null ? rows.FindIndex(HasColumns) : index;
+        if (index < 0)
+        {
+            return null;
+        }
+
+        Row header = rows[index];
+        Row? below = rows.ElementAtOrDefault(index + 1);
+        Row? rival = index > 0 && !IsTitle(rows[index - 1]) ? rows[0]
+            : line is null && columns.Length > 0 && below is not null && HasColumns(below) ? below
+            : null;
+        return new(separator, header.Line, [.. header.Cells.Select(NameOf)])
+        {
+            IsPadded = header.Filled > 1 && header.Cells.Skip(1).All(cell => cell is "" or [' ', ..]),
+            HasTitle = index > 0,
+            FitsRows = (below ?? header).Cells.Length == header.Cells.Length,
+            Rival = rival?.Line,
+        };
+
+        bool HasColumns(Row row) => columns.All(column => row.Cells.Any(cell => IsSameName(NameOf(cell), column)));
+
+        // Without column names to look for, a short row could also be the header of a table with one column.
+        bool IsTitle(Row row) => row.Line < header.Line - 1 || row.Cells[0].StartsWith('#') || (columns.Length > 0
+            ? row.Filled < header.Filled
+            : row.Cells.Length > 1 && row.Cells[0].Length > 0);
+    }
+
+    // After a space, the parser leaves the quotes on a name.
+    private static string NameOf(string cell) =>
+        cell is [' ', ..] && cell.Trim() is ['"', .. string inner, '"'] ? inner.Trim() : cell.Trim();
+
+    private static List<Row> ReadRows(byte[] sample, char separator, long firstLine)
+    {
+        using var reader = CsvReader.Create(
+            sample, new CsvReaderOptions { Separator = separator, HasHeader = false, TrackLineNumbers = true });
+        List<Row> rows = [];
+        while (rows.Count < SampleRows && reader.Read())
+        {
+            string[] cells = [.. Enumerable.Range(0, reader.FieldCount).Select(i => reader.Current[i].ToString())];
+            int filled = cells.Count(cell => !string.IsNullOrWhiteSpace(cell));
+            if (filled > 0 && reader.LineNumber >= firstLine)
+            {
+                rows.Add(new(reader.LineNumber, cells, filled));
+            }
+        }
+
+        return rows;
+    }
+
+    private sealed record Row(long Line, string[] Cells, int Filled);
+}

@@ -1,0 +1,176 @@
+using System.CommandLine;
+using System.Text;
+using Replication.Cli.Commands;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+using Replication.Kv;
+using Replication.Parsing;
+using Replication.Transfer;
+
+namespace Replication.Cli.Transfer;
+
+/// <summary>Loads a JSON or CSV file into a store or a log.</summary>
+internal static class ImportCommand
+{
+    private const int SampleBytes = 1 << 20;
+
+    private static readonly Argument<string> Input =
+        CommandLine.Argument("FILE", "JSON Lines, a JSON array or CSV; - for standard input", SettingText.Path);
+
+    private static readonly Option<string> Key =
+        CommandLine.Option("--key", "COLUMN", "the column or JSON field that holds the key", TransferCommand.Name);
+
+    private static readonly Option<string> Value = CommandLine.Option(
+        "--value", "COLUMN", "the column or JSON field that holds the value; . for the whole row as a JSON object",
+        TransferCommand.Name);
+
+    private static readonly Option<string> KeyPrefix =
+        CommandLine.Option("--key-prefix", "TEXT", "put this before every key", text => text);
+
+    private static readonly Option<bool> AllowDuplicates =
+        CommandLine.Flag("--allow-duplicates", "if a key occurs more than once, keep its last value");
+
+    private static readonly Option<long?> SearchFrom = CommandLine.Option<long?>(
+        "--search-from", "POSITION", "search the log for an earlier run only from here (1)",
+        text => StoreText.Positive(text));
+
+    private static readonly Option<bool> DryRun = CommandLine.Flag("--dry-run", "check the file and write nothing");
+
+    private static readonly Option<WriteDurability> Durability = CommandLine.Option(
+        "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
+        WriteDurability.Parse);
+
+    private static readonly Option<bool?> IsCsv = CommandLine.Option<bool?>(
+        "--format", "FORMAT", "json or csv (default: detected)",
+        text => IsCsvName(text) ?? throw new FormatException("json or csv is expected"));
+
+    private static readonly Option<Encoding> CodePage = CommandLine.Option(
+        "--encoding", "NAME", "a code page such as windows-1252 (default: UTF-8 or UTF-16)", ParseEncoding);
+
+    private static readonly Option<char?> Separator = CommandLine.Option<char?>(
+        "--separator", "CHARACTER", "the CSV separator, or 'tab' (default: detected)", text => text switch
+        {
+            "tab" or @"\t" => '\t',
+            [char only] when CsvHeader.IsSeparator(only) => only,
+            _ => throw new FormatException("one ASCII punctuation character or 'tab' is expected"),
+        });
+
+    private static readonly Option<int?> HeaderLine =
+        CommandLine.Number("--header-line", "the line with the CSV column names (default: detected)", int.MaxValue);
+
+    private static readonly Option<bool> KeepCase =
+        CommandLine.Flag("--keep-case", "keep the letter case of CSV column names (default: lower case)");
+
+    public static Command Create() => TransferCommand.Define(
+        new("import", "Check a JSON or CSV file, and load it into a store or a log. Safe to repeat.")
+        {
+            Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
+            Durability, IsCsv, CodePage, Separator, HeaderLine, KeepCase,
+        },
+        RunAsync);
+
+    /// <summary>Adds all records of the input to an import. The format is detected if it is null.</summary>
+    public static async Task ReadAsync(
+        Stream input, Import import, bool? isCsv, Encoding? encoding, CsvSettings csv, Action<string> warn)
+    {
+        await using Stream decoded = await ImportText.OpenAsync(input, encoding, default);
+        (byte[] sample, Stream whole) = await ImportText.PeekAsync(decoded, SampleBytes, default);
+        await using Stream text = whole;
+        bool startsAsJson = sample.AsSpan().TrimStart(" \t\r\n"u8) is [] or [(byte)'{' or (byte)'[' or (byte)'/', ..];
+        if (!(isCsv ?? !startsAsJson))
+        {
+            await JsonInput.ReadAsync(text, import);
+        }
+        else if (isCsv is null && import is LogImport { Options.ValueField: null })
+        {
+            // Plain lines of text would pass as CSV, and lose the first line as their header.
+            throw new ImportFormatException(1, "The input is not JSON. If it is CSV with a header, add --format csv.");
+        }
+        else
+        {
+            new CsvInput(sample, import, csv, warn).Read(text);
+        }
+    }
+
+    private static async Task RunAsync(ClientContext context, IReplicatedLog? log)
+    {
+        ParseResult parsed = context.Arguments;
+        string path = parsed.GetRequiredValue(Input);
+        string source = path == "-" ? "Standard input" : path;
+        using ProgressLine<ImportResult> progress = new(counts => counts.Imported == 0
+            ? $"Checked {counts.Records:N0} records"
+            : $"Imported {counts.Imported:N0} of {counts.Records - counts.Skipped:N0} records");
+        ImportOptions options = new()
+        {
+            KeyField = parsed.GetValue(Key),
+            ValueField = parsed.GetValue(Value),
+            KeyPrefix = parsed.GetValue(KeyPrefix),
+            AllowDuplicates = parsed.GetValue(AllowDuplicates),
+            IgnoreExpiry = parsed.GetValue(TransferCommand.IgnoreExpiry),
+            SearchFrom = parsed.GetValue(SearchFrom),
+            DryRun = parsed.GetValue(DryRun),
+            Progress = progress,
+        };
+        using Import import = log is null
+            ? new StoreImport((await context.OpenStoreAsync()).WithDurability(parsed.GetValue(Durability)), options)
+            : new LogImport(log.WithDurability(parsed.GetValue(Durability)), options);
+        CsvSettings csv = new(parsed.GetValue(Separator), parsed.GetValue(HeaderLine), parsed.GetValue(KeepCase));
+        bool? isCsv = parsed.GetValue(IsCsv) ?? IsCsvName(Path.GetExtension(path).TrimStart('.'));
+        try
+        {
+            await using Stream input = Open(path);
+            await ReadAsync(input, import, isCsv, parsed.GetValue(CodePage), csv, InputWarnings.Write);
+            await import.CompleteAsync(default);
+        }
+        catch (Exception) when (import.IsWriting)
+        {
+            await Console.Error.WriteLineAsync($"The import stopped after {import.Result.Imported:N0} confirmed "
+                + "records. Repeating the command finishes it without duplicates.");
+            throw;
+        }
+        catch (Exception e) when (e is ImportFormatException or IOException or UnauthorizedAccessException)
+        {
+            throw new NodeException(ExitCode.BadSetting, $"{source}: {e.Message} Nothing was written.", e);
+        }
+
+        progress.Clear();
+        Print(context, import);
+    }
+
+    private static void Print(ClientContext context, Import import)
+    {
+        (long records, long imported, long skipped) = import.Result;
+        string done = import.Options.DryRun ? $"Would import {records - skipped:N0}" : $"Imported {imported:N0}";
+        string reason = import is LogImport ? "an earlier run appended" : "have expired";
+        context.Print(
+            $"{done} of {records:N0} records." + (skipped == 0 ? "" : $" Skipped {skipped:N0} that {reason}."),
+            new() { ["records"] = records, ["imported"] = imported, ["skipped"] = skipped });
+    }
+
+    // A spreadsheet program keeps its file open for writing.
+    private static Stream Open(string path) => path == "-" ? Console.OpenStandardInput()
+        : Directory.Exists(path) ? throw new IOException("This is a folder. Give a file.")
+        : new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
+
+    private static bool? IsCsvName(string format) => format.ToUpperInvariant() switch
+    {
+        "CSV" or "TSV" => true,
+        "JSON" or "JSONL" or "NDJSON" => false,
+        _ => null,
+    };
+
+    private static Encoding ParseEncoding(string name)
+    {
+        Encoding.RegisterProvider(CodePagesEncodingProvider.Instance);
+        try
+        {
+            return int.TryParse(name.AsSpan().TrimStart("cpCP"), out int number)
+                ? Encoding.GetEncoding(number)
+                : Encoding.GetEncoding(name.Equals("utf8", StringComparison.OrdinalIgnoreCase) ? "utf-8" : name);
+        }
+        catch (Exception e) when (e is ArgumentException or NotSupportedException)
+        {
+            throw new FormatException("an encoding such as windows-1252, cp850 or shift_jis is expected", e);
+        }
+    }
+}

@@ -1,0 +1,61 @@
+using System.CommandLine;
+using Replication.Cli.Commands;
+using Replication.Errors;
+
+namespace Replication.Cli.Transfer;
+
+/// <summary>What <c>import</c> and <c>export</c> share.</summary>
+internal static class TransferCommand
+{
+    private static readonly Option<string> Log =
+        CommandLine.Option("--log", "NAME", "a log, instead of a store", Name);
+
+    // The library's messages name its own options.
+    private static readonly (string Option, string Flag)[] Flags =
+    [
+        ("ImportOptions.KeyField", "--key"), ("ImportOptions.ValueField", "--value"),
+        ("ImportOptions.KeyPrefix", "--key-prefix"), ("ImportOptions.AllowDuplicates", "--allow-duplicates"),
+        ("ImportOptions.SearchFrom", "--search-from"), ("ImportOptions.IgnoreExpiry", "--ignore-expiry"),
+        ("ExportOptions.IgnoreExpiry", "--ignore-expiry"),
+    ];
+
+    public static Option<bool> IgnoreExpiry { get; } =
+        CommandLine.Flag("--ignore-expiry", "treat all keys as permanent");
+
+    public static string Name(string text) =>
+        string.IsNullOrWhiteSpace(text) ? throw new FormatException("a name is expected") : text;
+
+    /// <summary>Defines a command whose action gets the log, or null if it is to work on a store.</summary>
+    public static Command Define(Command command, Func<ClientContext, IReplicatedLog?, Task> action) =>
+        ClientContext.Define(command.With(Log), async context =>
+        {
+            try
+            {
+                await action(context, await OpenLogAsync(context));
+            }
+            catch (Exception e) when (WithFlags(e.Message) != e.Message)
+            {
+                throw new NodeException(
+                    e is ReplicationException ? ExitCode.NotDone : ExitCode.BadSetting, WithFlags(e.Message), e);
+            }
+        });
+
+    private static string WithFlags(string message) =>
+        Flags.Aggregate(message, (text, name) => text.Replace(name.Option, name.Flag, StringComparison.Ordinal));
+
+    private static async Task<IReplicatedLog?> OpenLogAsync(ClientContext context)
+    {
+        if (context.Arguments.GetValue(Log) is not { } name)
+        {
+            return null;
+        }
+
+        if (context.StoreName is not null)
+        {
+            throw new ArgumentException("Give either --store or --log.");
+        }
+
+        await context.GetGroupsAsync();
+        return context.Client.ReplicatedLog(name);
+    }
+}

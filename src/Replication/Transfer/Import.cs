@@ -1,0 +1,123 @@
+using System.Buffers;
+using Replication.Errors;
+using Replication.Kv.Machine;
+
+namespace Replication.Transfer;
+
+/// <summary>One import. A reader adds all records, which are checked and staged in batches. Only then are they
+/// written.</summary>
+/// <remarks>Staging means that the input is parsed once, may be a pipe, and cannot change after its check.</remarks>
+internal abstract class Import(ImportOptions options, int maxBatchRecords) : IDisposable
+{
+    private const int MaxBatchBytes = 512 << 10;
+    private static readonly TimeSpan RetryTime = TimeSpan.FromSeconds(30);
+
+    private readonly Spool _spool = new();
+    private readonly List<Spool.Block> _batches = [];
+    private readonly ArrayBufferWriter<byte> _open = new();
+    private int _openRecords;
+
+    public ImportOptions Options => options;
+
+    public ImportResult Result => new(Records, Imported, Skipped);
+
+    /// <summary>Gets whether the checks have passed, so that records may have been written.</summary>
+    public bool IsWriting { get; private set; }
+
+    protected long Records { get; set; }
+
+    protected long Imported { get; set; }
+
+    protected long Skipped { get; set; }
+
+    protected int BatchCount => _batches.Count;
+
+    /// <summary>Gets the record with the largest value; the default if there is none.</summary>
+    protected StagedRecord Largest { get; private set; }
+
+    /// <exception cref="ImportFormatException">The record is invalid.</exception>
+    public abstract void Add(
+        long line, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Expiry expiry = default,
+        Dictionary<string, string>? headers = null);
+
+    public async Task<ImportResult> CompleteAsync(CancellationToken cancellationToken)
+    {
+        if (_openRecords > 0)
+        {
+            CloseBatch();
+            await CheckAsync(cancellationToken).ConfigureAwait(false);
+            if (!options.DryRun)
+            {
+                IsWriting = true;
+                await WriteAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+
+        return Result;
+    }
+
+    public void Dispose() => _spool.Dispose();
+
+    /// <summary>Repeats an idempotent call for long enough to outlast an election.</summary>
+    protected static async Task<T> RetryAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource giveUp = new(RetryTime);
+        return await Backoff.RetryAsync(call, giveUp.Token, cancellationToken).ConfigureAwait(false);
+    }
+
+    protected static ImportFormatException TooLarge(long line, ArgumentException refusal) =>
+        new(line, $"The cluster does not accept this record. {refusal.Message}", refusal);
+
+    protected static ReplicationException HistoryChanged(string group) => new(
+        $"'{group}' was promoted, restored or recovered during the import, and may have lost part of it. Repeat the "
+        + "import.");
+
+    /// <summary>Makes the checks that need all records or the cluster.</summary>
+    protected abstract Task CheckAsync(CancellationToken cancellationToken);
+
+    protected abstract Task WriteAsync(CancellationToken cancellationToken);
+
+    protected void Stage(long line, Expiry expiry, ReadOnlySpan<byte> label, ReadOnlySpan<byte> value)
+    {
+        if (value.Length > KeyValueFormat.ValueBytesMax)
+        {
+            throw new ImportFormatException(line, $"The value has {value.Length} bytes. The limit is 1 MiB by default, "
+                + "and at most 2 MiB. Split the value.");
+        }
+
+        if (value.Length > Largest.Value.Length || Largest.Line == 0)
+        {
+            Largest = new(line, expiry, label.ToArray(), value.ToArray());
+        }
+
+        if (_openRecords == maxBatchRecords
+            || (_openRecords > 0 && _open.WrittenCount + label.Length + value.Length > MaxBatchBytes))
+        {
+            CloseBatch();
+        }
+
+        StagedRecord.Write(_open, line, expiry, label, value);
+        _openRecords++;
+    }
+
+    /// <summary>Reads batches in order. Each is valid until the next is read.</summary>
+    protected IEnumerable<List<StagedRecord>> ReadBatches(int first, int step, CancellationToken cancellationToken)
+    {
+        byte[] buffer = [];
+        List<StagedRecord> records = [];
+        for (int index = first; index < _batches.Count; index += step)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            StagedRecord.Read(_spool.Read(_batches[index], ref buffer), records);
+            yield return records;
+        }
+    }
+
+    private void CloseBatch()
+    {
+        _batches.Add(_spool.Write(_open.WrittenSpan));
+        _open.ResetWrittenCount();
+        _openRecords = 0;
+        options.Progress?.Report(Result);
+    }
+}

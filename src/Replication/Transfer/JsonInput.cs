@@ -1,0 +1,169 @@
+using System.Buffers;
+using System.Text.Json;
+using System.Text.Unicode;
+
+namespace Replication.Transfer;
+
+/// <summary>Streams the objects of JSON Lines or of a JSON array into an import.</summary>
+internal sealed class JsonInput
+{
+    /// <summary>The longest text of a record: the largest value with every byte escaped, and room to spare.</summary>
+    public const int MaxRecordBytes = 16 << 20;
+
+    private static readonly SearchValues<byte> StringStops =
+        SearchValues.Create([.. Enumerable.Range(0, ' ').Select(control => (byte)control), (byte)'"', (byte)'\\']);
+
+    private readonly Import _import;
+    private readonly JsonRecord _record;
+    private long _line = 1;
+    private long _plainLines;
+    private bool _hasTokens;
+    private bool _isInArray;
+
+    private JsonReaderState _state = new(new JsonReaderOptions
+    {
+        AllowMultipleValues = true,
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip,
+    });
+
+    private JsonInput(Import import, JsonRecord record) => (_import, _record) = (import, record);
+
+    /// <exception cref="ImportFormatException">The input is invalid.</exception>
+    public static async Task ReadAsync(
+        Stream utf8, Import import, int bufferBytes = 256 << 10, CancellationToken cancellationToken = default)
+    {
+        using JsonRecord record = new(import);
+        JsonInput input = new(import, record);
+        byte[] buffer = new byte[bufferBytes];
+        int length = 0;
+        for (bool isEnd = false; !isEnd;)
+        {
+            if (length == buffer.Length)
+            {
+                Array.Resize(ref buffer, length < MaxRecordBytes ? 2 * length : throw new ImportFormatException(
+                    input._line + buffer.AsSpan(0, buffer.IndexOf((byte)'{') + 1).Count((byte)'\n'),
+                    "The record is longer than 16 MiB. Give one object per record, on lines or in an array."));
+            }
+
+            length += await utf8.ReadAtLeastAsync(
+                buffer.AsMemory(length), buffer.Length - length, throwOnEndOfStream: false, cancellationToken)
+                .ConfigureAwait(false);
+            isEnd = length < buffer.Length;
+            int consumed = input.ReadPlainLines(buffer.AsSpan(0, length));
+            consumed += input.ReadRecords(buffer.AsSpan(consumed..length), isEnd);
+            buffer.AsSpan(consumed..length).CopyTo(buffer);
+            length -= consumed;
+        }
+
+        if (!input._hasTokens)
+        {
+            throw new ImportFormatException(1, "The input is empty. Check the command that produced it.");
+        }
+
+        record.Frame.RequireClosed(input._line);
+    }
+
+    /// <summary>Finds the first quote, escape or control character after an opening; -1 if either is absent.
+    /// </summary>
+    private static int EndOfString(ReadOnlySpan<byte> data, int start, ReadOnlySpan<byte> opening) =>
+        start >= 0 && data[start..].StartsWith(opening)
+        && data[(start + opening.Length)..].IndexOfAny(StringStops) is >= 0 and int length
+            ? start + opening.Length + length
+            : -1;
+
+    /// <summary>The fast path for the usual line of an export: a key and a value without escapes. It stops at any
+    /// other line, and returns the number of bytes that it read.</summary>
+    private int ReadPlainLines(ReadOnlySpan<byte> data)
+    {
+        if (_isInArray || _import is LogImport or { Options.KeyField: not null })
+        {
+            return 0;
+        }
+
+        ReadOnlySpan<byte> beforeKey = "\n{\"key\":\""u8;
+        ReadOnlySpan<byte> beforeValue = "\",\"value\":\""u8;
+        ReadOnlySpan<byte> closing = "\"}"u8;
+        for (int start = 0; ; _plainLines++)
+        {
+            int keyEnd = EndOfString(data, start, beforeKey);
+            int valueEnd = EndOfString(data, keyEnd, beforeValue);
+            if (valueEnd < 0 || !data[valueEnd..].StartsWith(closing) || !Utf8.IsValid(data[start..valueEnd]))
+            {
+                return start;
+            }
+
+            _line++;
+            _hasTokens = true;
+            _record.Frame.Records++;
+            _import.Add(_line, data[(start + beforeKey.Length)..keyEnd], data[(keyEnd + beforeValue.Length)..valueEnd]);
+            start = valueEnd + closing.Length;
+        }
+    }
+
+    /// <summary>Adds the whole records of a buffer, and returns the number of bytes that they take.</summary>
+    private int ReadRecords(ReadOnlySpan<byte> data, bool isEnd)
+    {
+        Utf8JsonReader reader = new(data, isEnd, _state);
+        int consumed = 0;
+        int counted = 0;
+        long line = _line;
+        bool isInRecord = false;
+        try
+        {
+            while (reader.Read())
+            {
+                int start = (int)reader.TokenStartIndex;
+                line += data[counted..start].Count((byte)'\n');
+                counted = start;
+                if (reader.TokenType == JsonTokenType.StartObject)
+                {
+                    isInRecord = true;
+                    if (!TryRead(ref reader, data, line))
+                    {
+                        break;
+                    }
+
+                    isInRecord = false;
+                    _record.Submit();
+                }
+                else if (reader.CurrentDepth > 0
+                    || reader.TokenType is not (JsonTokenType.StartArray or JsonTokenType.EndArray))
+                {
+                    throw new ImportFormatException(
+                        line, """A record must be a JSON object, such as {"key":"a","value":"b"}.""");
+                }
+
+                _isInArray = reader.CurrentDepth > 0 || reader.TokenType == JsonTokenType.StartArray;
+                (consumed, _state, _hasTokens) = ((int)reader.BytesConsumed, reader.CurrentState, true);
+            }
+        }
+        catch (JsonException error)
+        {
+            long at = error.LineNumber + _plainLines + 1 ?? line;
+            string record = isInRecord && at != line ? $" in the record that starts on line {line}" : "";
+            throw new ImportFormatException(
+                at, $"The JSON is invalid or cut off{record}. {error.Message.Split(" LineNumber:")[0]}", error);
+        }
+
+        _line += data[..consumed].Count((byte)'\n');
+        return consumed;
+    }
+
+    private bool TryRead(ref Utf8JsonReader reader, ReadOnlySpan<byte> data, long line)
+    {
+        int start = (int)reader.TokenStartIndex;
+        try
+        {
+            return _record.TryRead(ref reader, line)
+                && (Utf8.IsValid(data[start..(int)reader.BytesConsumed]) ? true : throw BadText(null));
+        }
+        catch (Exception error) when (error is InvalidOperationException or ArgumentException)
+        {
+            // System.Text.Json reports invalid UTF-8 and unpaired surrogates this way.
+            throw BadText(error);
+        }
+
+        ImportFormatException BadText(Exception? cause) => ImportFormatException.BadText(line, cause);
+    }
+}

@@ -1,0 +1,271 @@
+using System.Buffers;
+using System.Collections.Frozen;
+using System.Globalization;
+using System.Text.Json;
+using Replication.Kv.Leases;
+using Replication.Parsing;
+
+namespace Replication.Transfer;
+
+/// <summary>Turns one JSON object at a time into a record of an import.</summary>
+internal sealed class JsonRecord : IDisposable
+{
+    /// <summary>The <see cref="ImportOptions.ValueField"/> that selects the whole object or row.</summary>
+    public const string Whole = ".";
+
+    private static readonly FrozenDictionary<string, Field> StoreFields = Table(
+        [Field.Key, Field.KeyBase64, Field.ExpiresAt, Field.TtlMs, Field.Lease],
+        [
+            "version", "createRevision", "modRevision", "changeCount", "found", "node", "consistency", "stalenessMs",
+            "revision", "timestamp", "sessionToken",
+        ]);
+
+    private static readonly FrozenDictionary<string, Field> LogFields =
+        Table([Field.Headers], ["position", "time", "cursor"]);
+
+    private readonly Import _import;
+    private readonly bool _isLog;
+    private readonly ArrayBufferWriter<byte> _key = new();
+    private readonly ArrayBufferWriter<byte> _value = new();
+    private readonly Utf8JsonWriter _valueWriter;
+    private long _line;
+    private Part _parts;
+    private Expiry _expiry;
+    private Dictionary<string, string>? _headers;
+    private ILookup<string, string>? _frame;
+
+    public JsonRecord(Import import)
+    {
+        (_import, _isLog) = (import, import is LogImport);
+        _valueWriter = new(_value, ExportWriter.JsonOptions);
+        Frame = new(_isLog ? ExportFrame.Log : ExportFrame.Store);
+    }
+
+    private enum Field { Ignored, Key, KeyBase64, Value, ValueBase64, ExpiresAt, TtlMs, Lease, Headers, Export }
+
+    [Flags]
+    private enum Part { None = 0, Key = 1, Value = 2, Expiry = 4, Lease = 8, Headers = 16, Export = 32 }
+
+    public ExportFrame Frame { get; }
+
+    private string OtherObjects => _isLog
+        ? $"To import other objects, set ImportOptions.ValueField to a field, or to '{Whole}' for the whole object."
+        : "To import other objects, name their key field with ImportOptions.KeyField.";
+
+    /// <summary>Reads an object from its first token. Returns false if the buffer ends within it.</summary>
+    public bool TryRead(ref Utf8JsonReader reader, long line)
+    {
+        (_line, _parts, _expiry, _headers) = (line, Part.None, default, null);
+        _key.ResetWrittenCount();
+        _value.ResetWrittenCount();
+        if (_import.Options is not { KeyField: null, ValueField: null })
+        {
+            return TryReadChosenFields(ref reader);
+        }
+
+        while (reader.Read())
+        {
+            if (reader.TokenType == JsonTokenType.EndObject)
+            {
+                return true;
+            }
+
+            Field field = FieldOf(ref reader);
+            if (!reader.Read() || !TryReadField(ref reader, field))
+            {
+                break;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Hands the object that was read to the import.</summary>
+    public void Submit()
+    {
+        if (_parts == Part.Export)
+        {
+            Frame.Read(_frame!, _line);
+            return;
+        }
+
+        if (!_isLog && (_parts & Part.Key) == 0)
+        {
+            throw Missing(_import.Options.KeyField ?? "key");
+        }
+
+        if ((_parts & Part.Value) == 0)
+        {
+            throw Missing(_import.Options.ValueField ?? "value");
+        }
+
+        if ((_parts & (Part.Lease | Part.Expiry)) == Part.Lease)
+        {
+            throw Error("The key has a lease, and a scan does not say when it ends. Use an export, which does, or "
+                + "make all keys permanent with ImportOptions.IgnoreExpiry.");
+        }
+
+        Frame.Records++;
+        _import.Add(_line, _key.WrittenSpan, _value.WrittenSpan, _expiry, _headers);
+    }
+
+    public void Dispose() => _valueWriter.Dispose();
+
+    // The ignored fields are those that the tool prints with --json.
+    private static FrozenDictionary<string, Field> Table(Field[] own, string[] ignored) => own
+        .Concat([Field.Value, Field.ValueBase64, Field.Export])
+        .Select(field => KeyValuePair.Create(JsonNamingPolicy.CamelCase.ConvertName($"{field}"), field))
+        .Concat(ignored.Select(name => KeyValuePair.Create(name, Field.Ignored)))
+        .ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
+
+    private static void CopyText(ref Utf8JsonReader reader, ArrayBufferWriter<byte> target)
+    {
+        Span<byte> room = target.GetSpan(reader.ValueSpan.Length);
+        if (reader.ValueIsEscaped)
+        {
+            target.Advance(reader.CopyString(room));
+            return;
+        }
+
+        reader.ValueSpan.CopyTo(room);
+        target.Advance(reader.ValueSpan.Length);
+    }
+
+    private Field FieldOf(ref Utf8JsonReader reader) =>
+        reader.ValueSpan.SequenceEqual("value"u8) ? Field.Value
+        : reader.ValueSpan.SequenceEqual("key"u8) && !_isLog ? Field.Key
+        : FieldOf(reader.GetString()!, _isLog ? LogFields : StoreFields);
+
+    private Field FieldOf(string name, FrozenDictionary<string, Field> fields) =>
+        fields.TryGetValue(name, out Field field)
+            ? field
+            : throw Error($"The field '{name}' is unknown{Spelling.Hint(name, fields.Keys)}. {OtherObjects}");
+
+    private bool TryReadChosenFields(ref Utf8JsonReader reader)
+    {
+        Utf8JsonReader whole = reader;
+        string? valueField = _import.Options.ValueField is Whole ? null : _import.Options.ValueField;
+        while (reader.Read())
+        {
+            if (reader.TokenType == JsonTokenType.EndObject)
+            {
+                return valueField is not null || TryReadField(ref whole, Field.Value);
+            }
+
+            string name = reader.GetString()!;
+            bool isKey = name.Equals(_import.Options.KeyField, StringComparison.OrdinalIgnoreCase);
+            bool isValue = name.Equals(valueField, StringComparison.OrdinalIgnoreCase);
+            if (!reader.Read() || (isKey && !TryReadField(ref reader, Field.Key))
+                || !TryReadField(ref reader, isValue ? Field.Value : Field.Ignored))
+            {
+                break;
+            }
+        }
+
+        return false;
+    }
+
+    private bool TryReadField(ref Utf8JsonReader reader, Field field)
+    {
+        JsonTokenType token = reader.TokenType;
+        Part part = field switch
+        {
+            _ when token == JsonTokenType.Null => Part.None,
+            Field.Key or Field.KeyBase64 => Part.Key,
+            Field.Value or Field.ValueBase64 => Part.Value,
+            Field.ExpiresAt or Field.TtlMs when !_import.Options.IgnoreExpiry => Part.Expiry,
+            Field.Lease when !_import.Options.IgnoreExpiry => Part.Lease,
+            Field.Headers => Part.Headers,
+            Field.Export => Part.Export,
+            _ => Part.None,
+        };
+        _parts |= (_parts & part) == 0 ? part : throw Repeated(part);
+        switch (part)
+        {
+            case Part.None or Part.Lease:
+                return reader.TrySkip();
+            case Part.Key or Part.Value when field is Field.KeyBase64 or Field.ValueBase64:
+                (part == Part.Key ? _key : _value).Write(ReadBase64(ref reader));
+                return true;
+            case Part.Key or Part.Value when token is JsonTokenType.String or JsonTokenType.Number:
+                CopyText(ref reader, part == Part.Key ? _key : _value);
+                return true;
+            case Part.Key:
+                throw Error("The key must be a string or a number.");
+            case Part.Export when token != JsonTokenType.StartObject:
+                throw Error($"The field '{ExportFrame.Field}' is reserved. {OtherObjects}");
+            case Part.Expiry:
+                _expiry = field == Field.TtlMs ? ReadTtl(ref reader) : ReadDeadline(ref reader);
+                return true;
+            default:
+                return TryReadNested(ref reader, part);
+        }
+    }
+
+    private bool TryReadNested(ref Utf8JsonReader reader, Part part)
+    {
+        if (!JsonDocument.TryParseValue(ref reader, out JsonDocument? parsed))
+        {
+            return false;
+        }
+
+        using JsonDocument document = parsed;
+        if (part == Part.Value)
+        {
+            _valueWriter.Reset();
+            document.WriteTo(_valueWriter);
+            _valueWriter.Flush();
+        }
+        else if (part == Part.Headers)
+        {
+            _headers = ReadHeaders(document.RootElement);
+        }
+        else
+        {
+            _frame = document.RootElement.EnumerateObject().ToLookup(field => field.Name, field => $"{field.Value}");
+        }
+
+        return true;
+    }
+
+    private Dictionary<string, string> ReadHeaders(JsonElement json)
+    {
+        Dictionary<string, string> headers = [];
+        return json.ValueKind == JsonValueKind.Object && json.EnumerateObject().All(header =>
+            header is { Name.Length: > 0, Value.ValueKind: JsonValueKind.String }
+            && headers.TryAdd(header.Name, header.Value.GetString()!))
+            ? headers
+            : throw Error("'headers' must be an object of strings, whose names are distinct and not empty.");
+    }
+
+    private byte[] ReadBase64(ref Utf8JsonReader reader) =>
+        reader.TokenType == JsonTokenType.String && reader.TryGetBytesFromBase64(out byte[]? bytes)
+            ? bytes
+            : throw Error($"{ImportFormatException.Quote(reader.ValueSpan)} is not standard, padded Base64.");
+
+    private Expiry ReadTtl(ref Utf8JsonReader reader)
+    {
+        const NumberStyles Styles = NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
+        return long.TryParse(reader.ValueSpan, Styles, CultureInfo.InvariantCulture, out long milliseconds)
+            && milliseconds is >= LeaseRow.MinTtl and <= LeaseRow.MaxTtl
+            ? new(milliseconds)
+            : throw Error($"'ttlMs' is {ImportFormatException.Quote(reader.ValueSpan)}. Give whole milliseconds, from "
+                + $"{LeaseRow.MinTtl} to {LeaseRow.MaxTtl} (365 days).");
+    }
+
+    private Expiry ReadDeadline(ref Utf8JsonReader reader) =>
+        reader.TokenType == JsonTokenType.String && reader.GetString() is [_, _, _, _, '-', ..] text
+        && DateTime.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.AdjustToUniversal, out DateTime time)
+        && time is { Kind: DateTimeKind.Utc, Year: >= 2000 and < 6000 }
+            ? new(LeaseRow.CheckDeadline(time))
+            : throw Error($"'expiresAt' is {ImportFormatException.Quote(reader.ValueSpan)}. Give a time with its zone "
+                + "in the years 2000 to 5999, such as 2030-01-31T12:00:00Z.");
+
+    private ImportFormatException Repeated(Part part) =>
+        Error($"The record gives its {part.ToString().ToLowerInvariant()} twice. Remove one of the fields.");
+
+    private ImportFormatException Missing(string field) =>
+        Error($"The field '{field}' is missing or null. Fill it in, or remove the record.");
+
+    private ImportFormatException Error(string problem) => new(_line, problem);
+}

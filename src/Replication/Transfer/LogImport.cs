@@ -1,0 +1,215 @@
+using System.Buffers.Binary;
+using System.IO.Hashing;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Primitives;
+
+namespace Replication.Transfer;
+
+/// <summary>Imports log records in order and once, however often and from however many processes it runs.</summary>
+/// <remarks>Each batch carries an <see cref="ImportMark"/>, and requires the position up to which the log was searched
+/// for marks. One batch is in flight at a time: if another writer took exactly the positions of one batch, the
+/// condition of the next would hold and leave a gap.</remarks>
+internal sealed class LogImport : Import
+{
+    private const int MaxConflicts = 200;
+
+    private readonly IReplicatedLog _log;
+    private readonly XxHash128 _hash = new();
+    private bool _hasFullHeaders;
+    private ImportMark _mark;
+    private long _historyId;
+
+    // The log has _mark.Count records of the input before this position.
+    private long _next;
+
+    public LogImport(IReplicatedLog log, ImportOptions options)
+        : base(options, LogLimits.MaxBatchRecords)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        if (options is not { KeyField: null, KeyPrefix: null, AllowDuplicates: false, IgnoreExpiry: false })
+        {
+            throw new ArgumentException("A log has no keys. Omit ImportOptions.KeyField, ImportOptions.KeyPrefix, "
+                + "ImportOptions.AllowDuplicates and ImportOptions.IgnoreExpiry.");
+        }
+
+        (_log, _next) = (log, options.SearchFrom ?? 1);
+    }
+
+    public override void Add(
+        long line, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Expiry expiry = default,
+        Dictionary<string, string>? headers = null)
+    {
+        if (value.IsEmpty)
+        {
+            throw new ImportFormatException(line, "A log record cannot be empty. Fill in the value, or remove it.");
+        }
+
+        byte[] label = headers is null ? [] : CheckHeaders(line, headers);
+        Span<byte> lengths = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt32LittleEndian(lengths, label.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(lengths[sizeof(int)..], value.Length);
+        _hash.Append(lengths);
+        _hash.Append(label);
+        _hash.Append(value);
+        if (++Records == 1)
+        {
+            _mark = _mark with { Start = Convert.ToHexStringLower(_hash.GetCurrentHash(), 0, sizeof(long)) };
+        }
+
+        Stage(line, default, label, value);
+    }
+
+    protected override async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        _mark = _mark with { Content = Convert.ToHexStringLower(_hash.GetCurrentHash()) };
+        foreach (List<StagedRecord> batch in _hasFullHeaders ? ReadBatches(0, 1, cancellationToken) : [])
+        {
+            _ = MessagesOf(batch, 0);
+        }
+
+        LogInfo info = await RetryAsync(
+            () => _log.GetInfoAsync(ReadConsistency.Linearizable, cancellationToken).AsTask(), cancellationToken)
+            .ConfigureAwait(false);
+        _historyId = info.HistoryId;
+        if (_next < 1 || _next > info.LastPosition + 1)
+        {
+            throw new ArgumentException($"ImportOptions.SearchFrom is {_next}; it must be from 1 to "
+                + $"{info.LastPosition + 1}, the next position.");
+        }
+
+        try
+        {
+            // Only the nodes know their size limit. They check it even for an append whose condition cannot hold.
+            await AppendAsync([new(Largest.Value)], long.MaxValue, cancellationToken).ConfigureAwait(false);
+        }
+        catch (ArgumentException error) when (error.Message.Contains("bytes", StringComparison.Ordinal))
+        {
+            throw TooLarge(Largest.Line, error);
+        }
+
+        await SearchAsync(cancellationToken).ConfigureAwait(false);
+        Skipped = _mark.Count;
+    }
+
+    protected override async Task WriteAsync(CancellationToken cancellationToken)
+    {
+        long end = 0;
+        foreach (List<StagedRecord> batch in ReadBatches(0, 1, cancellationToken))
+        {
+            end += batch.Count;
+            for (int conflicts = 0; _mark.Count < end; conflicts++)
+            {
+                if (conflicts == MaxConflicts)
+                {
+                    throw new ReplicationException($"Other writers appended to log '{_log.Name}' ahead of the import "
+                        + $"{MaxConflicts} times in a row. Pause them, and repeat the import.");
+                }
+
+                LogMessage[] messages = MessagesOf(batch[^(int)(end - _mark.Count)..], end);
+                if (await AppendAsync(messages, _next, cancellationToken).ConfigureAwait(false))
+                {
+                    (_mark, _next) = (_mark with { Count = end }, _next + messages.Length);
+                }
+                else
+                {
+                    await SearchAsync(cancellationToken).ConfigureAwait(false);
+                }
+            }
+
+            Imported = _mark.Count - Skipped;
+            Options.Progress?.Report(Result);
+        }
+    }
+
+    private byte[] CheckHeaders(long line, Dictionary<string, string> headers)
+    {
+        headers.Remove(ImportMark.Header);
+        int bytes = ImportMark.SizeOf(headers);
+        if (headers.Count > LogLimits.MaxHeaders || bytes > LogLimits.MaxHeaderBytes)
+        {
+            throw new ImportFormatException(line, $"The record has {headers.Count} headers of {bytes} bytes; the "
+                + $"limits are {LogLimits.MaxHeaders} and {LogLimits.MaxHeaderBytes}. Move some into the value.");
+        }
+
+        _hasFullHeaders |= !ImportMark.FitsBeside(headers);
+        return StagedRecord.EncodeHeaders(headers);
+    }
+
+    private LogMessage[] MessagesOf(List<StagedRecord> batch, long count)
+    {
+        LogMessage[] messages = [.. batch.Select(record => new LogMessage(record.Value, record.DecodeHeaders()))];
+        int carrier = Array.FindLastIndex(messages, message => ImportMark.FitsBeside(message.Headers));
+        if (carrier < 0)
+        {
+            throw new ImportFormatException(batch[0].Line, "The headers are at their limit, and the import must add "
+                + $"'{ImportMark.Header}' to one record of each batch. Remove a header.");
+        }
+
+        Dictionary<string, string> headers = batch[carrier].DecodeHeaders() ?? [];
+        headers[ImportMark.Header] = (_mark with { Count = count }).ToString();
+        messages[carrier] = messages[carrier] with { Headers = headers };
+        return messages;
+    }
+
+    /// <summary>Returns false if the position is taken, perhaps by an attempt whose response was lost.</summary>
+    private async Task<bool> AppendAsync(LogMessage[] messages, long position, CancellationToken stop)
+    {
+        LogAppendCondition condition = new() { ExpectedPosition = position, ExpectedHistoryId = _historyId };
+        LogAppendResult last = await RetryAsync(SendAsync, stop).ConfigureAwait(false);
+        return last.HistoryId == _historyId ? last.Outcome == WriteOutcome.Committed : throw HistoryChanged(_log.Name);
+
+        async Task<LogAppendResult> SendAsync()
+        {
+            var result = await _log.AppendBatchAsync(messages, condition, default, stop).ConfigureAwait(false);
+            return result.Outcome == WriteOutcome.ConditionFailed ? result : result.EnsureCommitted();
+        }
+    }
+
+    /// <summary>Reads to the end of the log. The latest mark of this input tells its progress.</summary>
+    private async Task SearchAsync(CancellationToken stop)
+    {
+        string? doubt = null;
+        bool isAtEnd = false;
+        while (!isAtEnd)
+        {
+            isAtEnd = await RetryAsync(TryReadAsync, stop).ConfigureAwait(false);
+        }
+
+        if (doubt is not null && _mark.Count < Records)
+        {
+            throw new ReplicationException($"Log '{_log.Name}' may already have received some of these records: "
+                + $"{doubt}. To append them all as new records, set ImportOptions.SearchFrom to {_next}.");
+        }
+
+        async Task<bool> TryReadAsync()
+        {
+            try
+            {
+                await foreach (LogRecord record in
+                    _log.ReadAsync(_next, ReadConsistency.Linearizable, stop).ConfigureAwait(false))
+                {
+                    _next = record.Position + 1;
+                    ImportMark? mark = ImportMark.Of(record);
+                    if (mark?.Content == _mark.Content)
+                    {
+                        (_mark, doubt) = (mark.Value, null);
+                    }
+                    else if (mark?.Start == _mark.Start && _mark.Count == 0)
+                    {
+                        doubt = $"position {record.Position} is from another import with the same first record";
+                    }
+                }
+
+                return true;
+            }
+            catch (LogTrimmedException trimmed)
+            {
+                _next = trimmed.FirstPosition;
+                doubt = $"the positions before {_next} were trimmed, and cannot be searched for an earlier run";
+                return false;
+            }
+        }
+    }
+}

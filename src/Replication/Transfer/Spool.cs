@@ -1,0 +1,77 @@
+namespace Replication.Transfer;
+
+/// <summary>Keeps blocks of bytes for one operation: the first 4 MiB in memory, and the rest in a temporary file.
+/// </summary>
+/// <remarks>Reads are thread-safe once writing has ended.</remarks>
+internal sealed class Spool : IDisposable
+{
+    private const int MaxMemoryBytes = 4 << 20;
+
+    private FileStream? _file;
+    private long _fileBytes;
+    private int _memoryBytes;
+
+    public Block Write(ReadOnlySpan<byte> bytes)
+    {
+        if (_memoryBytes + bytes.Length <= MaxMemoryBytes)
+        {
+            _memoryBytes += bytes.Length;
+            return new(bytes.ToArray(), 0, bytes.Length);
+        }
+
+        try
+        {
+            _file ??= CreateFile();
+            RandomAccess.Write(_file.SafeFileHandle, bytes, _fileBytes);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw new IOException(
+                $"Cannot write a temporary file in '{Path.GetTempPath()}'. Set TMPDIR (TMP on Windows) to a folder "
+                + $"with enough space. {error.Message}", error);
+        }
+
+        _fileBytes += bytes.Length;
+        return new(null, _fileBytes - bytes.Length, bytes.Length);
+    }
+
+    /// <summary>Reads a block. The result is valid until the buffer, which grows as needed, is used again.</summary>
+    public ReadOnlyMemory<byte> Read(Block block, ref byte[] buffer)
+    {
+        if (block.Bytes is { } bytes)
+        {
+            return bytes;
+        }
+
+        if (buffer.Length < block.Length)
+        {
+            buffer = new byte[2 * block.Length];
+        }
+
+        for (int done = 0; done < block.Length;)
+        {
+            int read = RandomAccess.Read(_file!.SafeFileHandle, buffer.AsSpan(done..block.Length), block.Offset + done);
+            done += read > 0 ? read : throw new EndOfStreamException("A temporary file was truncated.");
+        }
+
+        return buffer.AsMemory(0, block.Length);
+    }
+
+    public void Dispose() => _file?.Dispose();
+
+    // Only the owner can read the file, and it disappears even if the process is killed.
+    private static FileStream CreateFile()
+    {
+        string path = Path.GetTempFileName();
+        FileOptions options = OperatingSystem.IsWindows() ? FileOptions.DeleteOnClose : FileOptions.None;
+        FileStream file = new(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None, bufferSize: 0, options);
+        if (!OperatingSystem.IsWindows())
+        {
+            File.Delete(path);
+        }
+
+        return file;
+    }
+
+    public readonly record struct Block(byte[]? Bytes, long Offset, int Length);
+}

@@ -1,0 +1,195 @@
+using Replication.Access;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Kv.Machine;
+using Replication.Primitives;
+using Replication.Sessions;
+
+namespace Replication.Transfer;
+
+/// <summary>Imports keys. Repeating it writes the same values again.</summary>
+internal sealed class StoreImport : Import
+{
+    private const int MaxBatchKeys = 1000;
+    private const int MaxWriters = 4;
+    private static readonly TimeSpan SessionTimeout = TimeSpan.FromHours(1);
+
+    private readonly IKeyValueStore _store;
+    private readonly byte[] _prefix;
+    private readonly byte[] _lastKey = new byte[KeyValueFormat.KeyBytesMax];
+    private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
+    private readonly Lock _gate = new();
+    private int _lastKeyBytes;
+    private StagedRecord _longestKey;
+    private bool _mayRepeatKeys;
+    private long _historyId;
+
+    public StoreImport(IKeyValueStore store, ImportOptions options)
+        : base(options, MaxBatchKeys)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        if (options.SearchFrom is not null)
+        {
+            throw new ArgumentException("ImportOptions.SearchFrom applies only to a log.");
+        }
+
+        if (options is { KeyField: null, ValueField: not null })
+        {
+            throw new ArgumentException("For a store, ImportOptions.ValueField also needs ImportOptions.KeyField.");
+        }
+
+        (_store, _prefix) = (store, ValueFormats.Encode(options.KeyPrefix ?? ""));
+    }
+
+    public override void Add(
+        long line, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Expiry expiry = default,
+        Dictionary<string, string>? headers = null)
+    {
+        if (key.IsEmpty || _prefix.Length + key.Length > _lastKey.Length)
+        {
+            throw new ImportFormatException(line, key.IsEmpty
+                ? "The key is empty. Fill it in, or remove the record."
+                : $"The key has {_prefix.Length + key.Length} bytes; the default limit is 4096. Shorten it.");
+        }
+
+        Records++;
+        if (expiry.Deadline <= _now)
+        {
+            Skipped++;
+            return;
+        }
+
+        key = _prefix.Length == 0 ? key : (byte[])[.. _prefix, .. key];
+        if (key.Length > _longestKey.Label.Length)
+        {
+            _longestKey = new(line, default, key.ToArray(), default);
+        }
+
+        // Keys in ascending order, as in an export, need no search for duplicates.
+        _mayRepeatKeys |= key.SequenceCompareTo(_lastKey.AsSpan(0, _lastKeyBytes)) <= 0;
+        key.CopyTo(_lastKey);
+        _lastKeyBytes = key.Length;
+        Stage(line, expiry, key, value);
+    }
+
+    protected override async Task CheckAsync(CancellationToken cancellationToken)
+    {
+        ImportFormatException? duplicate =
+            _mayRepeatKeys ? DuplicateKeys.Find(ReadBatches(0, 1, cancellationToken).SelectMany(batch => batch)) : null;
+        if (duplicate is not null && !Options.AllowDuplicates)
+        {
+            throw duplicate;
+        }
+
+        _mayRepeatKeys = duplicate is not null;
+        await ProbeAsync(_longestKey, cancellationToken).ConfigureAwait(false);
+        await ProbeAsync(Largest, cancellationToken).ConfigureAwait(false);
+    }
+
+    protected override Task WriteAsync(CancellationToken cancellationToken)
+    {
+        // Concurrent batches commit in any order, which matters only if they share a key.
+        int writers = _mayRepeatKeys ? 1 : Math.Min(MaxWriters, BatchCount);
+        ParallelOptions parallel = new() { MaxDegreeOfParallelism = writers, CancellationToken = cancellationToken };
+        return Parallel.ForAsync(0, writers, parallel, async (writer, stop) =>
+        {
+            // Without request ids, the first attempt of a retried batch could arrive late and undo newer writes.
+            ClientSession session = await RetryAsync(() => _store.OpenSessionAsync(SessionTimeout, stop).AsTask(), stop)
+                .ConfigureAwait(false);
+            foreach (List<StagedRecord> batch in ReadBatches(writer, writers, stop))
+            {
+                await WriteAsync(batch, session, stop).ConfigureAwait(false);
+            }
+
+            await _store.CloseSessionAsync(session, stop).ConfigureAwait(false);
+        });
+    }
+
+    // Only the nodes know their size limits. They check them even for a write whose condition cannot hold.
+    private async Task ProbeAsync(StagedRecord record, CancellationToken cancellationToken)
+    {
+        KeyValueBatch probe =
+            new KeyValueBatch().RequireVersion(record.Label, new(long.MaxValue)).Put(record.Label, record.Value);
+        try
+        {
+            await RetryAsync(SendAsync, cancellationToken).ConfigureAwait(false);
+        }
+        catch (ArgumentException error) when (IsAboutSize(error))
+        {
+            throw TooLarge(record.Line, error);
+        }
+        catch (ReplicationException error)
+            when (error is AccessDeniedException or KeyValueStoreException { Error: StoreError.NotMergeable })
+        {
+            // A policy or an active-active link may forbid the condition, and still allow the puts.
+        }
+
+        async Task<KeyValueWriteResult> SendAsync()
+        {
+            var result = await _store.WriteAsync(probe, default, cancellationToken).ConfigureAwait(false);
+            return result.Outcome == WriteOutcome.ConditionFailed ? result : result.EnsureCommitted();
+        }
+    }
+
+    // An unknown store or link is an ArgumentException too.
+    private static bool IsAboutSize(Exception error) =>
+        error is KeyValueStoreException { Error: StoreError.TransactionTooLarge }
+        || (error is ArgumentException && (error.Message.Contains("BytesMax", StringComparison.Ordinal)
+            || error.Message.Contains(nameof(KeyValueLimits.BatchOperationsMax), StringComparison.Ordinal)));
+
+    private async Task WriteAsync(List<StagedRecord> records, ClientSession session, CancellationToken stop)
+    {
+        RequestId request = session.Next();
+        StorePosition? position = null;
+        try
+        {
+            position = await RetryAsync(() => PutAsync(records, request, stop), stop).ConfigureAwait(false);
+        }
+        catch (Exception error) when (records.Count > 1 && IsAboutSize(error))
+        {
+            // The nodes have lower limits for batches than the default.
+        }
+
+        session.Complete(request);
+        if (position is { HistoryId: long historyId })
+        {
+            Confirm(records.Count, historyId);
+            return;
+        }
+
+        await WriteAsync(records[..(records.Count / 2)], session, stop).ConfigureAwait(false);
+        await WriteAsync(records[(records.Count / 2)..], session, stop).ConfigureAwait(false);
+    }
+
+    private async Task<StorePosition> PutAsync(List<StagedRecord> records, RequestId request, CancellationToken stop)
+    {
+        if (records.TrueForAll(record => record.Expiry.IsNever))
+        {
+            KeyValueBatch batch = new(records.Count);
+            records.ForEach(record => batch.Put(record.Label, record.Value));
+            return (await _store.WriteAsync(batch, request, stop).ConfigureAwait(false)).EnsureCommitted().Position;
+        }
+
+        KeyValueTransaction transaction = new();
+        records.ForEach(record => transaction.Then(record.Expiry.Deadline is { } deadline
+            ? TxnOperation.PutUntil(record.Label, record.Value, deadline)
+            : TxnOperation.Put(record.Label, record.Value, record.Expiry.Ttl)));
+        return (await _store.CommitAsync(transaction, new() { Request = request }, stop).ConfigureAwait(false))
+            .EnsureCommitted().Position;
+    }
+
+    private void Confirm(int keys, long historyId)
+    {
+        lock (_gate)
+        {
+            _historyId = _historyId == 0 ? historyId : _historyId;
+            if (historyId != 0 && historyId != _historyId)
+            {
+                throw HistoryChanged(_store.Name);
+            }
+
+            Imported += keys;
+            Options.Progress?.Report(Result);
+        }
+    }
+}

@@ -1,0 +1,65 @@
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Transfer;
+
+namespace Replication;
+
+/// <summary>Exports stores and logs as JSON Lines, and imports JSON Lines or a JSON array.</summary>
+/// <remarks>Streams need not be seekable, and stay open. An import checks all its input before it writes, and keeps
+/// what exceeds 4 MiB in a temporary file meanwhile. It is not atomic.</remarks>
+public static class TransferExtensions
+{
+    /// <summary>Writes the keys and values of one revision, with their expiry.</summary>
+    /// <exception cref="KeyValueStoreException">The revision was compacted meanwhile. After any failure the output
+    /// lacks its last line, so an import refuses it.</exception>
+    public static Task<ExportResult> ExportAsync(
+        this IKeyValueStore store, Stream output, ExportOptions? options = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        ArgumentNullException.ThrowIfNull(output);
+        return options?.FromPosition is null
+            ? Export.RunAsync(store, output, options ?? new(), cancellationToken)
+            : throw new ArgumentException("FromPosition applies only to a log. Use Range.", nameof(options));
+    }
+
+    /// <summary>Writes the records and their headers, up to the end that the log has now.</summary>
+    /// <exception cref="LogTrimmedException">A record was trimmed before the export reached it.</exception>
+    public static Task<ExportResult> ExportAsync(
+        this IReplicatedLog log, Stream output, ExportOptions? options = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        ArgumentNullException.ThrowIfNull(output);
+        return options is null or { Range: { From.IsEmpty: true, To.IsEmpty: true } }
+            ? Export.RunAsync(log, output, options ?? new(), cancellationToken)
+            : throw new ArgumentException("Range applies only to a store. Use FromPosition.", nameof(options));
+    }
+
+    /// <summary>Sets the keys of the input, and leaves all others unchanged.</summary>
+    /// <exception cref="ImportFormatException">The input is invalid or ambiguous. Nothing was written.</exception>
+    /// <exception cref="ReplicationException">Part of the input may be written. Repeat the import.</exception>
+    public static Task<ImportResult> ImportAsync(
+        this IKeyValueStore store, Stream input, ImportOptions? options = null,
+        CancellationToken cancellationToken = default) =>
+        RunAsync(new StoreImport(store, options ?? new()), input, cancellationToken);
+
+    /// <summary>Appends the records of the input in order, except those that an earlier import of the same input
+    /// has appended. It searches the log from <see cref="ImportOptions.SearchFrom"/>.</summary>
+    /// <inheritdoc cref="ImportAsync(IKeyValueStore, Stream, ImportOptions, CancellationToken)" path="/exception"/>
+    public static Task<ImportResult> ImportAsync(
+        this IReplicatedLog log, Stream input, ImportOptions? options = null,
+        CancellationToken cancellationToken = default) =>
+        RunAsync(new LogImport(log, options ?? new()), input, cancellationToken);
+
+    private static async Task<ImportResult> RunAsync(Import import, Stream input, CancellationToken stop)
+    {
+        using (import)
+        {
+            ArgumentNullException.ThrowIfNull(input);
+            using Stream text = await ImportText.OpenAsync(input, null, stop).ConfigureAwait(false);
+            await JsonInput.ReadAsync(text, import, cancellationToken: stop).ConfigureAwait(false);
+            return await import.CompleteAsync(stop).ConfigureAwait(false);
+        }
+    }
+}

@@ -1,0 +1,226 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Replication.Cli.Transfer;
+using Replication.Transfer;
+
+namespace Replication.ProcessTests.Commands;
+
+public sealed class ImportParserTests
+{
+    private static readonly string[] Pieces =
+        ["a", "007", "1e3", " ", ",", ";", "\t", "|", "\"", "\\", "\n", "{", "]", "//", "é", "表", "😀"];
+
+    private static readonly Encoding[] Encodings =
+        [new UTF8Encoding(false), Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode, Encoding.UTF32];
+
+    [Fact]
+    public async Task A_table_gives_the_same_records_however_it_was_saved()
+    {
+        for (int seed = 0; seed < 1000; seed++)
+        {
+            Random random = new(seed);
+            string[][] rows =
+                [.. Enumerable.Range(0, random.Next(5)).Select(i => new[] { Cell(random), $"0{i}", Cell(random) })];
+
+            Collector read = await ReadAsync(Save(rows, random), isCsv: true);
+
+            Assert.Equal(
+                rows.Select(row => $"{seed} {row[1]} name={row[0]}&id={row[1]}&note={row[2]}"),
+                read.Rows.Select(row => $"{seed} {row.Key} "
+                    + string.Join('&', JsonNode.Parse(row.Value)!.AsObject().Select(f => $"{f.Key}={f.Value}"))));
+        }
+    }
+
+    [Fact]
+    public async Task Json_gives_the_same_records_and_lines_for_any_layout_and_buffer_size()
+    {
+        for (int seed = 0; seed < 1000; seed++)
+        {
+            Random random = new(seed);
+            (string text, var expected) = RandomJson(random);
+            using Collector read = new(seed % 2 == 0 ? new() : new() { KeyField = "KEY", ValueField = "value" });
+            Stream utf8 = await ImportText.OpenAsync(new MemoryStream(Encode(text, random)), null, default);
+
+            await JsonInput.ReadAsync(utf8, read, bufferBytes: random.Next(1, 200));
+
+            Assert.Equal(expected, read.Rows);
+        }
+    }
+
+    [Fact]
+    public async Task The_fast_path_for_plain_lines_agrees_with_the_parser()
+    {
+        for (int seed = 0; seed < 2000; seed++)
+        {
+            Random random = new(seed);
+            byte[] file = Encoding.UTF8.GetBytes(Pick(random, "[", "[]", "[]", "[]") + string.Concat(Enumerable
+                .Range(0, 8).Select(i => $"\n{{\"key\":\"{i}\",\"value\":\"{Pick(random, Pieces)}n\"}}")));
+            file[random.Next(2, file.Length)] ^= Pick<byte>(random, 0, 0, 0x80, 1);
+
+            // The fast path starts only at the beginning of a later buffer.
+            Assert.Equal(await DescribeAsync(file, file.Length + 1), await DescribeAsync(file, random.Next(1, 90)));
+        }
+
+        static async Task<string> DescribeAsync(byte[] file, int bufferBytes)
+        {
+            using Collector read = new(new());
+            var error = (ImportFormatException?)await Record.ExceptionAsync(
+                () => JsonInput.ReadAsync(new MemoryStream(file), read, bufferBytes));
+            return $"{string.Concat(read.Rows)} {error?.Line}";
+        }
+    }
+
+    [Fact]
+    public async Task Damaged_input_is_read_or_refused_with_a_line()
+    {
+        const string Export = """
+            {"export":{"kind":"store","format":1}}
+            {"keyBase64":"\/w==","value":{"a":"\ud83d\ude00"},"ttlMs":1000}
+            {"key":1,"valueBase64":"/w==","expiresAt":"2090-01-01T00:00:00Z"}
+            {"export":{"kind":"end","records":2}}
+            """;
+        Assert.Equal(2, (await ReadAsync(Encoding.UTF8.GetBytes(Export), isCsv: false)).Rows.Count);
+        for (int length = 0; length < Export.Length; length++)
+        {
+            byte[] part = Encoding.UTF8.GetBytes(Export[..length]);
+            await Assert.ThrowsAsync<ImportFormatException>(() => ReadAsync(part, isCsv: false));
+        }
+
+        for (int seed = 0; seed < 3000; seed++)
+        {
+            Random random = new(seed);
+            bool isCsv = seed % 3 == 0;
+            byte[] file = isCsv ? Save([[Cell(random), "1", Cell(random)]], random)
+                : Encode(seed % 3 == 1 ? Export : RandomJson(random).Text, random);
+            file[random.Next(file.Length)] = seed % 2 == 0 ? (byte)random.Next(256) : (byte)Pick(random, Pieces)[0];
+
+            Exception? error = await Record.ExceptionAsync(() => ReadAsync(file, isCsv));
+
+            Assert.True(error is null or ImportFormatException { Line: > 0 }, $"Seed {seed}: {error}");
+        }
+    }
+
+    [Theory]
+    [InlineData("id,a\n1,\"x\n2,y\n", 2, "not closed")]
+    [InlineData("id,a,b\n1,5\" disk,\"x\n2,y,z\n", 2, "not closed")]
+    [InlineData("id,a\n1,\"BOX 95, \"D\"\"\n", 2, "misplaced")]
+    [InlineData("id,a\n1,\"x\ny\"\n\n2,x,y\n", 5, "has 3")]
+    [InlineData("id,a\r1,x\r2", 3, "has 1")]
+    [InlineData("id,a\n1,x\nid,a\n", 3, "repeats the header")]
+    [InlineData("id,a,A\n1,x,y\n", 1, "Two columns")]
+    [InlineData(",id,a\n0,1,x\n", 2, "no name")]
+    [InlineData("Report\n\nids;a\n1;x\n", 3, "did you mean ids")]
+    [InlineData("Sorted by,id\nid,a\n1,x\n", 1, "--header-line")]
+    [InlineData("code,a\nfr,x\nid,y\nit,z\n", 3, "--header-line")]
+    [InlineData("id,a;id\n1,2;3\n", 1, "--separator")]
+    [InlineData("id,a\n1,x\n2,Zoë\n", 3, "--encoding")]
+    [InlineData("id,a\n1,5\nTotal,5\n\n", 3, "like a total")]
+    [InlineData("PK\u0003\u0004", 1, "workbook")]
+    [InlineData("", 1, "empty")]
+    public async Task A_bad_or_ambiguous_table_is_refused_with_its_line(string text, long line, string message)
+    {
+        var error = await Assert.ThrowsAsync<ImportFormatException>(
+            () => ReadAsync(Encoding.Latin1.GetBytes(text), isCsv: true));
+
+        Assert.Contains(message, error.Message);
+        Assert.Equal(line, error.Line);
+    }
+
+    [Theory]
+    [InlineData("id,a\n1,5\" disk", null, """{"id":"1","a":"5\" disk"}""")]
+    [InlineData("\"id\", \"a\"\n1, \"x, y\"", null, """{"id":"1","a":"x, y"}""")]
+    [InlineData("Customers\n\nid\na;b", null, """{"id":"a;b"}""")]
+    [InlineData("Sorted by,id\nid,a\n1,x", 2, """{"id":"1","a":"x"}""")]
+    public async Task Unusual_tables_are_read(string text, int? headerLine, string value)
+    {
+        Collector read = await ReadAsync(Encoding.UTF8.GetBytes(text), isCsv: true, new(HeaderLine: headerLine));
+
+        Assert.Equal(value, Assert.Single(read.Rows).Value);
+    }
+
+    [Theory]
+    [InlineData("id,a\n1,x\n2,\"", true)]
+    [InlineData("{\"key\":1,\"value\":1}\n\n{\"key\":\"", false)]
+    public async Task An_endless_record_is_refused(string start, bool isCsv)
+    {
+        byte[] file = new byte[3 * JsonInput.MaxRecordBytes];
+        Array.Fill(file, (byte)'x');
+        Encoding.UTF8.GetBytes(start, file);
+
+        var error = await Assert.ThrowsAsync<ImportFormatException>(() => ReadAsync(file, isCsv));
+
+        Assert.Matches("^Line 3: .* 16 MiB", error.Message);
+    }
+
+    private static T Pick<T>(Random random, params T[] choices) => choices[random.Next(choices.Length)];
+
+    private static string Cell(Random random) => string.Concat(random.GetItems(Pieces, random.Next(6)));
+
+    private static byte[] Encode(string text, Random random)
+    {
+        Encoding encoding = Pick(random, Encodings);
+        return [.. encoding.Preamble, .. encoding.GetBytes(text)];
+    }
+
+    private static byte[] Save(string[][] rows, Random random)
+    {
+        char separator = Pick(random, ',', ';', '\t', '|');
+        (string end, string padding) = (Pick(random, "\n", "\r\n", "\r"), Pick(random, "", $"{separator}"));
+        bool quotesAll = random.Next(2) == 0;
+        string text = Pick(random, "", "", $"sep={separator}{end}")
+            + Pick(random, "", Line("ID", "", ""), Line("Sales, 2026; final") + end, Line("Exported", "today"))
+            + Pick(random, Line("name", "id", "note"), Line("NAME ", "Id ", "Note "))
+            + string.Concat(rows.Select(row => Pick(random, "", "", end, " " + end, Line("", "", "")) + Line(row)));
+        return Encode(Pick(random, text, text[..^end.Length]), random);
+
+        string Line(params string[] cells) => string.Join(separator, cells.Select(cell =>
+            quotesAll || cell.AsSpan().ContainsAny(separator, '"', '\n') ? $"\"{cell.Replace("\"", "\"\"")}\"" : cell))
+            + padding + end;
+    }
+
+    private static (string Text, List<(long, string, string)> Rows) RandomJson(Random random)
+    {
+        bool isArray = random.Next(2) == 0;
+        JsonSerializerOptions layout = new() { WriteIndented = random.Next(2) == 0 };
+        List<(long, string, string)> rows = [];
+        string text = isArray ? "[" : "";
+        for (int left = random.Next(1, 6); left > 0; left--)
+        {
+            (string key, string cell) = (Cell(random), Cell(random));
+            string? json = Pick(random, null, null, "1.50", "true", """{"a":[12345678901234567890,{}]}""");
+            text += Pick(random, "", "\n", "\r\n \r\n", "\n// note\n");
+            rows.Add((text.Count(c => c == '\n') + 1, key, json ?? cell));
+            JsonObject record = new()
+            {
+                ["node"] = new JsonArray(1, 2),
+                [Pick(random, "key", "Key")] = key,
+                ["value"] = json is null ? cell : JsonNode.Parse(json),
+            };
+            text += record.ToJsonString(layout) + (!isArray ? "" : left > 1 ? "," : Pick(random, "]", ",\n]\n"));
+        }
+
+        return (text, rows);
+    }
+
+    private static async Task<Collector> ReadAsync(byte[] file, bool isCsv, CsvSettings settings = default)
+    {
+        Collector read = new(new() { KeyField = isCsv ? "id" : null });
+        await ImportCommand.ReadAsync(new MemoryStream(file), read, isCsv, null, settings, _ => { });
+        return read;
+    }
+
+    private sealed class Collector(ImportOptions options) : Import(options, 1)
+    {
+        public List<(long Line, string Key, string Value)> Rows { get; } = [];
+
+        public override void Add(
+            long line, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Expiry expiry = default,
+            Dictionary<string, string>? headers = null) =>
+            Rows.Add((line, Encoding.UTF8.GetString(key), Encoding.UTF8.GetString(value)));
+
+        protected override Task CheckAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+
+        protected override Task WriteAsync(CancellationToken cancellationToken) => throw new NotSupportedException();
+    }
+}
