@@ -22,6 +22,8 @@ public sealed class ManualProgramTests : Applications
         Assert.True(await LockProgram.RunAsync(args).WaitAsync(Patience));
         Assert.Equal("50", await RetryProgram.RunAsync(args));
         Assert.Equal("10, BoundedStaleness", await ReadLevelProgram.RunAsync(args));
+        Assert.Equal("paid, shipped", await StreamProgram.RunAsync(args));
+        Assert.Equal("paid, shipped", await StreamProgram.RunAsync(args));
         Assert.Equal("order placed", await LogProgram.RunAsync(args));
         Assert.True(await CatalogProgram.RunAsync(args));
     }

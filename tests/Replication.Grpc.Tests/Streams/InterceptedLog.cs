@@ -1,0 +1,65 @@
+using Replication.Kv;
+using Replication.Log;
+using Replication.Sessions;
+
+namespace Replication.Grpc.Tests.Streams;
+
+/// <summary>A real log whose batches and commits a test can delay, drop, or answer wrongly.</summary>
+internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog
+{
+    /// <summary>Gets or sets what happens to a batch with a request id. The argument sends it.</summary>
+    public Func<Func<Task<LogAppendResult>>, Task<LogAppendResult>> OnBatch { get; set; } = send => send();
+
+    public Func<Func<Task<bool>>, Task<bool>> OnCommit { get; set; } = send => send();
+
+    public Action<LogConsumerClaim?> OnClaim { get; set; } = _ => { };
+
+    public ClientSession? Session { get; private set; }
+
+    public string Name => log.Name;
+
+    public async ValueTask<LogAppendResult> AppendBatchAsync(
+        IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
+        CancellationToken cancellationToken)
+    {
+        LogMessage[] copy = [.. records.Select(record => record with { Value = record.Value.ToArray() })];
+        return await (request.IsNone ? Send() : OnBatch(Send));
+
+        Task<LogAppendResult> Send() => log.AppendBatchAsync(copy, condition, request, CancellationToken.None).AsTask();
+    }
+
+    public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start, CancellationToken cancellationToken)
+    {
+        LogConsumerClaim? claim = await log.ClaimConsumerAsync(name, instance, timeout, start, cancellationToken);
+        OnClaim(claim);
+        return claim;
+    }
+
+    public ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release, CancellationToken cancellationToken) =>
+        new(OnCommit(() => log.CommitConsumerAsync(claim, cursor, release, cancellationToken).AsTask()));
+
+    public async ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        Session = await log.OpenSessionAsync(timeout, cancellationToken);
+
+    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
+        log.CloseSessionAsync(session, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken) =>
+        log.SubscribeAfterAsync(cursor, cancellationToken);
+
+    public ValueTask<LogAppendResult> AppendAsync(
+        ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
+        log.AppendAsync(record, request, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> ReadAsync(
+        long from, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.ReadAsync(from, consistency, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken) =>
+        log.SubscribeAsync(from, cancellationToken);
+
+    public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
+        log.TrimAsync(before, request, cancellationToken);
+}
