@@ -173,6 +173,7 @@ public sealed class DefaultMixTests
         >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
         >= Probe.VoterReplaced and <= Probe.HealingDryRun => config.SelfHealing != SelfHealingMode.Off,
         >= Probe.ReplicaDamaged and <= Probe.ReplicaRepaired => config.TableDamageMilliseconds > 0,
+        >= Probe.ProducerRetryCommitted and <= Probe.RetentionReachedConsumer => config.Subject == SubjectKind.Streams,
         Probe.TwoNodeCluster => config.Nodes == 2,
         Probe.DeepAckChecked => config.IsDeep,
         _ => true,

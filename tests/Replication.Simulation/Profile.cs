@@ -5,6 +5,7 @@ using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
+using Replication.Testing.Simulation.Streams;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Simulation;
@@ -60,6 +61,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (History, 3), (Mesh, 1), (Geo, 1),
         (new("healing", HealingProfile.Draw), 2),
         (new("repair", TableFaults.Draw), 3),
+        (new("streams", StreamRun.Draw), 1),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

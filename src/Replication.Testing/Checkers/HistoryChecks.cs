@@ -6,6 +6,7 @@ using Replication.Testing.Checkers.Logs;
 using Replication.Testing.Checkers.Replicas;
 using Replication.Testing.Checkers.Sessions;
 using Replication.Testing.Checkers.Stores;
+using Replication.Testing.Checkers.Streams;
 using Replication.Testing.Checkers.Transactions;
 using Replication.Testing.Histories;
 
@@ -19,8 +20,8 @@ public sealed class HistoryChecks
         new(StringComparer.Ordinal);
 
     /// <summary>Initializes a new instance of the <see cref="HistoryChecks"/> class, with a check of linearizability
-    /// for each of <see cref="LinearizabilityModels"/>, and "list-append", "rw-register", "session", "replicas" and
-    /// the checks of <see cref="StoreCheck"/> and <see cref="GeoCheck"/>.</summary>
+    /// for each of <see cref="LinearizabilityModels"/>, and "list-append", "rw-register", "session", "replicas",
+    /// "streams" and the checks of <see cref="StoreCheck"/> and <see cref="GeoCheck"/>.</summary>
     /// <remarks>
     /// The consistency of "list-append" and "rw-register" is one of <see cref="TransactionCheck.Models"/>. That of
     /// "session", and besides linearizable that of "register" and "cas-register", is causal, consistent-prefix,
@@ -39,6 +40,7 @@ public sealed class HistoryChecks
         SessionCheck.AddTo(this);
         StoreCheck.AddTo(this);
         GeoCheck.AddTo(this);
+        StreamCheck.AddTo(this);
         Add("replicas", (history, options) => options.Consistency is null or "convergence"
             ? ReplicaCheck.Convergence(history)
             : throw Unknown("replicas", "convergence", options));

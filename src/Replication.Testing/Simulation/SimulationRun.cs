@@ -7,6 +7,7 @@ using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Repair;
+using Replication.Testing.Simulation.Streams;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Testing.Simulation.Workloads;
 
@@ -54,6 +55,11 @@ internal static class SimulationRun
             if (run.Config.Subject == SubjectKind.Mesh)
             {
                 return MeshRun.Execute(run, trace, recording);
+            }
+
+            if (run.Config.Subject == SubjectKind.Streams)
+            {
+                return StreamRun.Execute(run, trace, recording);
             }
 
             subject ??= run.Config.Subject switch

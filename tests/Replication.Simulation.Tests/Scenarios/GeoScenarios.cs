@@ -14,6 +14,7 @@ public sealed class GeoScenarios
     [InlineData("geo", 2)]
     [InlineData("geo", 7)]
     [InlineData("mesh", 1)]
+    [InlineData("streams", 1)]
     public void A_seed_passes_and_repeats_exactly(string name, ulong seed)
     {
         Profile profile = Profile.Named(name);

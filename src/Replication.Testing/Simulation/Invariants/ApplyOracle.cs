@@ -1,3 +1,4 @@
+using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
@@ -79,6 +80,10 @@ internal sealed class ApplyOracle(ClusterOracle oracle, SimulatedCluster cluster
         RequestId request = envelope.Request;
         switch ((CommandResultCode)result[0])
         {
+            case CommandResultCode.Applied when cluster.Config.Subject == Subjects.SubjectKind.Streams
+                && (LogStatus)result[1] is LogStatus.ConditionFailed or LogStatus.NotPrimary:
+                // A log refuses a batch of another history in this form, also without a session. Nothing is executed.
+                break;
             case CommandResultCode.Applied:
                 if (!_requests.TryAdd((request.SessionId, request.Sequence), id))
                 {

@@ -1,5 +1,7 @@
 using System.Buffers;
 using Replication.Kv.Machine;
+using Replication.Log.Links;
+using Replication.Log.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Files;
@@ -77,6 +79,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         }
 
         NoteStoreCommand(command);
+        NoteLogCommand(command);
         _result.ResetWrittenCount();
         machine.Apply(context, command, _result);
         oracle.Applied(node.Number, context.Id, context.Timestamp, command.Span, _result.WrittenSpan);
@@ -108,6 +111,18 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
     }
 
     public void Dispose() => machine.Dispose();
+
+    private void NoteLogCommand(ReadOnlyMemory<byte> payload)
+    {
+        // A leader proposes these itself.
+        if (replica.Subject.LogDuties is not null
+            && CommandEnvelope.TryRead(payload, out _, out ReadOnlyMemory<byte> body)
+            && (LogUpkeep.TryRead(body.Span) is not null
+                || (LogControl.IsOne(body.Span) && LogControl.TryRead(body.Span)?.Kind == LogCommandKind.Retain)))
+        {
+            replica.Of.Oracle.Proposals.Proposed(StateHash.Of(payload.Span));
+        }
+    }
 
     private void NoteStoreCommand(ReadOnlyMemory<byte> payload)
     {

@@ -17,11 +17,10 @@ internal sealed class GeoClients(GeoWorld world)
 
     private static readonly RangeQuery Written = new(KeyRange.Prefix("w")) { KeysOnly = true, Limit = int.MaxValue };
 
-    private readonly List<OperationRecord> _records = [];
+    private readonly OperationRecorder _history = new(world.Timeline);
     private readonly HashSet<(Site Site, long Id)> _reports = [];
-    private long _index;
 
-    public IReadOnlyList<OperationRecord> Records => _records;
+    public IReadOnlyList<OperationRecord> Records => _history.Records;
 
     /// <summary>Gets when the newest acknowledged GeoAcked write began.</summary>
     public long LastGeoAckedAt { get; private set; }
@@ -78,7 +77,7 @@ internal sealed class GeoClients(GeoWorld world)
     /// <summary>Creates a new key, and changes up to two others in the same transaction.</summary>
     public void Write(SiteNode node, bool isGeoAcked)
     {
-        (string key, long start) = ($"w{_records.Count}", world.Timeline.Now);
+        (string key, long start) = ($"w{Records.Count}", world.Timeline.Now);
         byte[] padding = new byte[world.East.Cluster.Config.PaddingBytes];
         KeyValueTransaction transaction = new KeyValueTransaction().Then(TxnOperation.Put(key, padding));
         for (int count = world.Random.Below(3); count > 0; count--)
@@ -142,15 +141,7 @@ internal sealed class GeoClients(GeoWorld world)
         HistoryValue argument = default,
         HistoryValue key = default)
     {
-        GeoOperation record = new(name, key, argument)
-        {
-            Process = _records.Count,
-            Plan = new PlannedCall(_records.Count, world.Timeline.Now, 0, false, OperationKind.Own, 0, 0, 0, []),
-            InvokedAt = world.Timeline.Now,
-            InvocationIndex = ++_index,
-            Node = node.Process.Node.Number,
-        };
-        _records.Add(record);
+        StateMachineRecord record = _history.Begin(name, key, argument, node.Process.Node.Number);
         _ = world.RunAsync(node.Process, async () =>
         {
             HistoryValue? result;
@@ -165,21 +156,8 @@ internal sealed class GeoClients(GeoWorld world)
 
             if (result is { } value)
             {
-                record.Outcome = value.IsNull ? HistoryEventType.Fail : HistoryEventType.Ok;
-                record.ResultValue = value;
-                (record.CompletedAt, record.CompletionIndex) = (world.Timeline.Now, ++_index);
+                _history.End(record, value, isOk: !value.IsNull);
             }
         });
-    }
-
-    private sealed class GeoOperation(string name, HistoryValue key, HistoryValue argument) : StateMachineRecord
-    {
-        public override string F => name;
-
-        public override HistoryValue HistoryKey => key;
-
-        public override HistoryValue Argument => argument;
-
-        public override string ToString() => $"{name} {argument}";
     }
 }

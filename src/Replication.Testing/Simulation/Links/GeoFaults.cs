@@ -57,7 +57,7 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
             }
 
             if (site.State.Role == GeoRole.Primary && world.Random.Chance(0.015)
-                && site.Leader is { Machine.PublishedHead.Revision: var revision } leader)
+                && site.Leader is { IsStore: true, Head.Revision: var revision } leader)
             {
                 site.Cluster.Write($"operator: compact to revision {revision}");
                 _ = world.RunAsync(leader.Process, () => leader.Store.CompactAsync(revision).AsTask());
@@ -73,7 +73,7 @@ internal sealed class GeoFaults(GeoWorld world, GeoOperator commands)
 
     private bool NoteSeeding(Site site)
     {
-        bool isSeeding = site.Leader?.Machine.PublishedHead?.Progress.Seed is not null;
+        bool isSeeding = site.Leader?.Head?.Progress.Seed is not null;
         long? snapshots = isSeeding ? site.Cluster.Probes[Probe.SnapshotInstalled] : null;
         if (snapshots > _snapshotsWhileSeeding.GetValueOrDefault(site))
         {

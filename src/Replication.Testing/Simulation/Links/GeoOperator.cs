@@ -59,7 +59,7 @@ internal sealed class GeoOperator(GeoWorld world, GeoClients clients)
             Promotion promotion = await (isForced
                 ? node.Links.Operator.FailoverAsync(GeoWorld.Link)
                 : node.Links.Operator.SwitchoverAsync(GeoWorld.Link)).ConfigureAwait(false);
-            return promotion.Epoch == epoch && node.Machine.PublishedHead!.Epochs is [.., var before, _]
+            return promotion.Epoch == epoch && node.Head!.Epochs is [.., var before, _]
                 ? GeoValues.Rpo(new StorePosition(0, before.HistoryId, promotion.Cut, default), promotion.Rpo)
                 : GeoValues.Rpo(default, null);
         });

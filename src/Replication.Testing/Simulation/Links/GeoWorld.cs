@@ -28,6 +28,8 @@ internal sealed class GeoWorld
         West = Derive("west", run.Config);
         SimulationConfig third = run.Config with
         {
+            // An arbiter is a store, also for a log.
+            Subject = mode == FailoverMode.Arbiter ? SubjectKind.Geo : run.Config.Subject,
             Nodes = Random.Chance(0.3) ? run.Config.Nodes : 1,
             FaultIntervalMilliseconds = 2 * run.Config.FaultIntervalMilliseconds,
         };

@@ -4,15 +4,14 @@ using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Kv.Machine;
+using Replication.Log;
+using Replication.Log.Machine;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Links;
-
-/// <summary>One process of a site, with its store and the store's links.</summary>
-internal sealed record SiteNode(NodeProcess Process, KeyValueStore Store, KvStateMachine Machine, LinkedGroup Links);
 
 /// <summary>A simulated cluster whose nodes run the production link code.</summary>
 internal sealed class Site
@@ -27,7 +26,9 @@ internal sealed class Site
         Address = new([new Uri($"http://{name}")], new Guid(name[0], 0, 0, 0, 0, 0, 0, 0, 0, 0, 1));
         Cluster = new SimulatedCluster(
             run,
-            new KeyValueSubject { Opened = Attach },
+            run.Config.Subject == SubjectKind.Streams
+                ? new LogSubject { Links = EnvironmentOf, Opened = Attach }
+                : new KeyValueSubject { Opened = Attach },
             trace is null ? null : line => trace($"{name,-7}{line}"),
             recording,
             world.Timeline);
@@ -56,38 +57,50 @@ internal sealed class Site
             $"{status.Role} in epoch {status.Epoch} at revision {status.Revision} "
             + string.Concat(status.Links.Select(link => link.Error))));
 
+    private LinkEnvironment EnvironmentOf(NodeProcess process) => new(
+        Address.ClusterId,
+        new SimulatedLinkTransport(_world, this, process),
+        _world.Random.Below(long.MaxValue),
+        NullLogger.Instance)
+    {
+        Spawn = loops => _world.RunAsync(process, loops),
+        ClockDrift = Cluster.Config.ClockDriftMax,
+        WriteTimeout = TimeSpan.FromMilliseconds(Cluster.Config.WriteTimeoutMilliseconds),
+        ReadTimeout = TimeSpan.FromMilliseconds(Cluster.Config.ReadTimeoutMilliseconds),
+    };
+
     private void Attach(GroupReplica replica, KeyValueStore store, KvStateMachine machine)
     {
-        NodeProcess process = replica.Process;
-        LinkEnvironment environment = new(
-            Address.ClusterId,
-            new SimulatedLinkTransport(_world, this, process),
-            _world.Random.Below(long.MaxValue),
-            NullLogger.Instance)
-        {
-            Spawn = loops => _world.RunAsync(process, loops),
-            ClockDrift = Cluster.Config.ClockDriftMax,
-            WriteTimeout = TimeSpan.FromMilliseconds(Cluster.Config.WriteTimeoutMilliseconds),
-            ReadTimeout = TimeSpan.FromMilliseconds(Cluster.Config.ReadTimeoutMilliseconds),
-        };
-        SiteNode node = new(process, store, machine, store.AttachLinks(environment, CancellationToken.None)!);
-        _nodes[process.Node.Number - 1] = node;
+        LinkedGroup links = store.AttachLinks(EnvironmentOf(replica.Process), CancellationToken.None)!;
+        machine.Published += Register(replica, new(replica.Process, machine, links) { Store = store });
+        links.Published();
+    }
+
+    private void Attach(GroupReplica replica, ReplicatedLog log, LogStateMachine machine, LinkedGroup links)
+    {
+        machine.Published += Register(replica, new(replica.Process, machine, links) { Log = log });
+        links.Published();
+    }
+
+    // Returns what the node must call after each publication.
+    private Action Register(GroupReplica replica, SiteNode node)
+    {
+        _nodes[node.Process.Node.Number - 1] = node;
         GroupHead? last = null;
-        machine.Published += () =>
+        return () =>
         {
             replica.Waits.Wake();
-            if (machine.PublishedHead is { } head)
+            if (node.Head is { } head)
             {
                 Observe(node, last, head);
                 last = head;
             }
         };
-        node.Links.Published();
     }
 
     private void Observe(SiteNode node, GroupHead? last, GroupHead head)
     {
-        if (head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
+        if (node.IsStore && head.HasData && (head.Revision != last?.Revision || head.HistoryId != last.HistoryId))
         {
             _world.Prefixes.Published(this, node, head);
         }

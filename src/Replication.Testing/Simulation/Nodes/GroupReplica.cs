@@ -44,8 +44,8 @@ internal sealed class GroupReplica
         {
             Name = of.Name,
             Machine = machine,
-            Duties = Subject.Duties,
-            Guard = Subject.Duties?.Machine.Guard,
+            Duties = (IGroupDuties?)Subject.Duties ?? Subject.LogDuties,
+            Guard = Subject.Guard,
             MachineQueue = Worker,
             IsUserCode = IsUserCode,
             IsWitness = config.IsWitness(node.Number),

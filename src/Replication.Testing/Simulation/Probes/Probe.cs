@@ -344,4 +344,16 @@ internal enum Probe
 
     /// <summary>A damaged replica served again.</summary>
     ReplicaRepaired,
+
+    /// <summary>A producer's retry resolved a batch whose outcome was unknown.</summary>
+    ProducerRetryCommitted,
+
+    /// <summary>A producer lost its session or history while a batch was unresolved.</summary>
+    ProducerSessionLost,
+
+    /// <summary>A log refused the commit of a claim that had ended.</summary>
+    ConsumerCommitRefused,
+
+    /// <summary>Retention had trimmed exactly up to a lagging consumer.</summary>
+    RetentionReachedConsumer,
 }

@@ -21,7 +21,8 @@ internal static class Shrinker
         options ??= new ShrinkOptions();
         run ??= static smaller => SimulationRun.Execute(smaller);
         ShrinkSearch search = new(run, options, failed);
-        if (failed.Config.Subject is Subjects.SubjectKind.Geo or Subjects.SubjectKind.Mesh)
+        if (failed.Config.Subject is Subjects.SubjectKind.Geo or Subjects.SubjectKind.Mesh
+            or Subjects.SubjectKind.Streams)
         {
             // Its operations and most of its faults follow from the seed, not from the plan.
             return new ShrinkResult(failed, 0);

@@ -1,13 +1,18 @@
 using Replication.Errors;
+using Replication.Geo.Shell;
+using Replication.Geo.State;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Log.Links;
 using Replication.Log.Machine;
+using Replication.Log.Shell;
 using Replication.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation.Subjects;
@@ -15,19 +20,47 @@ namespace Replication.Testing.Simulation.Subjects;
 /// <summary>The replicated log, with its engine on the node's disk.</summary>
 internal sealed class LogSubject : SimulationSubject
 {
+    /// <summary>Gets what a process needs for links. Without it, the log stays in its first format.</summary>
+    public Func<NodeProcess, LinkEnvironment>? Links { get; init; }
+
+    /// <summary>Gets what runs when a process has opened a log with links.</summary>
+    public Action<GroupReplica, ReplicatedLog, LogStateMachine, LinkedGroup>? Opened { get; init; }
+
     public override ClientWorkload CreateWorkload(SimulatedCluster cluster, IReadOnlyList<PlannedCall>? calls) =>
         new LogClients(cluster, calls is null ? null : new CallScript(calls, cluster.Config.Clients));
 
     public override SubjectReplica Open(
-        GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records) =>
-        new Replica(replica, new LogStateMachine(KeyValueSubject.OpenEngine(replica, config, files, records), files));
+        GroupReplica replica, SimulationConfig config, IFileSystem files, IRecordLogFactory records)
+    {
+        LogStateMachine machine = new(KeyValueSubject.OpenEngine(replica, config, files, records), files);
+        SimulatedGroupClient client = new(replica);
+        TimeSpan sessionTimeout = TimeSpan.FromMilliseconds(config.SessionTimeoutMilliseconds);
+        if (Links?.Invoke(replica.Process) is not { } environment)
+        {
+            return new Replica(
+                replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), duties: null);
+        }
 
-    private sealed class Replica(GroupReplica replica, LogStateMachine machine) : SubjectReplica
+        SimulatedNode node = replica.Process.Node;
+        RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
+        LogDuties duties = new(machine, new(node.Number), () => 1, entropy.Below(long.MaxValue));
+        LogLinkData data = new(client, machine);
+        LinkedGroup links = new(
+            new LinkedReplica(client, machine.LinkEngine!, data, machine.Guard!, environment), CancellationToken.None);
+        ReplicatedLog log = new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout, links, duties);
+        Opened?.Invoke(replica, log, machine, links);
+        return new Replica(replica, machine, log, duties);
+    }
+
+    private sealed class Replica(GroupReplica replica, LogStateMachine machine, ReplicatedLog log, LogDuties? duties)
+        : SubjectReplica
     {
         private readonly SimulatedCluster _cluster = replica.Process.Node.Cluster;
-        private readonly ReplicatedLog _log = new(
-            new SimulatedGroupClient(replica), machine, LogCommandCodec.RecordBytesMax,
-            TimeSpan.FromMilliseconds(replica.Process.Node.Cluster.Config.SessionTimeoutMilliseconds));
+        private readonly ReplicatedLog _log = log;
+
+        public override LogDuties? LogDuties => duties;
+
+        public override PrimaryGuard? Guard => duties is null ? null : machine.Guard;
 
         public override ICheckpointedStateMachine Machine => machine;
 

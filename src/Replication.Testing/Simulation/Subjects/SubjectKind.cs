@@ -17,4 +17,7 @@ internal enum SubjectKind
 
     /// <summary>A store with an active-active link, in a <see cref="Links.MeshRun"/>.</summary>
     Mesh,
+
+    /// <summary>A linked log with producers and consumers, in a <see cref="Simulation.Streams.StreamRun"/>.</summary>
+    Streams,
 }

@@ -1,4 +1,6 @@
+using Replication.Geo.State;
 using Replication.Kv.Duties;
+using Replication.Log.Links;
 using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Testing.Simulation.Workloads;
@@ -14,6 +16,12 @@ internal abstract class SubjectReplica
 
     /// <summary>Gets the background work of a store that may get revisions.</summary>
     public virtual StoreDuties? Duties => null;
+
+    /// <summary>Gets the background work of a log that may get links.</summary>
+    public virtual LogDuties? LogDuties => null;
+
+    /// <summary>Gets what keeps a standby from accepting writes.</summary>
+    public virtual PrimaryGuard? Guard => Duties?.Machine.Guard;
 
     /// <summary>Computes a digest of the applied state.</summary>
     public abstract ulong StateDigest();
