@@ -16,6 +16,7 @@ public sealed class ContinuityTests
         new("Key TTL", rows => rows.KeyTtlAsync()),
         new("Watch", rows => rows.WatchAsync()),
         new("Log subscription", rows => rows.SubscriptionAsync()),
+        new("Log consumer", rows => rows.ConsumerAsync()),
         new("Session token", rows => rows.SessionTokenAsync()),
         new("Lock", rows => rows.LockAsync()),
         new("Catalog entry", rows => rows.CatalogEntryAsync()),

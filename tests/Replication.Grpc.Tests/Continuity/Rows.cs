@@ -69,6 +69,46 @@ internal sealed class Rows(Scene scene, bool isRecent)
         };
     }
 
+    public async Task<Check> ConsumerAsync()
+    {
+        // Both consumers are old enough for every copy. Only the commit of the recent one is not.
+        await ClaimAsync("recent");
+        LogConsumerClaim claim = await ClaimAsync(Tag);
+        long position = await RetryAsync(() => scene.Log.AppendStringAsync("handled"));
+        LogCursor handled = (await scene.Log.ReadAsync(position).FirstAsync()).Cursor;
+        Assert.True(await RetryAsync(() => scene.Log.CommitConsumerAsync(claim, handled).AsTask()));
+
+        // A standby that has this record must have the commit too.
+        await RetryAsync(() => scene.Log.AppendStringAsync("pending"));
+        return async () =>
+        {
+            bool isValid =
+                await RetryAsync(() => scene.Log.CommitConsumerAsync(claim, handled, release: true).AsTask());
+            LogCursor? stored = (await RetryAsync(() => scene.Log.GetInfoAsync().AsTask()))
+                .Consumers.SingleOrDefault(consumer => consumer.Name == Tag)?.Cursor;
+            List<LogCursor> delivered = [];
+            LogConsumerOptions options = new() { StopAtEnd = true, ClaimTimeout = Ttl };
+            await scene.Log.CreateConsumer(Tag, options).RunAsync((record, _) =>
+            {
+                delivered.Add(record.Cursor);
+                return ValueTask.CompletedTask;
+            });
+            LogRecord[] rest = await scene.Log.ReadAfterAsync(stored ?? default).ToArrayAsync();
+            Assert.Equal(rest.Select(record => record.Cursor), delivered.Distinct());
+            if (stored == handled)
+            {
+                return isValid ? Continues : "Claims again";
+            }
+
+            Assert.False(isValid);
+            Assert.Equal(claim.Cursor, stored ?? claim.Cursor);
+            return stored is null ? "Starts over" : "Rewinds";
+        };
+
+        Task<LogConsumerClaim> ClaimAsync(string name) =>
+            RetryAsync(async () => (await scene.Log.ClaimConsumerAsync(name, "first", Ttl, LogStart.End))!);
+    }
+
     public async Task<Check> SessionTokenAsync()
     {
         SessionToken token = (await PutAsync($"session/{Tag}", "mine")).SessionToken;
