@@ -2,7 +2,6 @@ using Harness.Nemeses;
 using Harness.Proxies;
 using Harness.Regions;
 using KvProcesses.Workloads;
-using Replication;
 using Replication.Geo;
 
 namespace Harness.Geo;
@@ -39,12 +38,13 @@ internal sealed class FailoverNemesis(LinkedPair pair, Wan wan) : INemesis
             return $"requested failover to {standby.Name}";
         }
 
+        bool compacts = isSecond && primary.Log is null;
         await Retry.RunAsync("write to the old primary", async token =>
         {
-            await primary.Store.PutAsync(LinkedPair.ProbeKey, "", cancellationToken: token);
-            await (isSecond ? LinkedPair.CompactAsync(primary, token) : Task.CompletedTask);
+            await LinkedPair.ProbeAsync(primary, default, token);
+            await (compacts ? LinkedPair.CompactAsync(primary, token) : Task.CompletedTask);
         });
-        return $"forced failover to {standby.Name}{(isSecond ? $", compact {primary.Name}" : "")}";
+        return $"forced failover to {standby.Name}{(compacts ? $", compact {primary.Name}" : "")}";
     }
 
     public async Task<bool> EndAsync()

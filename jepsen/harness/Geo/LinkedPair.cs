@@ -2,8 +2,12 @@ using Harness.Proxies;
 using Harness.Regions;
 using KvProcesses.Clients;
 using Replication;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Kv;
+using Replication.Log;
+using Replication.Primitives;
+using Replication.Testing.Checkers.Streams;
 
 namespace Harness.Geo;
 
@@ -19,6 +23,9 @@ internal sealed class LinkedPair(Region first, Region second, Region? arbiter, W
     private static readonly TimeSpan ArbiterLease = TimeSpan.FromSeconds(4);
 
     public IReadOnlyList<Region> Regions => [first, second];
+
+    /// <summary>Gets the primary as of the last recovery.</summary>
+    public Region Primary { get => field ?? first; private set; }
 
     public bool HasArbiter => arbiter is not null;
 
@@ -59,11 +66,28 @@ internal sealed class LinkedPair(Region first, Region second, Region? arbiter, W
                 return false;
             }
 
-            await primary.Store.PutAsync(
-                ProbeKey, "", durability: WriteDurability.GeoAcked(Link), cancellationToken: token);
+            await ProbeAsync(primary, WriteDurability.GeoAcked(Link), token);
             return true;
         }, stop);
+        Primary = primary;
         return (primary, standby);
+    }
+
+    /// <summary>Commits a write that the checker ignores, or throws.</summary>
+    public static async Task ProbeAsync(Region region, WriteDurability durability, CancellationToken token)
+    {
+        if (region.Log is null)
+        {
+            await region.Store.PutAsync(ProbeKey, "", durability: durability, cancellationToken: token);
+            return;
+        }
+
+        LogAppendResult result = await region.Log.WithDurability(durability)
+            .AppendAsync(StreamValues.Message(StreamValues.Unrecorded).Value, default, token);
+        if (result.Outcome != WriteOutcome.Committed)
+        {
+            throw new ReplicationException($"The probe of {region.Name} ended as {result.Outcome} ({result.Reason}).");
+        }
     }
 
     /// <summary>Discards a primary's history, including a revision that a cut-off standby cannot have.</summary>

@@ -3,6 +3,7 @@ using Harness.Proxies;
 using Harness.Runs;
 using Harness.Workloads;
 using KvProcesses.Clients;
+using Replication;
 using Replication.Geo;
 using Replication.Grpc;
 
@@ -18,21 +19,25 @@ internal sealed class Region : IAsyncDisposable
     private int _restarts;
 
     /// <param name="nodeOffset">How many nodes the earlier clusters of the run have.</param>
+    /// <param name="log">A log that takes the place of the store in links and faults.</param>
     public Region(
-        string name, int nodeOffset, TestOptions options, string directory, string stores = ClusterClient.Group)
+        string name, int nodeOffset, TestOptions options, string directory, string stores = ClusterClient.Group,
+        string? log = null)
     {
         Name = name;
         NodeProgram program = NodeProgram.KeyValue with
         {
             Assembly = options.Program ?? NodeProgram.KeyValue.Assembly,
+            Group = log ?? ClusterClient.Group,
 
             // Several clusters share the machine.
-            Options = ["--connect-timeout", "3s", "--stores", stores],
+            Options = ["--connect-timeout", "3s", "--stores", stores, .. log is null ? [] : new[] { "--logs", log }],
         };
         _placement = new LoopbackPlacement(options.Nodes);
         Driver = new ProcessDriver(
             new ClusterSpec(options.Nodes, directory, program) { NodeOffset = nodeOffset }, _placement);
         Client = Connect(Driver.Nodes);
+        Log = log is null ? null : Client.ReplicatedLog(log);
         _pinned = [.. Driver.Nodes.Select(node => Connect([node]))];
     }
 
@@ -44,14 +49,19 @@ internal sealed class Region : IAsyncDisposable
 
     public RemoteKeyValueStore Store => Client.KeyValueStore(ClusterClient.Group);
 
-    public GroupLinks Links => Client.Links(ClusterClient.Group);
+    public IReplicatedLog? Log { get; }
+
+    public ReplicationClientOptions Options =>
+        new ClientTargets(Driver.Nodes, Driver).Options(CallTimeout, AttemptTimeout);
+
+    public GroupLinks Links => Client.Links(Driver.Program.Group);
 
     /// <summary>Gets a count that rises before each restart of a node.</summary>
     public int Restarts => Volatile.Read(ref _restarts);
 
     public RemoteKeyValueStore StoreAt(int node) => _pinned[node - 1].KeyValueStore(ClusterClient.Group);
 
-    public GroupLinks LinksAt(int node) => _pinned[node - 1].Links(ClusterClient.Group);
+    public GroupLinks LinksAt(int node) => _pinned[node - 1].Links(Driver.Program.Group);
 
     /// <summary>Opens routes from a region to this one's nodes.</summary>
     public ClusterAddress AddressFrom(string region, Wan wan) =>

@@ -1,5 +1,6 @@
 using Harness.Federation;
 using Harness.Geo;
+using Harness.Streams;
 
 namespace Harness.Runs;
 
@@ -21,6 +22,9 @@ internal static class DeploymentTable
         ["geo"] = new(
             (options, directory) => new GeoDeployment(options, directory),
             ["region-cut", "one-way-cut", "leader-kill", "compaction", "failover", "switchover"]),
+        ["streams"] = new(
+            (options, directory) => new StreamDeployment(options, directory),
+            ["partition", "kill", "pause", "region-cut", "failover", "switchover"]),
     };
 
     public static IReadOnlyCollection<string> Workloads => Entries.Keys;
@@ -40,7 +44,7 @@ internal static class DeploymentTable
         { Driver: not "processes" } => $"needs --driver processes, not {options.Driver}",
         { Witnesses: > 0 } or { Learners: > 0 } => "takes no --witnesses or --learners",
         { Level: not "linearizable" } => "chooses its own read levels. Omit --level",
-        { Workload: "geo", Client: not "sound" } => $"has no {options.Client} clients",
+        { Workload: "geo" or "streams", Client: not "sound" } => $"has no {options.Client} clients",
         { Clients: < MinClients } => $"needs at least {MinClients} clients, not {options.Clients}",
         { Nodes: < 3 } when options.Nemeses.FirstOrDefault(n => n is "leader-kill" or "partition") is { } name =>
             $"needs 3 nodes for {name}, not {options.Nodes}",

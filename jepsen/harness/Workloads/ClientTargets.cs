@@ -21,7 +21,10 @@ internal sealed record ClientTargets(IReadOnlyList<int> Nodes, IClusterDriver Dr
     public IReadOnlyList<Uri> Http => [.. Nodes.Select(Driver.HttpAddressOf)];
 
     /// <summary>Makes a client of them, over gRPC; nothing is dialled yet.</summary>
-    public ReplicationClient Connect(TimeSpan callTimeout, TimeSpan attemptTimeout)
+    public ReplicationClient Connect(TimeSpan callTimeout, TimeSpan attemptTimeout) =>
+        new(Options(callTimeout, attemptTimeout));
+
+    public ReplicationClientOptions Options(TimeSpan callTimeout, TimeSpan attemptTimeout)
     {
         ReplicationClientOptions options = new()
         {
@@ -33,6 +36,6 @@ internal sealed record ClientTargets(IReadOnlyList<int> Nodes, IClusterDriver Dr
             options.Endpoints.Add(endpoint);
         }
 
-        return new ReplicationClient(options);
+        return options;
     }
 }

@@ -51,6 +51,8 @@ internal sealed class WorkloadClient : IDisposable
 
     public RemoteKeyValueStore Store { get; }
 
+    public Recorder Recorder => _recorder;
+
     /// <summary>Gets the calls over HTTP, where the nodes serve them.</summary>
     public ServiceClient Service { get; }
 

@@ -23,7 +23,7 @@ internal static class ShortRun
         for (int i = 0; i < plan.Count; i++)
         {
             TestOptions options = plan[i].Options;
-            string? topology = options.Workload is "geo" or "federation" ? options.Workload : null;
+            string? topology = options.Workload is "geo" or "federation" or "streams" ? options.Workload : null;
             if (kinds.Add((options.Driver, topology, plan[i].Expect)) == firstOfKind)
             {
                 runs.Add(i, $"{options.Driver} {options.Workload} {options.NemesisText}, {plan[i].Expect}");

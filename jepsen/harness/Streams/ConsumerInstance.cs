@@ -1,0 +1,86 @@
+using Replication;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Sessions;
+using Replication.Testing.Checkers.Streams;
+using Replication.Testing.Histories;
+
+namespace Harness.Streams;
+
+/// <summary>Runs a <see cref="LogConsumer"/>, and stands between it and the log to record and stall its calls.
+/// </summary>
+internal sealed class ConsumerInstance(IReplicatedLog log, CallRecorder calls, string consumer, int number)
+    : IReplicatedLog
+{
+    public static readonly TimeSpan ClaimTimeout = TimeSpan.FromSeconds(2);
+    private readonly HistoryValue _key = HistoryValue.FromText(consumer);
+    private volatile Task _stall = Task.CompletedTask;
+    private LogConsumerClaim? _previous;
+
+    public string Name => log.Name;
+
+    public Task RunAsync(CancellationToken stop) => this
+        .CreateConsumer(consumer, new() { ClaimTimeout = ClaimTimeout, CommitInterval = ClaimTimeout / 8 })
+        .RunAsync(HandleAsync, stop);
+
+    /// <summary>Holds the handler, claims and commits for long enough that another instance takes over.</summary>
+    public void Stall() => _stall = Task.Delay(1.5 * ClaimTimeout);
+
+    public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
+        string name, string instance, TimeSpan timeout, LogStart start, CancellationToken cancellationToken)
+    {
+        await _stall.WaitAsync(cancellationToken);
+        LogConsumerClaim? claim = await calls.RecordAsync(
+            "claim", _key, number, () => log.ClaimConsumerAsync(name, instance, timeout, start, cancellationToken),
+            granted => (HistoryEventType.Ok, StreamValues.Claim(granted)));
+
+        // Stands for a commit that was delayed until now.
+        if (Interlocked.Exchange(ref _previous, claim) is { } old)
+        {
+            await CommitConsumerAsync(old, old.Cursor, release: false, cancellationToken);
+        }
+
+        return claim;
+    }
+
+    public async ValueTask<bool> CommitConsumerAsync(
+        LogConsumerClaim claim, LogCursor cursor, bool release, CancellationToken cancellationToken)
+    {
+        await _stall.WaitAsync(cancellationToken);
+        return await calls.RecordAsync(
+            "commit", _key, StreamValues.Claim(claim with { Cursor = cursor }),
+            () => log.CommitConsumerAsync(claim, cursor, release, cancellationToken),
+            isAccepted => (HistoryEventType.Ok, HistoryValue.FromBoolean(isAccepted)));
+    }
+
+    public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(LogCursor cursor, CancellationToken cancellationToken) =>
+        log.SubscribeAfterAsync(cursor, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken) =>
+        log.SubscribeAsync(from, cancellationToken);
+
+    public IAsyncEnumerable<LogRecord> ReadAsync(
+        long from, ReadConsistency consistency, CancellationToken cancellationToken) =>
+        log.ReadAsync(from, consistency, cancellationToken);
+
+    public ValueTask<LogAppendResult> AppendAsync(
+        ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
+        log.AppendAsync(record, request, cancellationToken);
+
+    public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
+        log.TrimAsync(before, request, cancellationToken);
+
+    public ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
+        log.OpenSessionAsync(timeout, cancellationToken);
+
+    public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
+        log.CloseSessionAsync(session, cancellationToken);
+
+    private async ValueTask HandleAsync(LogRecord record, CancellationToken cancellationToken)
+    {
+        await _stall.WaitAsync(cancellationToken);
+        await calls.RecordAsync(
+            "deliver", _key, number, () => ValueTask.FromResult(record),
+            handled => (HistoryEventType.Ok, StreamValues.Record(handled)));
+    }
+}
