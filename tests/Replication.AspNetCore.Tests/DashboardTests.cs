@@ -112,11 +112,15 @@ public sealed class DashboardTests : Applications, IAsyncLifetime
         Assert.Equal(HttpStatusCode.Unauthorized, await StatusAsync(app, "not-a-token"));
         Assert.Equal(HttpStatusCode.Unauthorized, await StatusAsync(app, Token("ann", expiry: 1000)));
         Assert.Equal(HttpStatusCode.Forbidden, await StatusAsync(app, Token("stranger")));
+        using ReplicationClient root =
+            new(new() { Endpoints = { Address(1) }, Token = Token("root"), CallTimeout = Patience });
+        await root.CreateStoreAsync("payroll-log", Primitives.GroupKind.ReplicatedLog);
+        await Node(app).Host.ReplicatedLog("payroll-log").ClaimConsumerAsync("c", "i", TimeSpan.FromHours(1));
 
         await UntilAsync(app, async state =>
         {
             await Node(app).Host.KeyValueStore("payroll").PutStringAsync("a", "1");
-            return state.Samples.Any(sample => sample.Writes > 0)
+            return state.Samples.Any(sample => sample.Writes > 0) && state.Consumers.Count == 1
                 && state.Events.Any(item => item.Groups.Contains("payroll"));
         }, Token("root"));
 

@@ -133,7 +133,8 @@ internal sealed class RequestCounter(Func<Instrument, bool> isCounted, TimeProvi
             }
 
             long[] counts = Counts.GetOrAdd(name, static _ => new long[FailureSlot + 1]);
-            bool isWrite = operation is "write" or "txn" or "lease" or "compact" or "append" or "trim" or "propose";
+            bool isWrite = operation is "write" or "txn" or "lease" or "compact" or "append" or "trim" or "propose"
+                or "consumer" or "retention";
             int bucket = (int)Math.Min(Math.Log2(Math.Max(1, seconds * 1e6)) * BucketsPerDoubling, Buckets - 1);
             Interlocked.Increment(ref counts[isWrite ? Buckets + bucket : bucket]);
             if (outcome is not ("ok" or "condition_failed" or "partial" or "refused" or "canceled"))
