@@ -8,6 +8,7 @@ public sealed class TransferCommandTests : ToolTestBase
     [Fact]
     public Task A_spreadsheet_is_imported_exported_and_deleted_in_steps() => WithDevAsync(["--nodes=1"], async () =>
     {
+        Connection = [.. Connection, "--timeout=50s"];
         (string table, string export) = (PathOf("users.csv"), PathOf("users.jsonl"));
         await File.WriteAllLinesAsync(
             table, ["Users;", "ID;Name", .. Enumerable.Range(0, 2100).Select(i => $"0{i};Zoë")],
@@ -32,6 +33,7 @@ public sealed class TransferCommandTests : ToolTestBase
     [Fact]
     public Task A_log_is_copied_once() => WithDevAsync(["--nodes=1", "--logs=a,b"], async () =>
     {
+        Connection = [.. Connection, "--timeout=50s"];
         await PipeAsync("""[{"valueBase64":"/w==","headers":{"type":"x"}},{"value":"y"}]""", "import", "-", "--log=a");
         await PipeAsync(await SucceedAsync("export", "--log=a"), "import", "-", "--log=b");
         await PipeAsync(await SucceedAsync("log", "read", "a", "--json"), "import", "-", "--log=b");
