@@ -10,12 +10,8 @@ internal sealed record LoadOptions
     /// <summary>What the name of a system begins with that is a build in another directory.</summary>
     public const string OtherBuild = "replication@";
 
-    /// <summary>The name of this build with <c>--http</c> and a scraper.</summary>
-    public const string WithMetrics = "replication+metrics";
-
     private const string Description = """
-        Measures durable puts, gets and failover of three nodes, beside etcd and Redis (from the PATH) and the bound of
-        the machine.
+        Measures durable puts, gets and failover of three nodes, beside etcd (from the PATH).
         The systems run side by side and are loaded in turn, each number of clients on each system right after the
         other, so that a machine whose speed drifts favours none. Nothing else should run on the machine.
         Exit codes: 0 measured; 2 a bad option; 3 a system could not be run.
@@ -45,8 +41,6 @@ internal sealed record LoadOptions
 
     public int LeaseMilliseconds { get; private init; }
 
-    public int FlushTimeMicroseconds { get; private init; }
-
     public int Connections { get; private init; }
 
     public int Failovers { get; private init; }
@@ -55,23 +49,20 @@ internal sealed record LoadOptions
 
     public int Watchers { get; private init; }
 
-    public TimeSpan Soak { get; private init; }
-
     public string? Output { get; private init; }
 
     public ulong Seed { get; } = 1;
 
     public static RootCommand Define() => new(Description)
     {
-        Symbols.Text("--systems", "names", "Comma-separated systems. replication@DIRECTORY is another build of KvNode; "
-            + "replication+metrics is this one with its metrics exported and scraped.", "replication,etcd,redis,bound"),
+        SystemsOption(),
         Symbols.Number("--passes", "Passes, in alternating order. Medians are reported.", 1, 1000, 10),
-        Symbols.Text("--operations", "names", "Comma-separated. put; get: linearizable, from the leader (Redis: from "
-            + "the master, which promises less); follower-get: linearizable, from a follower; local-get: a follower's "
+        Symbols.Text("--operations", "names", "Comma-separated. put; get: linearizable, from the leader; "
+            + "follower-get: linearizable, from a follower; local-get: a follower's "
             + "local state; session-get and bounded-get: those levels on a follower; txn: a condition, a get and two "
-            + "puts; scan: 100 keys; watch: a put and its delivery to all watchers.", "put,get"),
+            + "puts; scan: 100 keys; watch: a put and its delivery to all watchers; "
+            + "idle-watch: a put while 10,000 watchers wait on other keys.", "put,get"),
         Symbols.Number("--watchers", "Watchers of the operation watch, 100 per stream.", 1, 10_000, 1000),
-        Symbols.Number("--soak", "Seconds of the first load after the passes, sampling memory and disk.", 0, 86_400, 0),
         Symbols.Text("--clients", "shapes", "Comma-separated. 256: clients with one call in flight each; 4x64: four "
             + "connections with 64 calls in flight each; 4x1x64: one batch of 64 puts in flight on each; 2000/s: calls "
             + "that arrive at random, timed from their arrival.", "1,16,256,4x64"),
@@ -83,12 +74,15 @@ internal sealed record LoadOptions
             + "groups. With 0, gets ask for the keys of puts, which may be absent.", 0, 1_000_000, 100_000),
         Symbols.Number("--groups", "Replication stores that share the clients, each with its leader.", 1, 1000, 1),
         Symbols.Number("--lease-duration", "Replication's leader lease in milliseconds; 0 for none.", 0, 1000, 0),
-        Symbols.Number("--flush-time", "Minimum microseconds per flush. Needs Linux and a C compiler.", 0, 100_000, 0),
-        Symbols.Number("--connections", "Connections shared by single calls. The bound has one per client.", 1, 64, 2),
+        Symbols.Number("--connections", "Connections shared by single calls.", 1, 64, 2),
         Symbols.Number("--failovers", "Kills of each system's leader after the passes.", 0, 100, 10),
         Symbols.Number("--failover-clients", "Clients that put during each kill.", 0, 4096, 256),
         Symbols.Text("--output", "directory", "Receives the results as JSON and Markdown (default: only printed)."),
     };
+
+    public static Option<string> SystemsOption() => Symbols.Text(
+        "--systems", "names", "Comma-separated: etcd, replication, or replication@PATH with a native executable, an "
+            + "assembly, or a folder that has the native replication or KvNode.dll.", "replication,etcd");
 
     /// <summary>Reads the command line; throws FormatException with the offending text.</summary>
     public static LoadOptions Parse(IReadOnlyList<string> arguments) => From(CommandRunner.Parse(Define(), arguments));
@@ -106,12 +100,10 @@ internal sealed record LoadOptions
         StoredKeys = line.GetValue<int>("--stored-keys"),
         Groups = line.GetValue<int>("--groups"),
         LeaseMilliseconds = line.GetValue<int>("--lease-duration"),
-        FlushTimeMicroseconds = line.GetValue<int>("--flush-time"),
         Connections = line.GetValue<int>("--connections"),
         Failovers = line.GetValue<int>("--failovers"),
         FailoverClients = line.GetValue<int>("--failover-clients"),
         Watchers = line.GetValue<int>("--watchers"),
-        Soak = TimeSpan.FromSeconds(line.GetValue<int>("--soak")),
         Output = line.GetValue<string>("--output"),
     }.Checked();
 
@@ -125,15 +117,13 @@ internal sealed record LoadOptions
     private static T[] ListOf<T>(ParseResult line, string name, Func<string, T> parse) =>
         [.. line.GetRequiredValue<string>(name).Split(',').Select(parse)];
 
-    private static string[] SystemsOf(string text)
+    public static string[] SystemsOf(string text)
     {
         string[] names = text.Split(',');
         return names.Length > 0
-            && names.All(n =>
-                n is "replication" or WithMetrics or "etcd" or "redis" or "bound"
-                    || n.StartsWith(OtherBuild, StringComparison.Ordinal))
+            && names.All(n => n is "replication" or "etcd" || n.StartsWith(OtherBuild, StringComparison.Ordinal))
             ? names
-            : throw new FormatException($"--systems is \"{text}\": replication, etcd, redis and bound are known.");
+            : throw new FormatException($"--systems is \"{text}\": use etcd, replication or replication@PATH.");
     }
 
     private static StoreCall OperationOf(string text) => text switch
@@ -147,9 +137,10 @@ internal sealed record LoadOptions
         "txn" => StoreCall.Txn,
         "scan" => StoreCall.Scan,
         "watch" => StoreCall.Watch,
+        "idle-watch" => StoreCall.IdleWatch,
         _ => throw new FormatException(
-            $"--operations has \"{text}\": put, get, follower-get, local-get, session-get, bounded-get, txn, scan "
-            + "and watch are known."),
+            $"--operations has \"{text}\": put, get, follower-get, local-get, session-get, bounded-get, txn, scan, "
+            + "watch and idle-watch are known."),
     };
 
     private static ClientShape ShapeOf(string text) => ClientShape.TryParse(text, out ClientShape shape)

@@ -74,8 +74,6 @@ internal sealed record LoadReport
         }
 
         AppendPairs(text);
-        AppendReadCosts(text);
-        AppendFootprints(text);
         text.AppendLine();
         foreach ((string name, SystemReport system) in Systems.Where(s => s.Value.NewTerms is not null))
         {
@@ -96,38 +94,6 @@ internal sealed record LoadReport
         AppendFailovers(text);
         return text.ToString();
     }
-
-    private static void AppendTable(StringBuilder text, string caption, string[] headers, IEnumerable<string> rows)
-    {
-        if (rows.ToArray() is [_, ..] lines)
-        {
-            text.AppendJoin('\n', [
-                "", caption, "", $"| {string.Join(" | ", headers)} |",
-                "| --- |" + string.Concat(headers[1..].Select(_ => " ---: |")), .. lines, ""]);
-        }
-    }
-
-    private void AppendReadCosts(StringBuilder text) => AppendTable(
-        text, "Cost of a read relative to LocalGet (ConsistentPrefix) in the same pass; medians:",
-        ["Read", "Clients", "Bytes", "Time per call", "Servers' CPU per call"],
-        from system in Systems
-        let loads = system.Value.Throughput.ToLookup(r => (r.Operation, r.Clients, r.ValueBytes))
-        from load in loads
-        where load.Key.Operation is nameof(StoreCall.SessionGet) or nameof(StoreCall.BoundedGet)
-        let passes = load.Zip(loads[load.Key with { Operation = nameof(StoreCall.LocalGet) }])
-        where passes.Any()
-        let time = SystemReport.Median(passes.Select(p => p.Second.PerSecond / p.First.PerSecond))
-        let cpu = SystemReport.Median(passes.Select(p => p.First.ServerMicroseconds / p.Second.ServerMicroseconds))
-        select $"| {system.Key} {load.Key.Operation} | {load.Key.Clients} | {load.Key.ValueBytes} | {time:f2} | "
-            + $"{cpu:f2} |");
-
-    private void AppendFootprints(StringBuilder text) => AppendTable(
-        text, "The largest node under uninterrupted load, sampled every second:",
-        ["System", "Until", "Calls so far", "Resident memory, MiB", "Disk, MiB"],
-        from system in Systems
-        from part in system.Value.Footprint.Chunk((system.Value.Footprint.Count / 10) + 1)
-        select $"| {system.Key} | {part[^1].Second} s | {part[^1].Calls:N0} | {part.Min(s => s.MemoryMiB)} to "
-            + $"{part.Max(s => s.MemoryMiB)} | {part.Min(s => s.DiskMiB)} to {part.Max(s => s.DiskMiB)} |");
 
     private void AppendFailovers(StringBuilder text)
     {
@@ -196,8 +162,6 @@ internal sealed class SystemReport
 
     /// <summary>Gets or sets the longest of those stalls.</summary>
     public int StallMillisecondsMax { get; set; }
-
-    public IReadOnlyList<FootprintSample> Footprint { get; set; } = [];
 
     public List<FailoverResult> Failovers { get; } = [];
 

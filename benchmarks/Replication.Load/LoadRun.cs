@@ -1,9 +1,7 @@
 using System.Globalization;
 using KvProcesses.Processes;
-using Replication.Load.Bound;
-using Replication.Load.Etcd;
 using Replication.Load.Measuring;
-using Replication.Load.Redis;
+using Replication.Load.Scenarios;
 using Replication.Load.Systems;
 
 namespace Replication.Load;
@@ -44,11 +42,6 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
 
             foreach ((ILoadedSystem system, SystemReport measured) in _systems)
             {
-                if (options.Soak > TimeSpan.Zero && system is IElectedSystem elected && LoadsOf(system).Any())
-                {
-                    measured.Footprint = await SoakMeasurement.RunAsync(elected, LoadsOf(system).First(), options);
-                }
-
                 await MeasureFailoverAsync(system, measured);
             }
         }
@@ -66,16 +59,7 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
 
     private async Task StartAsync(string name, string directory)
     {
-        ILoadedSystem system = name switch
-        {
-            "etcd" => new EtcdSystem(options),
-            "redis" => new RedisSystem(options),
-            "bound" => new BoundSystem(options),
-            LoadOptions.WithMetrics => new ReplicationSystem(options, build: null, exportsMetrics: true),
-            _ => new ReplicationSystem(options,
-                name.StartsWith(LoadOptions.OtherBuild, StringComparison.Ordinal)
-                    ? name[LoadOptions.OtherBuild.Length..] : null),
-        };
+        IElectedSystem system = Scenario.Create(name, options);
         SystemReport measured = new();
         _systems.Add((system, measured));
         report.Systems.Add(system.Name, measured);
@@ -115,6 +99,7 @@ internal sealed class LoadRun(LoadOptions options, LoadReport report)
                     continue;
                 }
 
+                await system.PrepareAsync();
                 ThroughputResult result = await new ThroughputMeasurement(system, load, options).RunAsync(pass);
                 measured.Throughput.Add(result);
                 Console.WriteLine(string.Create(

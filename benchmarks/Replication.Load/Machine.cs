@@ -28,8 +28,8 @@ internal static class Machine
     public static async Task<string> CommitAsync()
     {
         string commit = await GitAsync("rev-parse", "--short=12", "HEAD");
-        return await GitAsync("status", "--porcelain", "--untracked-files=no") is "" ? commit
-            : commit + " with changes";
+        string changes = await GitAsync("status", "--porcelain", "-uno", ":!*.md", ":!benchmarks/results");
+        return changes is "" ? commit : commit + " with changes";
     }
 
     /// <summary>Measures what a durable write of one page costs here.</summary>

@@ -3,17 +3,15 @@ using System.Globalization;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
 using Replication.Load;
-using Replication.Load.Geo;
+using Replication.Load.Page;
 using Replication.Load.Scenarios;
 using Replication.Tooling;
 
 RootCommand command = LoadOptions.Define();
 command.SetAction(line => RunAsync(LoadOptions.From(line)));
-command.Add(GeoBenchmark.Define());
-command.Add(ColdStartBenchmark.Define());
 command.Add(CatchUpBenchmark.Define());
-command.Add(ManyKeysBenchmark.Define());
-command.Add(PerformanceTables.Define());
+command.Add(PageCommand.Define());
+command.Add(PartProcess.Define());
 return CommandRunner.Run(command, args);
 
 async Task<int> RunAsync(LoadOptions options)

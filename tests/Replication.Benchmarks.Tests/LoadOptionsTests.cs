@@ -20,7 +20,6 @@ public class LoadOptionsTests
     [InlineData("--value-size", "16,7")]
     [InlineData("--operations", "put,sort")]
     [InlineData("--systems", "replication,mongodb")]
-    [InlineData("--flush-time", "-1")]
     [InlineData("--groups", "0")]
     [InlineData("--lease-duration", "1001")]
     public void A_bad_value_is_named(string option, string value)

@@ -28,13 +28,11 @@ internal static class RecordsBenchmark
         HeapLimit.Apply(run.LimitBytes);
         BackgroundCollections.Start();
         StartupHook.RecordPauses(run.PauseFile);
-        await using NodeCluster nodes =
-            await NodeCluster.InitializeAsync(new NodeClusterOptions { Directory = run.Folder, Nodes = 1 });
-        await using ReplicaHost host = await EmbeddedCluster.StartHostAsync(nodes, [], leadsAll: true, definition =>
+        IReadOnlyList<int> ports = FreePorts.Take(1);
+        await using ReplicaHost host = await EmbeddedHost.StartAsync(run.Folder, ports, index: 0, definition =>
         {
             definition.ReplicatedLogs.Add("log");
             definition.Options.MemoryLimitBytes = run.LimitBytes;
-            definition.Options.AllowSynchronousContinuations = false;
             definition.Options.WriteTimeout = TimeSpan.FromMinutes(5);
         });
         await host.ReadBarrierAsync("log", cancellationToken: run.Token);

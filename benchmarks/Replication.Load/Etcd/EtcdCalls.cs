@@ -9,16 +9,17 @@ using Replication.Load.Systems;
 namespace Replication.Load.Etcd;
 
 /// <summary>The calls of a workload in etcd's API.</summary>
-internal sealed class EtcdCalls(StoreCall operation, Uri target)
+internal sealed class EtcdCalls(Workload load, Uri target)
 {
-    public Task WriteAsync(GrpcUnary grpc, int store, ByteString key, ByteString value) => operation == StoreCall.Txn
+    public Task WriteAsync(GrpcUnary grpc, int store, ByteString key, ByteString value) =>
+        load.Operation == StoreCall.Txn
         ? TxnAsync(grpc, key, value)
         : grpc.CallAsync(
             "etcdserverpb.KV/Put", new PutRequest { Key = key, Value = value }, PutResponse.Parser, default);
 
-    public Task ReadAsync(GrpcUnary grpc, int store, ByteString key) => operation == StoreCall.Scan
+    public Task ReadAsync(GrpcUnary grpc, int store, ByteString key) => load.Operation == StoreCall.Scan
         ? ScanAsync(grpc, LoadKeys.ScanAround(key.Memory))
-        : RangeAsync(grpc, new RangeRequest { Key = key, Serializable = operation == StoreCall.LocalGet });
+        : GetAsync(grpc, new RangeRequest { Key = key, Serializable = load.Operation == StoreCall.LocalGet });
 
     /// <summary>Multiplexes watches on one stream, as etcd's clients do.</summary>
     public async Task WatchAsync(int watchers, WatchedClients receiver, CancellationToken stop)
@@ -30,9 +31,10 @@ internal sealed class EtcdCalls(StoreCall operation, Uri target)
             MaxReceiveMessageSize = null,
         });
         using var call = new Watch.WatchClient(channel).Watch(cancellationToken: stop);
-        WatchCreateRequest create = new() { Key = Wrap(LoadKeys.Written.From), RangeEnd = Wrap(LoadKeys.Written.To) };
         for (int i = 0; i < watchers; i++)
         {
+            KeyRange range = receiver.NextRange();
+            WatchCreateRequest create = new() { Key = Wrap(range.From), RangeEnd = Wrap(range.To) };
             await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, stop);
         }
 
@@ -48,6 +50,12 @@ internal sealed class EtcdCalls(StoreCall operation, Uri target)
                 receiver.OnDelivered(change.Kv.Value.Span);
             }
         }
+    }
+
+    private async Task GetAsync(GrpcUnary grpc, RangeRequest request)
+    {
+        RangeResponse read = await RangeAsync(grpc, request);
+        GrpcClients.Require(!load.MustFind || (read.Kvs is [var item] && item.Value.Length == load.ValueBytes));
     }
 
     private static async Task TxnAsync(GrpcUnary grpc, ByteString key, ByteString value)

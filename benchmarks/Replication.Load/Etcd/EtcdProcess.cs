@@ -5,8 +5,7 @@ using Replication.Load.Systems;
 namespace Replication.Load.Etcd;
 
 /// <summary>One etcd node with durable storage and default timing.</summary>
-internal sealed class EtcdProcess(
-    int number, int peerPort, int clientPort, string directory, IReadOnlyList<string> wrapper) : IDisposable
+internal sealed class EtcdProcess(int number, int peerPort, int clientPort, string directory) : IDisposable
 {
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(1);
     private Process? _process;
@@ -28,9 +27,9 @@ internal sealed class EtcdProcess(
     public void Start(string cluster, string state = "new")
     {
         _process?.Dispose();
-        _process = ServerProcess.Start(wrapper,
+        _process = Process.Start("etcd",
         [
-            "etcd", "--name", Name, "--data-dir", DataDirectory,
+            "--name", Name, "--data-dir", DataDirectory,
             "--listen-peer-urls", PeerAddress, "--initial-advertise-peer-urls", PeerAddress,
             "--listen-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),
             "--advertise-client-urls", ClientAddress.GetLeftPart(UriPartial.Authority),

@@ -17,11 +17,14 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
     private EtcdProcess? _killed;
     private string _version = "";
     private int _turn;
+    private long _compacted;
 
     public string Name => "etcd";
 
+    public string Version => _version;
+
     public string Description =>
-        $"etcd {_version}, options as by default, {options.Connections} connection(s) for single calls";
+        $"etcd {_version}, default options, compacted before each pass, {options.Connections} connection(s)";
 
     public IReadOnlyList<StoreCall> Operations =>
         [.. Enum.GetValues<StoreCall>().Except([StoreCall.SessionGet, StoreCall.BoundedGet])];
@@ -36,8 +39,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         IReadOnlyList<int> ports = FreePorts.Take(6);
         for (int i = 0; i < 3; i++)
         {
-            _nodes.Add(new EtcdProcess(i + 1, ports[2 * i], ports[(2 * i) + 1], directory,
-                SlowFlush.Wrapper(options.FlushTimeMicroseconds)));
+            _nodes.Add(new EtcdProcess(i + 1, ports[2 * i], ports[(2 * i) + 1], directory));
         }
 
         foreach (EtcdProcess node in _nodes)
@@ -66,26 +68,39 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         }
     }
 
+    /// <summary>Compacts the history. That also drops a buffer that writes have grown, and each read copies.</summary>
+    public async Task PrepareAsync()
+    {
+        using GrpcUnary grpc = new((await WaitForLeaderAsync()).ClientAddress, Patience);
+        using CancellationTokenSource limit = new(Patience);
+        StatusResponse status = await grpc.CallAsync(
+            "etcdserverpb.Maintenance/Status", new StatusRequest(), StatusResponse.Parser, limit.Token);
+        if (status.Header.Revision > _compacted)
+        {
+            _compacted = status.Header.Revision;
+            CompactionRequest request = new() { Revision = _compacted, Physical = true };
+            await grpc.CallAsync("etcdserverpb.KV/Compact", request, CompactionResponse.Parser, limit.Token);
+        }
+    }
+
     public async Task<IClients> ConnectAsync(Workload load)
     {
         EtcdProcess leader = await WaitForLeaderAsync();
         _leader = leader;
         EtcdProcess target = load.IsAtFollower ? _nodes.First(n => n.IsRunning && n != leader) : leader;
-        EtcdCalls calls = new(load.Operation, target.ClientAddress);
+        EtcdCalls calls = new(load, target.ClientAddress);
         int connections = GrpcClients.ConnectionsOf(load.Clients, options.Connections);
         GrpcClients clients = new([target.ClientAddress], connections, calls.WriteAsync, calls.ReadAsync)
         {
             Batch = static (grpc, puts) => grpc.CallAsync(
                 "etcdserverpb.KV/Txn", TransactionOf(puts), TxnResponse.Parser, default),
         };
-        return load.Operation == StoreCall.Watch
-            ? await new WatchedClients(clients, load.Clients.Clients, options.Watchers).StartAsync(calls.WatchAsync)
-            : clients;
+        return await WatchedClients.AddAsync(clients, load, options.Watchers, calls.WatchAsync);
     }
 
     public ServerTimes Times() => new(
         _nodes.Where(n => n.IsRunning).Aggregate(TimeSpan.Zero, (sum, n) => sum + n.ProcessorTime),
-        _leader!.ProcessorTime);
+        _leader?.ProcessorTime ?? default);
 
     public async Task<long> TermAsync() =>
         (long)((await (await WaitForLeaderAsync()).TryStatusAsync())?.RaftTerm
@@ -119,7 +134,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         ulong target = (await leader.TryStatusAsync())?.RaftIndex
             ?? throw new InvalidOperationException("The leader of etcd did not report its index.");
         IReadOnlyList<int> ports = FreePorts.Take(2);
-        EtcdProcess added = new(_nodes.Count + 1, ports[0], ports[1], Path.GetDirectoryName(leader.DataDirectory)!, []);
+        EtcdProcess added = new(_nodes.Count + 1, ports[0], ports[1], Path.GetDirectoryName(leader.DataDirectory)!);
         MemberAddRequest request = new() { PeerUrls = { added.PeerAddress }, IsLearner = true };
         await _targets[0].CallAsync("etcdserverpb.Cluster/MemberAdd", request, MemberAddResponse.Parser, limit);
         _nodes.Add(added);

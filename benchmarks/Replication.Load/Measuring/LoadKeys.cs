@@ -32,6 +32,14 @@ internal sealed class LoadKeys(Workload load, LoadOptions options)
     /// <remarks>An open range with a limit would be unfair to etcd, which counts all keys of a range.</remarks>
     public static KeyRange ScanAround(ReadOnlyMemory<byte> key) => KeyRange.Prefix(key[..^2]);
 
+    /// <summary>Creates a value that does not compress.</summary>
+    public static byte[] RandomValue(int bytes)
+    {
+        byte[] value = new byte[bytes];
+        Random.Shared.NextBytes(value);
+        return value;
+    }
+
     /// <summary>Gets the second key that a transaction writes.</summary>
     public static byte[] PartnerOf(ReadOnlySpan<byte> key) => [.. key, (byte)'+'];
 
@@ -55,14 +63,13 @@ internal sealed class LoadKeys(Workload load, LoadOptions options)
         int writersOfStore = (WritersMin + options.Groups - 1) / options.Groups;
         ClientShape writers = new(writersOfStore * options.Groups, 0);
         using IClients clients = await system.ConnectAsync(new Workload(StoreCall.Put, writers, load.ValueBytes));
-        byte[] value = new byte[load.ValueBytes];
         await Task.WhenAll(Enumerable.Range(0, writers.Clients).Select(async client =>
         {
             byte[] key = NewKey();
             for (int number = client / options.Groups; number < Count; number += writersOfStore)
             {
                 Number(key, client, number);
-                if (!await clients.PutAsync(client, key, value))
+                if (!await clients.PutAsync(client, key, RandomValue(load.ValueBytes)))
                 {
                     throw new InvalidOperationException($"{system.Name} didn't store key {number} for the gets.");
                 }

@@ -41,10 +41,6 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
     private volatile LatencyHistogram? _histogram;
     private long _failed;
     private ulong _seed;
-    private long _answered;
-
-    /// <summary>Gets the successful calls so far of the current or last measurement.</summary>
-    public long Completed => (_histogram?.Count ?? _answered) * load.Clients.BatchSize;
 
     /// <summary>Loads the system by short measurements that don't count.</summary>
     /// <remarks>What connects and measures is compiled too when it has run often enough, and would take a tenth of
@@ -74,7 +70,6 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
         long began = Stopwatch.GetTimestamp();
         _histogram = histogram;
         await Task.Delay(duration);
-        _answered = histogram.Count;
         _histogram = null;
         TimeSpan elapsed = Stopwatch.GetElapsedTime(began);
         ServerTimes servers = system.Times();
@@ -186,7 +181,11 @@ internal sealed class ThroughputMeasurement(ILoadedSystem system, Workload load,
         {
             int number = random.Next((int)(keys * i / puts.Length), (int)(keys * (i + 1) / puts.Length));
             _keys.Number(puts[i].Key, client, number);
-            BitConverter.TryWriteBytes(puts[i].Value, random.Next());
+            if (load.IsWrite)
+            {
+                // Values that compress would favor the system that compresses them.
+                Random.Shared.NextBytes(puts[i].Value);
+            }
         }
     }
 }

@@ -1,3 +1,4 @@
+using Replication.Kv;
 using Replication.Load.Systems;
 
 namespace Replication.Load.Measuring;
@@ -7,12 +8,31 @@ internal sealed class WatchedClients(IClients writers, int clients, int watchers
 {
     /// <summary>Each stream has its own connection.</summary>
     private const int WatchersPerStream = 100;
+    private const int IdleWatchers = 10_000;
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
     private readonly Countdown[] _deliveries = new Countdown[clients];
     private readonly Countdown _started = new(watchers);
     private readonly CancellationTokenSource _stop = new();
     private Task[] _streams = [];
+    private Task _anyEnded = Task.CompletedTask;
+    private int _idleKeys;
+
+    /// <summary>Gets whether each watcher has a key that nobody writes. Puts then wait for no delivery.</summary>
+    public bool AreIdle { get; init; }
+
+    /// <summary>Adds the watchers that a load has, if any, to its clients.</summary>
+    public static Task<IClients> AddAsync(
+        IClients writers, Workload load, int watchers, Func<int, WatchedClients, CancellationToken, Task> watch) =>
+        load.Operation switch
+        {
+            StoreCall.Watch => new WatchedClients(writers, load.Clients.Clients, watchers).StartAsync(watch),
+            StoreCall.IdleWatch => new WatchedClients(writers, 0, IdleWatchers) { AreIdle = true }.StartAsync(watch),
+            _ => Task.FromResult(writers),
+        };
+
+    public KeyRange NextRange() =>
+        AreIdle ? KeyRange.Key($"idle{Interlocked.Increment(ref _idleKeys):d8}") : LoadKeys.Written;
 
     /// <summary>Starts the watchers and waits until the server has confirmed each.</summary>
     /// <param name="watch">Runs a number of watchers on one stream until canceled, and reports to this object.</param>
@@ -20,6 +40,7 @@ internal sealed class WatchedClients(IClients writers, int clients, int watchers
     {
         _streams =
             [.. Enumerable.Range(0, watchers).Chunk(WatchersPerStream).Select(c => watch(c.Length, this, _stop.Token))];
+        _anyEnded = Task.WhenAny(_streams);
         await WaitAsync(_started);
         return this;
     }
@@ -28,7 +49,12 @@ internal sealed class WatchedClients(IClients writers, int clients, int watchers
 
     public void OnDelivered(ReadOnlySpan<byte> value) => _deliveries[BitConverter.ToInt32(value)].Signal();
 
-    public async Task<bool> PutAsync(int client, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)
+    public Task<bool> PutAsync(int client, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
+        !AreIdle ? DeliverAsync(client, key, value)
+        : _anyEnded.IsCompleted ? throw new InvalidOperationException("An idle watch ended early.")
+        : writers.PutAsync(client, key, value);
+
+    private async Task<bool> DeliverAsync(int client, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value)
     {
         byte[] marked = value.ToArray();
         BitConverter.TryWriteBytes(marked, client);

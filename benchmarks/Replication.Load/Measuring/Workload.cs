@@ -29,6 +29,9 @@ internal enum StoreCall
 
     /// <summary>A put, and its delivery by the leader to every watcher.</summary>
     Watch,
+
+    /// <summary>A put while many watchers each wait on a key that nobody writes.</summary>
+    IdleWatch,
 }
 
 /// <summary>One load on a system.</summary>
@@ -41,5 +44,8 @@ internal readonly record struct Workload(StoreCall Operation, ClientShape Client
     public bool IsAtFollower =>
         Operation is StoreCall.FollowerGet or StoreCall.LocalGet or StoreCall.SessionGet or StoreCall.BoundedGet;
 
-    public bool IsWrite => Operation is StoreCall.Put or StoreCall.Txn or StoreCall.Watch;
+    public bool IsWrite => Operation is StoreCall.Put or StoreCall.Txn or StoreCall.Watch or StoreCall.IdleWatch;
+
+    /// <summary>Gets whether a get is wrong unless it finds a value of <see cref="ValueBytes"/>.</summary>
+    public bool MustFind { get; init; }
 }

@@ -1,6 +1,6 @@
 using System.CommandLine;
 using System.Diagnostics;
-using Replication.Load.Geo;
+using System.Text;
 using Replication.Load.Measuring;
 using Replication.Load.Systems;
 using Replication.Tooling;
@@ -55,10 +55,11 @@ internal static class CatchUpBenchmark
         int[] puts = await Task.WhenAll(Enumerable.Range(0, Writers).Select(async writer =>
         {
             int count = 0;
-            byte[] value = GeoLoad.NextValue();
+            byte[] value = LoadKeys.RandomValue(256);
             while (!action.IsCompleted)
             {
-                count += await clients.PutAsync(writer, GeoLoad.NextKey(), value) ? 1 : 0;
+                byte[] key = Encoding.ASCII.GetBytes($"key{Random.Shared.Next(100_000):d8}");
+                count += await clients.PutAsync(writer, key, value) ? 1 : 0;
             }
 
             return count;

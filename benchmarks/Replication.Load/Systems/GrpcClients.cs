@@ -1,3 +1,4 @@
+using System.Net.Security;
 using Google.Protobuf;
 using Replication.Load.Measuring;
 
@@ -13,12 +14,13 @@ internal sealed class GrpcClients(
     IReadOnlyList<Uri> targets,
     int connections,
     Func<GrpcUnary, int, ByteString, ByteString, Task> put,
-    Func<GrpcUnary, int, ByteString, Task> get) : IClients
+    Func<GrpcUnary, int, ByteString, Task> get,
+    SslClientAuthenticationOptions? tls = null) : IClients
 {
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(30);
     private readonly Dictionary<Uri, GrpcUnary[]> _connections = targets.Distinct().ToDictionary(
         target => target,
-        target => Enumerable.Range(0, connections).Select(_ => new GrpcUnary(target, ConnectTimeout)).ToArray());
+        target => Enumerable.Range(0, connections).Select(_ => new GrpcUnary(target, ConnectTimeout, tls)).ToArray());
 
     /// <summary>Gets what sets several keys by one call.</summary>
     public Func<GrpcUnary, IReadOnlyList<KeyValuePair<byte[], byte[]>>, Task>? Batch { get; init; }
@@ -27,12 +29,12 @@ internal sealed class GrpcClients(
     public static int ConnectionsOf(ClientShape shape, int otherwise) =>
         shape.IsPipelined ? shape.Connections : otherwise;
 
-    /// <summary>Counts the current call as failed unless its result is right.</summary>
+    /// <summary>Ends the measurement unless a result is right.</summary>
     public static void Require(bool isExpected)
     {
         if (!isExpected)
         {
-            throw new HttpRequestException("The call returned an unexpected result.");
+            throw new InvalidOperationException("A call returned an unexpected result.");
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Net;
+using System.Net.Security;
 using Google.Protobuf;
 
 namespace Replication.Load.Systems;
@@ -17,14 +18,15 @@ internal sealed class GrpcUnary : IDisposable
     private readonly ConcurrentDictionary<string, Uri> _methods = new(StringComparer.Ordinal);
 
     /// <summary>Creates a caller; nothing is dialled before the first call.</summary>
-    /// <param name="address">Where the server listens, in plain text.</param>
+    /// <param name="address">Where the server listens.</param>
     /// <param name="connectTimeout">How long a connection may take.</param>
-    public GrpcUnary(Uri address, TimeSpan connectTimeout)
+    public GrpcUnary(Uri address, TimeSpan connectTimeout, SslClientAuthenticationOptions? tls = null)
     {
         _address = address;
         _http = new HttpMessageInvoker(new SocketsHttpHandler
         {
             ConnectTimeout = connectTimeout, UseProxy = false, UseCookies = false, AllowAutoRedirect = false,
+            SslOptions = tls,
         });
     }
 

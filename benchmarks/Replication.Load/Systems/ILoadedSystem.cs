@@ -16,6 +16,9 @@ internal interface ILoadedSystem : IAsyncDisposable
     /// <summary>Starts three fresh nodes and waits for a leader.</summary>
     Task StartAsync(string directory);
 
+    /// <summary>Does the maintenance, outside the measured time, that a load benefits from.</summary>
+    Task PrepareAsync() => Task.CompletedTask;
+
     /// <summary>Makes clients for one measurement, which talk to the node that leads now or to one that follows it;
     /// disposing them closes their connections.</summary>
     Task<IClients> ConnectAsync(Workload load);

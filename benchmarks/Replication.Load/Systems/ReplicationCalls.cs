@@ -7,29 +7,27 @@ using static Google.Protobuf.UnsafeByteOperations;
 namespace Replication.Load.Systems;
 
 /// <summary>The calls of a workload in plain gRPC, and its watches.</summary>
-internal sealed class ReplicationCalls(StoreCall operation, string[] stores, Uri target, Kv.ReadConsistency consistency)
+internal sealed class ReplicationCalls(Workload load, string[] stores, Uri target, Kv.ReadConsistency consistency)
 {
     private readonly ReadLevel _level = (ReadLevel)consistency.Level;
 
-    private readonly ReadOptions? _options = operation switch
+    private readonly ReadOptions? _options = load.Operation switch
     {
         StoreCall.SessionGet => new() { SessionTokens = { $"{consistency.Token}" } },
         StoreCall.BoundedGet => new() { MaxStalenessMs = consistency.MaxStaleness.TotalMilliseconds },
         _ => null,
     };
 
-    public Task WriteAsync(GrpcUnary grpc, int store, ByteString key, ByteString value) => operation == StoreCall.Txn
+    public Task WriteAsync(GrpcUnary grpc, int store, ByteString key, ByteString value) =>
+        load.Operation == StoreCall.Txn
         ? TxnAsync(grpc, stores[store], key, value)
         : grpc.CallAsync(
             "replication.v1.KeyValue/Put", new PutRequest { Group = stores[store], Key = key, Value = value },
             WriteResponse.Parser, default);
 
-    public Task ReadAsync(GrpcUnary grpc, int store, ByteString key) => operation == StoreCall.Scan
+    public Task ReadAsync(GrpcUnary grpc, int store, ByteString key) => load.Operation == StoreCall.Scan
         ? ScanAsync(grpc, stores[store], LoadKeys.ScanAround(key.Memory))
-        : grpc.CallAsync(
-            "replication.v1.KeyValue/Get",
-            new GetRequest { Group = stores[store], Key = key, Level = _level, Options = _options },
-            GetResponse.Parser, default);
+        : GetAsync(grpc, new GetRequest { Group = stores[store], Key = key, Level = _level, Options = _options });
 
     /// <summary>Runs watches through one client, which multiplexes them on one stream.</summary>
     public async Task WatchAsync(int watchers, WatchedClients receiver, CancellationToken stop)
@@ -37,9 +35,9 @@ internal sealed class ReplicationCalls(StoreCall operation, string[] stores, Uri
         using ReplicationClient client =
             new(new() { Endpoints = { target }, DiscoverMembers = false, ConnectionsPerNode = 1 });
         RemoteKeyValueStore store = client.KeyValueStore(stores[0]);
-        await Task.WhenAll(Enumerable.Range(0, watchers).Select(async _ =>
+        await await Task.WhenAny(Enumerable.Range(0, watchers).Select(async _ =>
         {
-            await using var batches = store.WatchAsync(new(LoadKeys.Written), stop).GetAsyncEnumerator(stop);
+            await using var batches = store.WatchAsync(new(receiver.NextRange()), stop).GetAsyncEnumerator(stop);
             await batches.MoveNextAsync();
             receiver.OnStarted();
             while (await batches.MoveNextAsync())
@@ -50,6 +48,12 @@ internal sealed class ReplicationCalls(StoreCall operation, string[] stores, Uri
                 }
             }
         }));
+    }
+
+    private async Task GetAsync(GrpcUnary grpc, GetRequest request)
+    {
+        GetResponse read = await grpc.CallAsync("replication.v1.KeyValue/Get", request, GetResponse.Parser, default);
+        GrpcClients.Require(!load.MustFind || read.Value.Length == load.ValueBytes);
     }
 
     private static async Task TxnAsync(GrpcUnary grpc, string store, ByteString key, ByteString value)

@@ -6,24 +6,20 @@ using Replication.Primitives;
 
 namespace Replication.Load.Systems;
 
-/// <summary>Three KvNode processes and the remote client.</summary>
-internal sealed class ReplicationSystem(LoadOptions options, string? build, bool exportsMetrics = false)
-    : IElectedSystem
+/// <summary>Three node processes and the remote client.</summary>
+internal sealed class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
-    private readonly MetricsScraper? _scraper = exportsMetrics ? new(nodes: 3) : null;
     private NodeCluster? _cluster;
     private ClusterClient? _client;
     private int _leader;
     private int _killed;
 
-    public string Name => exportsMetrics ? "Replication+metrics"
-        : build is null ? "Replication" : $"Replication@{Path.GetFileName(build)}";
+    public string Name => build is null ? "Replication" : $"Replication@{Path.GetFileName(build)}";
 
     public string Description =>
         $"{(build is null ? "this commit" : "another build")}, options as by default, single calls in unary gRPC over "
             + $"{options.Connections} connection(s), pipelined ones by ReplicationClient"
-            + (exportsMetrics ? $", --http, scraped every {MetricsScraper.Interval.Seconds} s" : "")
             + (options.Groups > 1 ? $", {options.Groups} groups" : "")
             + (options.LeaseMilliseconds > 0 ? $", leases of {options.LeaseMilliseconds} ms" : "");
 
@@ -32,8 +28,9 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
     public IEnumerable<(int ProcessId, string Directory)> Nodes =>
         _cluster!.NodeIds.Select(id => (_cluster[id].ProcessId, _cluster.DataDirectory(id)));
 
-    private string Assembly => build is null ? KvNodeProgram.Assembly
-        : File.Exists(build) ? build : Path.Combine(build, "KvNode.dll");
+    public IReadOnlyList<string> NodeOptions { get; init; } = [];
+
+    private string Assembly => build is null ? KvNodeProgram.Assembly : ServerProcess.Find(build);
 
     // The first one is that of the clients that look for the leader.
     private string[] Stores { get; } =
@@ -47,21 +44,16 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
             Options =
             [
                 "--log-level", "Information", "--stores", string.Join(',', Stores),
-                "--lease-duration", $"{options.LeaseMilliseconds}ms",
+                "--lease-duration", $"{options.LeaseMilliseconds}ms", .. NodeOptions,
             ],
-            OptionsOf = node => _scraper is null ? [] : ["--http", _scraper.AddressOf(node)],
-            Wrapper = SlowFlush.Wrapper(options.FlushTimeMicroseconds),
             Assembly = Assembly,
         });
         await _cluster.StartAllAsync();
         _client = new ClusterClient(_cluster);
         await _client.WaitForLeaderAsync(Patience);
-        if (_scraper is not null)
-        {
-            await _client.Store.GetAsync(new byte[1]);
-            await _scraper.StartAsync();
-        }
     }
+
+    public async Task<Uri> LeaderAsync() => _cluster!.Addresses[await _client!.WaitForLeaderAsync(Patience)];
 
     public async Task<IClients> ConnectAsync(Workload load)
     {
@@ -74,16 +66,14 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
             StoreCall.SessionGet => ReadConsistency.Session((await _client.Store.GetAsync(new byte[1])).SessionToken),
             _ => ReadConsistency.Linearizable,
         };
-        ReplicationCalls calls = new(load.Operation, Stores, targets[0], consistency);
+        ReplicationCalls calls = new(load, Stores, targets[0], consistency);
         int connections = GrpcClients.ConnectionsOf(load.Clients, options.Connections);
 
         // ReplicationClient takes linearizable reads to the leader.
         IClients clients = load.Clients.IsPipelined && load.Operation != StoreCall.FollowerGet
             ? new StoreClients([.. Stores.Zip(targets)], load, consistency)
             : new GrpcClients(targets, connections, calls.WriteAsync, calls.ReadAsync);
-        return load.Operation == StoreCall.Watch
-            ? await new WatchedClients(clients, load.Clients.Clients, options.Watchers).StartAsync(calls.WatchAsync)
-            : clients;
+        return await WatchedClients.AddAsync(clients, load, options.Watchers, calls.WatchAsync);
     }
 
     public async Task<bool> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value,
@@ -164,7 +154,6 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build, bool
     public async ValueTask DisposeAsync()
     {
         _client?.Dispose();
-        await (_scraper?.DisposeAsync() ?? default);
         if (_cluster is not null)
         {
             await _cluster.DisposeAsync();

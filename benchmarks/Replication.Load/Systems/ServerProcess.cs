@@ -1,21 +1,29 @@
 using System.Diagnostics;
+using KvProcesses.Processes;
 
 namespace Replication.Load.Systems;
 
-/// <summary>A node of another system as a process.</summary>
+/// <summary>Finds, runs and inspects the programs that are measured.</summary>
 internal static class ServerProcess
 {
-    /// <summary>Starts a program.</summary>
-    /// <param name="wrapper">What to run it under; empty for nothing.</param>
-    /// <param name="command">The program and its arguments.</param>
-    /// <param name="prepare">Changes how it is started.</param>
-    public static Process Start(
-        IReadOnlyList<string> wrapper, IReadOnlyList<string> command, Action<ProcessStartInfo>? prepare = null)
+    /// <summary>Finds the server at a path, which is the program itself or its folder.</summary>
+    public static string Find(string path) => Path.GetFullPath(
+        Array.Find([path, Path.Combine(path, "replication"), Path.Combine(path, "KvNode.dll")], File.Exists)
+            ?? throw new FormatException($"'{path}' is not a program, or a folder with replication or KvNode.dll."));
+
+    /// <summary>Runs a program, which must succeed, and returns its output.</summary>
+    public static async Task<string> RunAsync(string program, params string[] arguments)
     {
-        string[] line = [.. wrapper, .. command];
-        ProcessStartInfo start = new(line[0], line[1..]);
-        prepare?.Invoke(start);
-        return Process.Start(start) ?? throw new InvalidOperationException($"{command[0]} could not be started.");
+        ProgramResult result = await KvNodeProgram.RunAsync(arguments, TimeSpan.FromMinutes(3), program);
+        return result.ExitCode == 0 ? result.Output
+            : throw new InvalidOperationException($"{program} ended with code {result.ExitCode}: {result.Error}");
+    }
+
+    public static void Stop(Process process)
+    {
+        process.Kill();
+        process.WaitForExit();
+        process.Dispose();
     }
 
     /// <summary>Gets the processor time that it has used.</summary>

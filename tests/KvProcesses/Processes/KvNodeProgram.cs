@@ -13,12 +13,14 @@ public static class KvNodeProgram
     /// <param name="arguments">Command and options.</param>
     /// <param name="wrapper">A program and its options to run it under, for example <c>strace -f</c>; empty for
     /// none.</param>
-    /// <param name="assembly">The program's assembly; null for the one beside the running program.</param>
+    /// <param name="assembly">An assembly or a native executable; null for KvNode beside the running program.</param>
     /// <returns>What to start.</returns>
     public static ProcessStartInfo Prepare(
         IEnumerable<string> arguments, IReadOnlyList<string>? wrapper = null, string? assembly = null)
     {
-        List<string> line = [.. wrapper ?? [], DotnetHost(), assembly ?? Assembly, .. arguments];
+        assembly ??= Assembly;
+        string[] host = assembly.EndsWith(".dll", StringComparison.OrdinalIgnoreCase) ? [DotnetHost()] : [];
+        List<string> line = [.. wrapper ?? [], .. host, assembly, .. arguments];
         ProcessStartInfo start = new(line[0], line.Skip(1))
         {
             RedirectStandardInput = true,

@@ -1,0 +1,46 @@
+namespace Replication.Load.Page;
+
+/// <summary>A row of the page: one figure beside another from the same passes.</summary>
+/// <param name="Target">The ratio that the project aims for; 0 for none.</param>
+/// <param name="IsTime">Whether less is better. The ratio is then inverted, so above 1 always means faster.</param>
+internal sealed record Comparison(string Label, string Figure, string Other, double Target = 0, bool IsTime = false)
+{
+    public static Comparison[] Etcd { get; } =
+    [
+        WithEtcd("Puts/s, 1 client", "put-1", 1.8),
+        WithEtcd("Puts/s, 256 clients", "put-256", 4.5),
+        WithEtcd("Puts/s, pipelined", "put-4x64", 10),
+        WithEtcd("Gets/s, 256 clients", "get", 7),
+        WithEtcd("100-key scans/s, 256 clients", "scan", 3),
+        WithEtcd("Puts/s of one writer, each delivered to 1,000 watchers", "watch", 2),
+        WithEtcd("Puts/s in the fifth second after start", "start", 3.5),
+        WithEtcd("A `get` from the shell, ms", "shell", 1) with { IsTime = true },
+        WithEtcd("Write pause when the leader is killed, ms", "failover", 0) with { IsTime = true },
+    ];
+
+    public static Comparison[] Variants { get; } =
+    [
+        new("Mutual TLS for clients and peers", "variant/tls", "variant/plain"),
+        new("10,000 watchers on other keys", "variant/watchers", "variant/plain", 0.9),
+        new("The portable build, once warm", "variant/portable", "variant/plain"),
+    ];
+
+    public static Comparison[] Streams { get; } =
+    [
+        new("256-byte appends/s, against JetStream", "append/replication", "append/jetstream", 1.5),
+        new("Records replayed/s, against JetStream", "replay/replication", "replay/jetstream", 1.5),
+        new("MB/s in batches of 16 KiB records, against three plain files", "large/replication", "large/files", 0.6),
+        new("Records imported/s, against batched puts", "import/tool", "import/batches", 0.8),
+    ];
+
+    public static Comparison[] Embedded { get; } =
+    [
+        new("Embedded commands/s, 256 in flight", "embedded/replication", "embedded/dotnext", 1),
+    ];
+
+    public double[] Ratios(PageResults results) =>
+        IsTime ? results.Ratios(Other, Figure) : results.Ratios(Figure, Other);
+
+    private static Comparison WithEtcd(string label, string figure, double target) =>
+        new(label, $"{figure}/replication", $"{figure}/etcd", target);
+}

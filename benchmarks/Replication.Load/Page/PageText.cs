@@ -1,0 +1,71 @@
+using System.Text.RegularExpressions;
+
+namespace Replication.Load.Page;
+
+/// <summary>Fills the marked blocks of the performance page, and leaves its prose alone.</summary>
+internal static partial class PageText
+{
+    private const string Missing = "not measured";
+
+    public static string Render(string page, PageResults results) => Block().Replace(page, match =>
+        $"<!-- generated: {match.Groups[1]} -->\n\n{Generate(match.Groups[1].Value, results)}\n\n<!-- end -->");
+
+    public static string Targets(PageResults results) => Table("Figure | Ratio | Target | Result",
+        from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
+        let ratio = PageResults.Median(row.Ratios(results))
+        where row.Target > 0 && !double.IsNaN(ratio)
+        select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
+
+    private static string Generate(string block, PageResults results) => block switch
+    {
+        "source" => results.Parts.Count == 0 ? "No results are stored." : Source(results),
+        "etcd" => Compare("Workload | Replication | etcd", Comparison.Etcd, results)
+            + Chart(results, "puts", "Throughput against p99 latency", Charts.LatencyFile),
+        "variants" => Compare("Puts/s, 256 clients | With | Without", Comparison.Variants, results),
+        "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),
+        "embedded" => Compare("Workload | Replication | dotNext", Comparison.Embedded, results),
+        "size" => Sizes(results) + Chart(results, "size", "Cost against data size", Charts.SizeFile),
+        _ => throw new FormatException($"The performance page has the unknown block '{block}'."),
+    };
+
+    private static string Source(PageResults results)
+    {
+        ILookup<string, string> sources = results.Parts.ToLookup(part => part.Value.Source, part => part.Key);
+        string[] versions = [.. results.Parts.Values.SelectMany(part => part.Versions).Distinct()];
+        return string.Concat(sources.Select(parts =>
+                $"- Measured at {parts.Key}{(sources.Count > 1 ? $" ({string.Join(", ", parts)})" : "")}.\n"))
+            + (versions is [] ? "" : $"- Compared with {string.Join(", ", versions)}.\n")
+            + $"- A flush took {results["flush-ms"]:N2} ms. Failed calls, which no rate includes: "
+            + $"{results.Samples("failed").Sum():N0}.";
+    }
+
+    private static string Compare(string header, Comparison[] rows, PageResults results) => Table(
+        $"{header} | Speed ratio | Range",
+        rows.Select(row => row.Ratios(results) is [_, ..] ratios
+            ? $"{row.Label} | {results[row.Figure]:N0} | {results[row.Other]:N0} | {PageResults.Median(ratios):N2} "
+                + $"| {ratios.Min():N2} to {ratios.Max():N2}"
+            : $"{row.Label} | {Missing} | | |"));
+
+    private static string Sizes(PageResults results) => Table(
+        "Keys | CPU per put, µs | CPU per get, µs | Peak memory, MiB | Disk, MiB",
+        results.Samples("keys").Select(keys =>
+            $"{keys:N0} | {results[$"{keys}/put/cpu"]:N0} | {results[$"{keys}/get/cpu"]:N0} "
+                + $"| {results[$"{keys}/memory"]:N0} | {results[$"{keys}/disk"]:N0}")
+            .DefaultIfEmpty($"{Missing} | | | |"));
+
+    private static string ImportMemory(PageResults results) => !results.Parts.ContainsKey("import") ? ""
+        : $"\n\nThe importing process peaked at {results.Samples("import/memory").Max():N0} MiB for "
+            + $"{results["import/records"]:N0} records, and at {results["import/memory-fifth"]:N0} MiB for a fifth.";
+
+    private static string Chart(PageResults results, string part, string title, string file) =>
+        results.Parts.ContainsKey(part) ? $"\n\n![{title}](../../benchmarks/results/{file})" : "";
+
+    private static string Table(string header, IEnumerable<string> rows)
+    {
+        string rule = "---" + string.Concat(Enumerable.Repeat(" | ---:", header.Count(c => c == '|')));
+        return string.Join('\n', rows.Prepend(rule).Prepend(header).Select(row => $"| {row} |"));
+    }
+
+    [GeneratedRegex(@"<!-- generated: (\S+) -->.*?<!-- end -->", RegexOptions.Singleline)]
+    private static partial Regex Block();
+}

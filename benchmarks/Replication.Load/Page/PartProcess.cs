@@ -1,0 +1,86 @@
+using System.CommandLine;
+using System.Diagnostics;
+using System.Text.Json;
+using KvProcesses.Processes;
+using KvProcesses.Workloads;
+using Replication.Load.Parts;
+
+namespace Replication.Load.Page;
+
+/// <summary>Runs a part in a process of its own, so that one that fails or hangs leaves no servers or data.</summary>
+internal static class PartProcess
+{
+    private const string ResultFile = "result.json";
+
+    public static OrderedDictionary<string, Func<PartRun, Task>> Parts { get; } = new()
+    {
+        ["puts"] = StoreParts.PutsAsync,
+        ["reads"] = StoreParts.ReadsAsync,
+        ["watches"] = StoreParts.WatchesAsync,
+        ["start"] = StartParts.FifthSecondAsync,
+        ["shell"] = StartParts.ShellAsync,
+        ["failover"] = StartParts.FailoverAsync,
+        ["streams"] = StreamParts.JetStreamAsync,
+        ["large-records"] = StreamParts.LargeRecordsAsync,
+        ["import"] = ImportPart.RunAsync,
+        ["embedded"] = EmbeddedPart.RunAsync,
+        ["variants"] = StoreParts.VariantsAsync,
+        ["size"] = SizePart.RunAsync,
+    };
+
+    public static Command Define()
+    {
+        Argument<string> name = new("name");
+        Argument<string> tool = new("tool");
+        Argument<string> folder = new("folder");
+        Argument<bool> smoke = new("smoke");
+        Command command = new("part") { name, tool, folder, smoke };
+        command.Hidden = true;
+        command.SetAction(line => MeasureAsync(line.GetRequiredValue(name),
+            new PartRun(line.GetRequiredValue(tool), line.GetRequiredValue(folder), line.GetValue(smoke))));
+        return command;
+    }
+
+    /// <returns>Null if the part failed, or was stopped.</returns>
+    public static async Task<PartResult?> RunAsync(string name, string tool, bool isSmoke, CancellationToken stop)
+    {
+        using TemporaryDirectory folder = new("replication-page");
+        using Process part = Process.Start(
+            "dotnet", [typeof(PartProcess).Assembly.Location, "part", name, tool, folder.Path, $"{isSmoke}"]);
+        await part.WaitForExitAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!part.HasExited)
+        {
+            Console.WriteLine($"{name} was interrupted or reached its time limit.");
+            part.Kill(entireProcessTree: true);
+
+            // Its servers are not children of this process, so their end cannot be awaited.
+            await Task.Delay(1000, CancellationToken.None);
+            return null;
+        }
+
+        return part.ExitCode != 0 ? null : JsonSerializer.Deserialize<PartResult>(
+            await File.ReadAllTextAsync(Path.Combine(folder.Path, ResultFile), CancellationToken.None));
+    }
+
+    private static async Task<int> MeasureAsync(string name, PartRun run)
+    {
+        try
+        {
+            StealTime before = StealTime.Read();
+            run.Record("flush-ms", Machine.FlushMilliseconds());
+            await Parts[name](run);
+            PartResult result = new("", StealTime.Read().ShareSince(before), run.Samples) { Versions = run.Versions };
+            await File.WriteAllTextAsync(Path.Combine(run.Folder, ResultFile), JsonSerializer.Serialize(result));
+            return 0;
+        }
+        catch (Exception e)
+        {
+            await Console.Error.WriteLineAsync($"{name} failed: {e}");
+            return 1;
+        }
+        finally
+        {
+            await run.StopAllAsync();
+        }
+    }
+}

@@ -1,0 +1,134 @@
+using Replication.Load.Etcd;
+using Replication.Load.Measuring;
+using Replication.Load.Systems;
+
+namespace Replication.Load.Parts;
+
+/// <summary>A load on a system, and the name of its rate.</summary>
+internal sealed record Subject(string Figure, ILoadedSystem System, Workload Load);
+
+/// <summary>The servers and samples of one part of the performance page.</summary>
+internal sealed class PartRun(string tool, string folder, bool isSmoke)
+{
+    private readonly List<(ILoadedSystem System, string Folder)> _systems = [];
+
+    public string Tool => tool;
+
+    public string Folder => folder;
+
+    public bool IsSmoke => isSmoke;
+
+    public LoadOptions Options { get; set; } = OptionsFor(isSmoke ? 1000 : 100_000);
+
+    public Dictionary<string, List<double>> Samples { get; } = [];
+
+    public List<string> Versions { get; } = [];
+
+    /// <summary>Gets options with which puts and gets draw from the same keys.</summary>
+    public static LoadOptions OptionsFor(int keys) =>
+        LoadOptions.Parse(["--put-keys", $"{keys}", "--stored-keys", "0"]);
+
+    public static void Require(bool condition, string failure)
+    {
+        if (!condition)
+        {
+            throw new InvalidOperationException(failure);
+        }
+    }
+
+    /// <summary>Scales an amount of work down for a smoke run.</summary>
+    public int Count(int full) => isSmoke ? Math.Max(1, full / 100) : full;
+
+    public TimeSpan Seconds(double full) => TimeSpan.FromSeconds(isSmoke ? Math.Min(full, 1) : full);
+
+    /// <summary>Repeats items in alternating order, so that drift in the machine's speed favors none.</summary>
+    public IEnumerable<T> InTurn<T>(int passes, params IEnumerable<T> items) =>
+        Enumerable.Range(0, Count(passes)).SelectMany(pass => pass % 2 == 0 ? items : items.Reverse());
+
+    public void Record(string figure, double value)
+    {
+        Samples.TryAdd(figure, []);
+        Samples[figure].Add(Math.Round(value, 2));
+        Console.WriteLine($"{figure}: {value:N2}");
+    }
+
+    public void Record(string figure, ThroughputResult result)
+    {
+        Record(figure, result.PerSecond);
+        Record(figure + "/p99", result.P99Milliseconds);
+        Record(figure + "/cpu", result.ServerMicroseconds);
+        Record(figure + "/client-cpu", result.ClientMicroseconds);
+        if (result.Failed > 0)
+        {
+            Record("failed", result.Failed);
+        }
+    }
+
+    public Task<ReplicationSystem> StartReplicationAsync(params string[] nodeOptions) =>
+        StartAsync(new ReplicationSystem(Options, tool) { NodeOptions = nodeOptions });
+
+    public async Task<EtcdSystem> StartEtcdAsync()
+    {
+        EtcdSystem etcd = await StartAsync(new EtcdSystem(Options));
+        Versions.Add($"etcd {etcd.Version}");
+        return etcd;
+    }
+
+    public async Task<T> StartAsync<T>(T system)
+        where T : ILoadedSystem
+    {
+        _systems.Add((system, Directory.CreateDirectory(Path.Combine(folder, $"{_systems.Count}")).FullName));
+        await system.StartAsync(_systems[^1].Folder);
+        return system;
+    }
+
+    public async Task StopAllAsync()
+    {
+        foreach ((ILoadedSystem system, string data) in _systems)
+        {
+            await system.DisposeAsync();
+            Directory.Delete(data, recursive: true);
+        }
+
+        _systems.Clear();
+    }
+
+    public async Task WarmUpAsync(double seconds, params Subject[] subjects)
+    {
+        foreach (Subject subject in subjects)
+        {
+            await LoadAsync(subject, TimeSpan.Zero, Seconds(seconds));
+        }
+    }
+
+    public async Task CompareAsync(int passes, double seconds, params Subject[] subjects)
+    {
+        foreach (Subject subject in InTurn(passes, subjects))
+        {
+            await subject.System.PrepareAsync();
+            await SettleAsync();
+            Record(subject.Figure, await LoadAsync(subject, Seconds(0.25), Seconds(seconds)));
+        }
+
+        Array.ForEach(subjects, subject => Require(
+            SystemReport.Median(Samples[subject.Figure]) > 0, $"{subject.Figure}: most passes completed no call."));
+    }
+
+    public Task<ThroughputResult> LoadAsync(Subject subject, TimeSpan warmUp, TimeSpan duration) =>
+        new ThroughputMeasurement(subject.System, subject.Load, Options)
+            .RunAsync(Random.Shared.Next(), warmUp, duration);
+
+    /// <summary>Waits up to 2 s for the servers' background work, which would slow the next system.</summary>
+    public async Task SettleAsync()
+    {
+        double busy = double.MaxValue;
+        for (int step = 0; step < Count(20) && busy > 40; step++)
+        {
+            double before = Used();
+            await Task.Delay(100);
+            busy = Used() - before;
+        }
+
+        double Used() => _systems.Sum(each => each.System.Times().All.TotalMilliseconds);
+    }
+}

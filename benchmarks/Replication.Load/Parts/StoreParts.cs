@@ -1,0 +1,72 @@
+using Replication.Load.Measuring;
+using Replication.Load.Scenarios;
+using Replication.Load.Systems;
+
+namespace Replication.Load.Parts;
+
+/// <summary>The parts that measure the steady throughput of a store.</summary>
+internal static class StoreParts
+{
+    public static readonly Workload Puts = new(StoreCall.Put, new(256, 0), 256);
+    public static readonly Workload Gets = Puts with { Operation = StoreCall.Get, MustFind = true };
+
+    /// <summary>The numbers of clients in the latency chart.</summary>
+    public static readonly int[] Curve = [1, 16, 64, 256];
+
+    public static async Task PutsAsync(PartRun run)
+    {
+        Func<string, Workload, Subject[]> both = await StartBothAsync(run, fill: true);
+        Subject[] pipelined = both("put-4x64", Puts with { Clients = new(256, 4) });
+        await run.WarmUpAsync(4, [.. pipelined, .. both("warm-up", Puts)]);
+        foreach (int clients in Curve)
+        {
+            await run.CompareAsync(passes: clients is 1 or 256 ? 5 : 3, seconds: clients == 256 ? 2.5 : 1,
+                both($"put-{clients}", Puts with { Clients = new(clients, 0) }));
+        }
+
+        await run.CompareAsync(passes: 5, seconds: 2, pipelined);
+    }
+
+    public static async Task ReadsAsync(PartRun run)
+    {
+        Func<string, Workload, Subject[]> both = await StartBothAsync(run, fill: true);
+        Subject[] gets = both("get", Gets);
+        Subject[] scans = both("scan", Gets with { Operation = StoreCall.Scan });
+        await run.WarmUpAsync(4, [.. gets, .. scans]);
+        await run.CompareAsync(passes: 5, seconds: 1.5, gets);
+        await run.CompareAsync(passes: 5, seconds: 1.5, scans);
+    }
+
+    public static async Task WatchesAsync(PartRun run)
+    {
+        Func<string, Workload, Subject[]> both = await StartBothAsync(run, fill: false);
+        Subject[] watches = both("watch", Puts with { Operation = StoreCall.Watch, Clients = new(1, 0) });
+        await run.WarmUpAsync(10, watches);
+        await run.CompareAsync(passes: 5, seconds: 1.5, watches);
+    }
+
+    /// <summary>Compares TLS, idle watchers and the portable build with a plain native cluster.</summary>
+    public static async Task VariantsAsync(PartRun run)
+    {
+        string assembly = Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll");
+        Subject portable =
+            new("variant/portable", await run.StartAsync(new ReplicationSystem(run.Options, assembly)), Puts);
+        await run.WarmUpAsync(35, portable);
+        Subject plain = new("variant/plain", await run.StartReplicationAsync(), Puts);
+        Subject tls = new("variant/tls", await run.StartAsync(new TlsSystem(run.Options, run.Tool)), Puts);
+        Subject watchers = new("variant/watchers", plain.System, Puts with { Operation = StoreCall.IdleWatch });
+        await run.WarmUpAsync(8, watchers, tls);
+        await run.CompareAsync(passes: 5, seconds: 2, tls, plain, watchers, portable);
+    }
+
+    private static async Task<Func<string, Workload, Subject[]>> StartBothAsync(PartRun run, bool fill)
+    {
+        ILoadedSystem[] systems = [await run.StartReplicationAsync(), await run.StartEtcdAsync()];
+        foreach (ILoadedSystem system in fill ? systems : [])
+        {
+            await Scenario.FillAsync(system, "key", run.Options.PutKeys, Puts.ValueBytes, batchSize: 64);
+        }
+
+        return (name, load) => [new($"{name}/replication", systems[0], load), new($"{name}/etcd", systems[1], load)];
+    }
+}

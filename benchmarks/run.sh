@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# Builds and runs one benchmark: benchmarks/run.sh COMMAND [OPTION...]. benchmarks/README.md lists the commands.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+tools=$PWD/artifacts/benchmark-tools
+PATH=$PATH:$tools/usr/bin:$tools/usr/sbin
+
+# Takes PROGRAM:PACKAGE pairs. Unpacking a Debian package needs no root, and starts no service.
+need() {
+    for pair in "$@"; do
+        type -P "${pair%:*}" > /dev/null && continue
+        mkdir -p "$tools"
+        (cd "$tools" && apt-get download -qq "${pair#*:}" && dpkg -x "${pair#*:}"_*.deb . && rm ./*.deb) || {
+            echo "${pair%:*} is missing. Put it on the PATH or, on Debian, run 'apt-get update'." >&2
+            exit 3
+        }
+    done
+}
+
+# A compiler that stays in memory would go on using a core for a while.
+build=(-c Release --disable-build-servers --verbosity quiet)
+
+run() {
+    dotnet build "benchmarks/Replication.$1" "${build[@]}"
+    exec dotnet "benchmarks/Replication.$1/bin/Release/net10.0/Replication.$1.dll" "${@:2}"
+}
+
+case ${1:-} in
+    page)
+        need etcd:etcd-server etcdctl:etcd-client nats-server:nats-server time:time
+        if [[ $* != *--native* && $* != *--help* ]]; then
+            dotnet publish src/Replication.Cli "${build[@]}" -r linux-x64 -p:Native=true -o artifacts/native
+            set -- "$@" --native artifacts/native
+        fi
+        run Load "$@"
+        ;;
+    load) need etcd:etcd-server && run Load "${@:2}" ;;
+    catch-up) need etcd:etcd-server && run Load "$@" ;;
+    scale) run Embedded "$@" ;;
+    crash-restart)
+        # Precompiled but not native: a startup hook measures the collector's pauses.
+        dotnet publish samples/KvNode "${build[@]}" --use-current-runtime --no-self-contained -o artifacts/kvnode
+        run Recovery "$@" artifacts/kvnode
+        ;;
+    engine) run Engines "${@:2}" ;;
+    micro) run Benchmarks "${@:2}" ;;
+    allocations) run Benchmarks "$@" ;;
+    *)
+        echo "Usage: $0 page|load|catch-up|scale|crash-restart|engine|micro|allocations [OPTION...]" >&2
+        exit 2
+        ;;
+esac

@@ -1,0 +1,57 @@
+using KvProcesses.Processes;
+using Replication.Load.Page;
+using Replication.Load.Systems;
+
+namespace Replication.Benchmarks.Tests;
+
+public class PageTests
+{
+    private const string Page = "Before\n<!-- generated: source --><!-- end -->\nBetween\n"
+        + "<!-- generated: etcd -->\nstale\n<!-- end -->\nAfter";
+
+    private readonly PageResults _results = new(new()
+    {
+        ["reads"] = new("commit a", 0, new() { ["get/replication"] = [10, 40, 90], ["get/etcd"] = [5, 4, 30] }),
+        ["shell"] = new("commit b", 0, new() { ["shell/replication"] = [10], ["shell/etcd"] = [20] }),
+    });
+
+    [Theory]
+    [InlineData("| Gets/s, 256 clients | 40 | 5 | 3.00 | 2.00 to 10.00 |")]
+    [InlineData("shell, ms | 10 | 20 | 2.00 |")]
+    [InlineData("| Puts/s, 1 client | not measured |")]
+    [InlineData("commit a (reads)")]
+    [InlineData("commit b (shell)")]
+    public void The_page_shows_per_pass_ratios_gaps_and_mixed_commits(string expected) =>
+        Assert.Contains(expected, PageText.Render(Page, _results), StringComparison.Ordinal);
+
+    [Fact]
+    public void Stored_results_replace_only_the_marked_blocks()
+    {
+        using TemporaryDirectory folder = new("replication-page-test");
+        string path = Path.Combine(folder.Path, "results.json");
+        _results.Save(path);
+        string page = PageText.Render(Page, _results);
+
+        Assert.Equal(page, PageText.Render(page, PageResults.Load(path)));
+        Assert.Matches("(?s)^Before.*Between.*After$", page);
+        Assert.DoesNotContain("stale", page, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Each_ratio_is_compared_with_its_target() =>
+        Assert.Matches("Gets.*MISSED.*\n.*shell.*met", PageText.Targets(_results));
+
+    [Theory]
+    [InlineData("replication")]
+    [InlineData("KvNode.dll")]
+    public void A_build_is_found_in_its_folder(string name)
+    {
+        using TemporaryDirectory folder = new("replication-page-test");
+        string program = Path.Combine(folder.Path, name);
+        Assert.Throws<FormatException>(() => ServerProcess.Find(folder.Path));
+        File.WriteAllText(program, "");
+
+        Assert.Equal(program, ServerProcess.Find(folder.Path));
+        Assert.Equal(program, ServerProcess.Find(program));
+    }
+}
