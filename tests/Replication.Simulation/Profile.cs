@@ -60,7 +60,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("elections", FeatureProfiles.Elections), 2),
         (History, 3), (Mesh, 1), (Geo, 1),
         (new("healing", HealingProfile.Draw), 2),
-        (new("repair", TableFaults.Draw), 3),
+        (new("repair", TableFaults.Draw), 2),
         (new("streams", StreamRun.Draw), 1),
     ];
 
