@@ -68,6 +68,7 @@ internal sealed class LogCalls(string name, RemoteCaller caller)
             DataCopies = response.DataCopies,
             Position = response.Position,
             HistoryId = response.HistoryId,
+            KeptThrough = response.KeptThrough,
         };
     }
 

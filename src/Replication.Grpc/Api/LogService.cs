@@ -238,5 +238,6 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         DataCopies = result.DataCopies,
         ConditionFailed = result.Outcome == Primitives.WriteOutcome.ConditionFailed,
         HistoryId = result.HistoryId,
+        KeptThrough = result.KeptThrough,
     };
 }

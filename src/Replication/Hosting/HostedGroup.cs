@@ -102,7 +102,8 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }
-                ? new(new(client, engine, new LogLinkData(client, LogMachine), guard, links.NewEnvironment()),
+                ? new(
+                    new(client, engine, new LogLinkData(client, LogMachine, LogDuties), guard, links.NewEnvironment()),
                     links.Stopping)
                 : null;
             Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links, LogDuties)

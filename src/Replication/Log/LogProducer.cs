@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using Replication.Kv;
 using Replication.Log.Machine;
 using Replication.Log.Producing;
 using Replication.Log.Producing.Shell;
@@ -11,6 +12,13 @@ namespace Replication.Log;
 /// ends as Indeterminate is never sent again, and cannot appear after a later record of this producer.</remarks>
 public sealed class LogProducer : IAsyncDisposable
 {
+    private static readonly LogAppendResult Overloaded = new()
+    {
+        Outcome = WriteOutcome.Rejected,
+        Reason = RejectReason.Overloaded,
+        Detail = "the records of cancelled calls fill the producer's buffer",
+    };
+
     private readonly Lock _lock = new();
     private readonly BatchSender _sender;
     private readonly TimeProvider _time;
@@ -22,6 +30,7 @@ public sealed class LogProducer : IAsyncDisposable
     private PendingBatch? _last;
     private long _addedBytes;
     private long _completedBytes;
+    private long _abandonedBytes;
     private bool _isSending;
     private Task? _disposal;
     private volatile ExceptionDispatchInfo? _failure;
@@ -45,7 +54,8 @@ public sealed class LogProducer : IAsyncDisposable
 
     /// <summary>Appends a record after those of all earlier calls, which need not have completed.</summary>
     /// <returns>The outcome and, if committed, the record's position.</returns>
-    /// <remarks>A failure does not stop later records. Cancellation ends only the wait, as Indeterminate.</remarks>
+    /// <remarks>A failure does not stop later records. Cancellation ends only the wait, as Indeterminate. While the
+    /// records of cancelled calls fill the buffer, new ones are rejected as Overloaded.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
     /// <exception cref="Errors.NotPrimaryException">The log is a standby.</exception>
     public ValueTask<LogAppendResult> AppendAsync(LogMessage message, CancellationToken cancellationToken = default)
@@ -55,8 +65,10 @@ public sealed class LogProducer : IAsyncDisposable
             return ValueTask.FromCanceled<LogAppendResult>(cancellationToken);
         }
 
-        (PendingBatch batch, short index) = Add(message, isEnqueued: false);
-        return cancellationToken.CanBeCanceled ? WaitAsync(batch, index, cancellationToken) : new(batch, index);
+        (PendingBatch? batch, short index, long bytes) = Add(message, isEnqueued: false);
+        return batch is null ? new(Overloaded)
+            : cancellationToken.CanBeCanceled ? WaitAsync(batch, index, bytes, cancellationToken)
+            : new(batch, index);
     }
 
     /// <inheritdoc cref="EnqueueAsync(LogMessage, CancellationToken)"/>
@@ -69,6 +81,7 @@ public sealed class LogProducer : IAsyncDisposable
     /// methods throw that failure. Cancellation ends only the wait.</remarks>
     /// <exception cref="ArgumentException">The record is empty or too large, or so are its headers.</exception>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
+    /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
     public ValueTask EnqueueAsync(LogMessage message, CancellationToken cancellationToken = default)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -76,13 +89,15 @@ public sealed class LogProducer : IAsyncDisposable
             return ValueTask.FromCanceled(cancellationToken);
         }
 
-        return Add(message, isEnqueued: true).Batch.Admission is { } admission
-            ? new(admission.Task.WaitAsync(cancellationToken))
+        (PendingBatch? batch, _, long bytes) = Add(message, isEnqueued: true);
+        return batch!.Admission is { } admission
+            ? AdmitAsync(batch, admission.Task, bytes, cancellationToken)
             : default;
     }
 
     /// <summary>Waits until the records of all earlier calls have their outcomes.</summary>
     /// <exception cref="WriteFailedException">An enqueued record was rejected, or its outcome is unknown.</exception>
+    /// <exception cref="KeyValueStoreException">SessionLost: a failover or restore lost an earlier one.</exception>
     public async Task FlushAsync(CancellationToken cancellationToken = default)
     {
         await Drained().WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -109,10 +124,43 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
-    private static async ValueTask<LogAppendResult> WaitAsync(PendingBatch batch, short index, CancellationToken token)
+    private async ValueTask<LogAppendResult> WaitAsync(
+        PendingBatch batch, short index, long bytes, CancellationToken token)
     {
         await batch.Done.WaitAsync(token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return batch.Done.IsCompleted ? batch.GetResult(index) : new() { Outcome = WriteOutcome.Indeterminate };
+        if (batch.Done.IsCompleted)
+        {
+            return batch.GetResult(index);
+        }
+
+        Abandon(batch, bytes);
+        return new() { Outcome = WriteOutcome.Indeterminate };
+    }
+
+    private async ValueTask AdmitAsync(PendingBatch batch, Task admission, long bytes, CancellationToken token)
+    {
+        try
+        {
+            await admission.WaitAsync(token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            Abandon(batch, bytes);
+            throw;
+        }
+    }
+
+    // Waiting no longer slows down the caller of this record, so such records need a limit of their own.
+    private void Abandon(PendingBatch batch, long bytes)
+    {
+        lock (_lock)
+        {
+            if (!batch.Done.IsCompleted)
+            {
+                batch.AbandonedBytes += bytes;
+                _abandonedBytes += bytes;
+            }
+        }
     }
 
     private Task Drained()
@@ -132,7 +180,8 @@ public sealed class LogProducer : IAsyncDisposable
         }
     }
 
-    private (PendingBatch Batch, short Index) Add(LogMessage message, bool isEnqueued)
+    // Returns no batch for an append that is rejected as overloaded.
+    private (PendingBatch? Batch, short Index, long Bytes) Add(LogMessage message, bool isEnqueued)
     {
         if (message is not { Value.Length: > 0 and <= LogCommandCodec.RecordBytesMax, Headers: null })
         {
@@ -144,7 +193,18 @@ public sealed class LogProducer : IAsyncDisposable
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_disposal is not null, this);
+            bool isOverloaded = _abandonedBytes > _maxBufferedBytes;
+            if (isOverloaded && isEnqueued)
+            {
+                _failure ??= ExceptionDispatchInfo.Capture(BatchSender.FailureOf(Overloaded));
+            }
+
             ThrowIfFailed();
+            if (isOverloaded)
+            {
+                return default;
+            }
+
             if (_unsent.Count == 0 || _last!.IsEnqueued != isEnqueued || !_last.HasRoom(bytes))
             {
                 _last = new() { QueuedAt = _time.GetTimestamp(), IsEnqueued = isEnqueued };
@@ -167,7 +227,7 @@ public sealed class LogProducer : IAsyncDisposable
                 ThreadPool.UnsafeQueueUserWorkItem(static self => _ = self.SendAllAsync(), this, preferLocal: false);
             }
 
-            return (_last, index);
+            return (_last, index, bytes);
         }
     }
 
@@ -177,9 +237,10 @@ public sealed class LogProducer : IAsyncDisposable
         for (PendingBatch? batch = TakeNext(0); batch is not null; batch = TakeNext(batch.Bytes))
         {
             SendOutcome[] outcomes = [await SendAsync(batch, batch.Records).ConfigureAwait(false)];
-            if (outcomes[0].Error?.SourceException is ArgumentException && batch.Records.Count > 1 && !batch.IsEnqueued)
+            if (batch.Records.Count > 1 && !batch.IsEnqueued && outcomes[0].Error?.SourceException
+                is ArgumentException or KeyValueStoreException { Error: StoreError.UpgradePending })
             {
-                // Only the node knows its limit for a record. One that exceeds it must not fail other callers.
+                // Only the node knows which sizes and headers it accepts. A refused record must not fail other callers.
                 outcomes = new SendOutcome[batch.Records.Count];
                 for (int i = 0; i < outcomes.Length; i++)
                 {
@@ -187,12 +248,17 @@ public sealed class LogProducer : IAsyncDisposable
                 }
             }
 
-            if (batch.IsEnqueued && outcomes[0] is { Result.Outcome: not WriteOutcome.Committed } failed)
+            if ((batch.IsEnqueued || _sender.HasLostRecords)
+                && outcomes[^1] is { Result.Outcome: not WriteOutcome.Committed } failed)
             {
                 _failure ??= failed.Error ?? ExceptionDispatchInfo.Capture(BatchSender.FailureOf(failed.Result));
             }
 
-            batch.Complete(outcomes);
+            lock (_lock)
+            {
+                _abandonedBytes -= batch.AbandonedBytes;
+                batch.Complete(outcomes);
+            }
         }
     }
 
@@ -201,7 +267,7 @@ public sealed class LogProducer : IAsyncDisposable
         try
         {
             return new(_failure is null
-                ? await _sender.SendAsync(records, batch.QueuedAt).ConfigureAwait(false)
+                ? await _sender.SendAsync(records, batch.QueuedAt, batch.IsEnqueued).ConfigureAwait(false)
                 : new() { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Stopping });
         }
         catch (Exception error)

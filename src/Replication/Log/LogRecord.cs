@@ -58,4 +58,7 @@ public readonly record struct LogAppendResult
 
     /// <summary>Gets the log's history id, for a batch that was committed or whose condition failed.</summary>
     public long HistoryId { get; init; }
+
+    /// <summary>Gets, for a batch that expected an earlier history, the last position that survived from it.</summary>
+    internal long KeptThrough { get; init; }
 }

@@ -1,10 +1,14 @@
+using System.Diagnostics;
 using Replication.Errors;
 using Replication.Geo;
+using Replication.Geo.Shell;
 using Replication.Geo.State;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Primitives;
 using Replication.Tests.Hosting;
+using Replication.Tests.Kv.Revisions;
 using Replication.Tests.Log;
 using static Replication.Tests.Log.LogStreams;
 
@@ -121,20 +125,83 @@ public sealed class StreamLinkTests
         await RefusedAsync(StoreError.UpgradePending, "HoldUpgrade", west.Log().AppendBatchAsync(Batch(1)).AsTask());
         await (hasHeaders ? east.Log().AppendBatchAsync(Batch(1, 1, "")).AsTask() : (Task)east.Log().ConsumeAllAsync());
 
-        await west.LogLinks().CreateAsync(west.From(east));
+        var refusal = await Assert.ThrowsAsync<LinkException>(() => west.LogLinks().CreateAsync(west.From(east)));
 
-        await west.UntilLogAsync(status =>
-            status.IsSeeding && status.Links[0].Error?.Contains("cannot copy", StringComparison.Ordinal) == true);
+        Assert.Contains("cannot copy", refusal.Message, StringComparison.Ordinal);
         ReplicatedLog log = east.Log();
+        (await log.AppendBatchAsync(Batch(1, 1, ""))).EnsureCommitted();
+        await log.DeleteConsumerAsync("c");
+        await log.TrimAsync(3);
+        await west.LogLinks().CreateAsync(west.From(east));
         await RefusedAsync(StoreError.UpgradePending, "linked", log.AppendBatchAsync(Batch(1, 1, "")).AsTask());
         await RefusedAsync(StoreError.UpgradePending, "linked", log.ConsumeAllAsync("new"));
         await RefusedAsync(
             StoreError.UpgradePending, "linked", log.SetRetentionAsync(new() { MaxAge = Hour }).AsTask());
-        await log.DeleteConsumerAsync("c");
-        await log.TrimAsync(2);
+        using (Activity request = new("request"))
+        {
+            request.Start();
+            await using LogProducer producer = log.CreateProducer();
+            Task refused = producer.AppendAsync(Batch(1, 1, "")[0]).AsTask();
+            (await producer.AppendAsync(new byte[1])).EnsureCommitted();
+            await RefusedAsync(StoreError.UpgradePending, "linked", refused);
+            await producer.EnqueueAsync(new byte[1]);
+        }
+
         (await log.AppendBatchAsync(Batch(3))).EnsureCommitted();
         await west.UntilLogAsync(status => !status.IsSeeding);
         await west.AssertMirrorsAsync(east);
+    }
+
+    [Fact]
+    public async Task A_clock_jump_trims_nothing_on_the_primary_or_its_successor()
+    {
+        await using Sites sites = new();
+        ShiftedWallClock clock = new();
+        (Site east, Site west) = (await sites.AddAsync("east", time: clock), await sites.AddAsync("west", time: clock));
+        await east.Log().AppendBatchAsync(Batch(3));
+        await east.Log().SetRetentionAsync(new() { MaxAge = TimeSpan.FromDays(7) });
+        await FollowAsync(west, east);
+
+        clock.Shift(TimeSpan.FromDays(8));
+
+        await east.Log().AssertOnlySizeTrimsAsync();
+        await west.LogLinks().SwitchoverAsync(Site.Link);
+        await west.Log().AssertOnlySizeTrimsAsync();
+    }
+
+    [Fact]
+    public void Headers_that_raced_with_a_new_link_are_not_shipped_to_an_older_standby()
+    {
+        LogShipment shipment = new("log", LinkMessage.Reply);
+        ShippedChange record = new(1, new(1), default, new byte[4], IsDelete: false) { HeaderBytes = 3 };
+
+        Assert.Throws<LinkException>(
+            () => shipment.Adapt(LinkMessage.Reply with { Payload = ShippedChange.Encode([record]) }));
+    }
+
+    [Fact]
+    public async Task Cancelled_calls_cannot_grow_a_stalled_producer_without_bound()
+    {
+        await using Sites sites = new();
+        (Site east, Site west) = (await sites.AddAsync("east"), await sites.AddAsync("west"));
+        await FollowAsync(west, east);
+        await west.LogLinks().PauseAsync(Site.Link);
+        await using LogProducer appending = east.GeoLog().CreateProducer(new() { MaxBufferedBytes = 1000 });
+        await using LogProducer enqueuing = east.GeoLog().CreateProducer(new() { MaxBufferedBytes = 1000 });
+        using CancellationTokenSource impatient = new();
+        Task append = appending.AppendAsync(new byte[2000], impatient.Token).AsTask();
+        Task enqueue = enqueuing.EnqueueAsync(new byte[2000], impatient.Token).AsTask();
+        await impatient.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(append, enqueue));
+
+        Task<LogAppendResult> rejected = appending.AppendAsync(new byte[1]).AsTask();
+        Task stopped = Assert.ThrowsAsync<WriteFailedException>(async () => await enqueuing.EnqueueAsync(new byte[1]));
+        await west.LogLinks().ResumeAsync(Site.Link);
+
+        Assert.Equal(RejectReason.Overloaded, (await rejected).Reason);
+        await stopped;
+        await appending.FlushAsync();
+        (await appending.AppendAsync(new byte[1])).EnsureCommitted();
     }
 
     private static async Task FollowAsync(Site standby, Site source)

@@ -1,11 +1,13 @@
 using Replication.Backup;
 using Replication.Hosting;
+using Replication.Log;
 using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Geo;
 using Replication.Tests.Geo.Merging;
 using Replication.Tests.Kv.Revisions;
+using Replication.Tests.Log;
 using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Hosting;
@@ -145,6 +147,32 @@ public sealed class ClockJumpTests
 
         Assert.Equal(daysOff, DayOf((await east.Store.PutAsync("r1", "c")).Position.Timestamp));
         await ActiveActiveTests.ExpectAsync("r1=c r2=b", east, west);
+    }
+
+    [Theory]
+    [InlineData(30)]
+    [InlineData(8 * 24 * 60)]
+    public async Task Restored_records_age_from_the_restore(int minutesLater)
+    {
+        using SingleNode folder = new();
+        DirectoryBackupStorage location = new(folder.Root);
+        await using HostCluster cluster = await StartAsync(time: _clock, founders: [Member(1)]);
+        ReplicatedLog log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
+        await log.AppendBatchAsync(LogStreams.Batch(3));
+        await log.SetRetentionAsync(new() { MaxAge = TimeSpan.FromMinutes(20) });
+        await cluster.Hosts.Single().BackupAsync(location);
+        await cluster.StopAllAsync();
+        InMemoryFileSystem disk = new();
+        await BackupArchive.RestoreAsync(location, disk, ClusterId, Member(1));
+        _clock.Shift(TimeSpan.FromMinutes(minutesLater));
+        await cluster.StartNodeAsync(1, disk);
+        log = (await cluster.LeaderAsync("audit")).ReplicatedLog("audit");
+
+        await log.AssertOnlySizeTrimsAsync();
+
+        _clock.Shift(TimeSpan.FromMinutes(21));
+        await log.TrimAsync(1);
+        await UntilAsync(() => log.LocalInfo!.Count == 0);
     }
 
     private static Task LoggedAsync(TornTailTests.LineLog log, string text) =>

@@ -1,5 +1,6 @@
 using Replication.Kv;
 using Replication.Log;
+using Replication.Tests.Hosting;
 
 namespace Replication.Tests.Log;
 
@@ -46,6 +47,16 @@ internal static class LogStreams
         LogRecord next = await log.ReadAfterAsync(claim.Cursor).FirstAsync();
         Assert.Equal(position, next.Position);
         Assert.True(await log.CommitConsumerAsync(claim, next.Cursor));
+    }
+
+    /// <summary>Makes retention run by exceeding a size limit by a byte, and checks that it took one record.</summary>
+    public static async Task AssertOnlySizeTrimsAsync(this ReplicatedLog log)
+    {
+        LogInfo before = await log.GetInfoAsync();
+        Assert.True(before is { Count: > 1, Retention.MaxAge: not null });
+        await log.SetRetentionAsync(before.Retention with { MaxBytes = before.SizeBytes - 1 });
+        await HostCluster.UntilAsync(() => log.LocalInfo!.Count < before.Count);
+        Assert.Equal(before.Count - 1, log.LocalInfo!.Count);
     }
 
     public static async Task RefusedAsync(StoreError expected, string text, Task call)

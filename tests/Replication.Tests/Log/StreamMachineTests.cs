@@ -110,6 +110,33 @@ public sealed class StreamMachineTests : IDisposable
         Assert.Equal((0, null), (_log.LocalInfo!.Count, RetentionRules.DueAt(Head)));
     }
 
+    [Theory]
+    [InlineData(0, 24)]
+    [InlineData(1, 24 + 200)]
+    [InlineData(4, 24 + 800)]
+    [InlineData(5, 1000)]
+    public async Task The_last_four_gaps_in_log_time_do_not_age_a_record(int gaps, int trimmedAtHour)
+    {
+        await UpgradeAsync();
+        await _log.AppendBatchAsync(Batch(1, 1, "header"));
+        await _log.SetRetentionAsync(new() { MaxAge = 24 * Hour });
+        for (int i = 0; i < gaps; i++)
+        {
+            _group.NowMilliseconds += 200 * TimeSpan.MillisecondsPerHour;
+            await RetainAsync();
+            Reopen(fromSnapshot: i == 1);
+        }
+
+        for (int i = 0; i < 200 && RetentionRules.NextEntryAt(Head) is long next; i++)
+        {
+            _group.NowMilliseconds = Math.Max(_group.NowMilliseconds, next);
+            await RetainAsync();
+        }
+
+        Assert.Equal((0, 1), (_log.LocalInfo!.Count, Head.HeadersThrough));
+        Assert.Equal(1000 + (trimmedAtHour * TimeSpan.MillisecondsPerHour), _group.NowMilliseconds);
+    }
+
     [Fact]
     public async Task A_claim_times_out_after_its_last_commit_and_ends_with_the_takeover()
     {
@@ -265,7 +292,7 @@ public sealed class StreamMachineTests : IDisposable
         await _group.ProposeAsync(new LogUpkeep(1, 7) { Upgrades = true }.ToPayload(), default);
 
     private async Task RetainAsync() =>
-        await _group.ProposeAsync(new LogControl(LogCommandKind.Retain).ToPayload(), default);
+        await _group.ProposeAsync(LogControl.Retain(RetentionClock.MaxStep).ToPayload(), default);
 
     private void Reopen(bool fromSnapshot = false)
     {

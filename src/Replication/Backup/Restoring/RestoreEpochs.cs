@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Log.Links;
+using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
@@ -61,6 +62,7 @@ internal static class RestoreEpochs
 
         (head.Incarnation, head.Geo, head.Progress) = (incarnation, GeoState.None, CopyProgress.None);
         head.RestartRetention();
+        head.Settings = head.Settings with { Clock = RetentionClock.Unset };
         Prepare(head, name, floors);
         head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
         return head;

@@ -12,6 +12,9 @@ internal interface ILinkedData
     /// <summary>Makes sure that the group can apply link commands on this node.</summary>
     ValueTask PrepareAsync(CancellationToken cancellationToken);
 
+    /// <summary>Waits briefly for format 4, so that a new log is not taken for one of an older release.</summary>
+    ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
+
     bool IsEmpty(EngineSnapshot state);
 
     /// <summary>Reads about <paramref name="maxBytes"/> of whole revisions after one; null if they are gone.</summary>

@@ -12,6 +12,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     /// <summary>On the target: checks everything, registers the link at the source, and becomes a standby.</summary>
     public async Task CreateAsync(LinkDefinition definition, CancellationToken cancellationToken)
     {
+        await replica.Data.WaitForUpgradeAsync(cancellationToken).ConfigureAwait(false);
         Link link = await ResolveAsync(definition, cancellationToken).ConfigureAwait(false);
         if (replica.State.Source is { } same && same.Name == link.Name)
         {
@@ -69,6 +70,15 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
         GeoState state = replica.State;
         LinkChecks.RequireRoom(state, link);
+        if (!link.IsPeerUpgraded && replica.Head is { NeedsUpgradedStandby: true })
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"Log '{Group}' has headers, consumers or retention, which {link.Peer} cannot copy until it has "
+                + "finished its upgrade to release 0.3. Start and upgrade every member there, remove HoldUpgrade, and "
+                + "try again.");
+        }
+
         link = link with { Id = state.Find(link.Name)?.Id ?? link.Id };
         if (link.Arbiter is not null)
         {

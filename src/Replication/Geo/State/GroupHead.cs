@@ -59,6 +59,9 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets the first position that a log keeps; null for a store.</summary>
     public virtual long? FirstKept => null;
 
+    /// <summary>Gets whether this is a log that only a standby in format 4 can copy.</summary>
+    public virtual bool NeedsUpgradedStandby => false;
+
     public int Format =>
         IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
 

@@ -15,7 +15,6 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
     private const long MaxSleepMilliseconds = 60_000;
 
     private static readonly TimeSpan RetentionInterval = TimeSpan.FromMilliseconds(500);
-    private static readonly byte[] Retain = new LogControl(LogCommandKind.Retain).ToPayload();
 
     private readonly LeaderProposer _retention = new();
     private Instant _retainAt;
@@ -46,7 +45,7 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     private Instant RunRetention(ReplicaGroup group, TurnContext turn)
     {
-        if (machine.PublishedHead is not { } head || RetentionRules.DueAt(head) is not long dueAt)
+        if (machine.PublishedHead is not { } head || RetentionRules.NextEntryAt(head) is not long dueAt)
         {
             return Instant.Never;
         }
@@ -59,8 +58,10 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
         if (turn.Now >= _retainAt && turn.Now >= _retention.ReadyAt)
         {
+            // A test that advances its clock expects records to expire.
+            long maxStep = turn.Clock.IsDisabled ? 0 : RetentionClock.MaxStep;
             _retainAt = turn.Now + RetentionInterval;
-            _retention.Propose(group, Retain);
+            _retention.Propose(group, LogControl.Retain(maxStep).ToPayload());
         }
 
         return _retainAt > _retention.ReadyAt ? _retainAt : _retention.ReadyAt;

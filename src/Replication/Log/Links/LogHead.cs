@@ -14,6 +14,7 @@ internal sealed record LogHead : GroupHead
     private const long SizeTag = 40;
     private const long SettingsTag = 41;
     private const long HoldTag = 42;
+    private const long HeadersTag = 43;
 
     public LogBounds Bounds
     {
@@ -36,6 +37,11 @@ internal sealed record LogHead : GroupHead
     public long OldestAt { get; set; }
 
     public StandbyHold[] Holds { get; private set; } = [];
+
+    /// <summary>Gets or sets a position after which no record has headers.</summary>
+    public long HeadersThrough { get; set; }
+
+    public override bool NeedsUpgradedStandby => HeadersThrough >= Bounds.First || Settings.Encode() is not [];
 
     public override long? FirstKept => Bounds.First;
 
@@ -94,6 +100,18 @@ internal sealed record LogHead : GroupHead
         }
 
         return (0, end);
+    }
+
+    /// <summary>Gets the last position that survived from an earlier history; 0 for any other id.</summary>
+    public long EndOf(long? historyId) => Epochs.SkipWhile(epoch => epoch.HistoryId != historyId).Skip(1)
+        .Select(epoch => epoch.AfterRevision).DefaultIfEmpty().Min();
+
+    public void NoteHeaders(long position, long headerBytes)
+    {
+        if (headerBytes > 0 && IsUpgraded)
+        {
+            HeadersThrough = Math.Max(HeadersThrough, position);
+        }
     }
 
     /// <summary>Counts appended bytes, and returns their offset; 0 before format 4.</summary>
@@ -155,6 +173,11 @@ internal sealed record LogHead : GroupHead
         {
             NumberList.Write(ref writer, HoldTag, hold.LinkId, hold.Position);
         }
+
+        if (HeadersThrough > 0)
+        {
+            NumberList.Write(ref writer, HeadersTag, HeadersThrough);
+        }
     }
 
     protected override void ReadUpgradedField(long[] field)
@@ -170,6 +193,9 @@ internal sealed record LogHead : GroupHead
                 break;
             case [HoldTag, long linkId, long position]:
                 Holds = [.. Holds, new(linkId, position)];
+                break;
+            case [HeadersTag, long through]:
+                HeadersThrough = through;
                 break;
             default:
                 base.ReadUpgradedField(field);

@@ -48,6 +48,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
         if (_head.IsUpgraded)
         {
             _head.Settings = SettingsOf(position, LogSettings.None)!;
+            _head.HeadersThrough = Math.Min(_head.HeadersThrough, position.Revision);
             _head.Size =
                 LogSize.Uncounted(_head.Bounds, FindRecord(KeySpace.User, last: true)).CountMore(Engine, _head.Bounds);
         }
@@ -88,6 +89,7 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
                 ? LogKeys.NumbersOf(offset, record.HeaderBytes, record.Timestamp)
                 : LogKeys.NumbersOf(0, 0, record.Timestamp);
             LogRecords.Add(Engine, space, record.Revision, record.Value.Span, numbers);
+            _head.NoteHeaders(record.Revision, record.HeaderBytes);
             offset += record.Value.Length;
         }
 

@@ -54,6 +54,9 @@ internal sealed record LogControl(LogCommandKind Kind)
         _ => new(LogCommandKind.SetRetention) { Retention = retention },
     };
 
+    /// <summary>Applies the policy. The argument is the limit for <see cref="RetentionClock.Advance"/>.</summary>
+    public static LogControl Retain(long maxStep) => new(LogCommandKind.Retain) { TimeoutMilliseconds = maxStep };
+
     public static LogControl Hold(StandbyHold standby) => new(LogCommandKind.Hold) { Standby = standby };
 
     public static LogControl Claim(string name, string instance, TimeSpan timeout, LogStart start) =>

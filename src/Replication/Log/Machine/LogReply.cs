@@ -9,9 +9,13 @@ using Replication.StateMachines;
 namespace Replication.Log.Machine;
 
 /// <summary>The result of a log's command, in MessagePack: the status and the position; if the log has a head, its
-/// history id and last position; and for a granted claim, its generation and cursor.</summary>
+/// history id and last position; for a granted claim, its generation and cursor; and for a batch that expected an
+/// earlier history, where that ended.</summary>
 internal readonly record struct LogReply(LogStatus Status, long Position = 0)
 {
+    /// <inheritdoc cref="LogAppendResult.KeptThrough"/>
+    public long KeptThrough { get; init; }
+
     public long Generation { get; init; }
 
     public LogCursor Cursor { get; init; }
@@ -47,6 +51,7 @@ internal readonly record struct LogReply(LogStatus Status, long Position = 0)
         StrictReader reader = new(result.Body);
         (LogStatus status, long position) = ((LogStatus)reader.ReadByte(), reader.ReadInt64());
         StorePosition reached = reader.End ? default : new(0, reader.ReadInt64(), reader.ReadInt64(), result.Timestamp);
+        long keptThrough = status == LogStatus.ConditionFailed && !reader.End ? reader.ReadInt64() : 0;
         return new(status, position)
         {
             Reached = reached,
@@ -59,6 +64,7 @@ internal readonly record struct LogReply(LogStatus Status, long Position = 0)
                 DataCopies = completion.DataCopies,
                 Position = position,
                 HistoryId = reached.HistoryId,
+                KeptThrough = keptThrough,
             },
         };
     }
@@ -72,6 +78,11 @@ internal readonly record struct LogReply(LogStatus Status, long Position = 0)
         {
             writer.Write(head.HistoryId);
             writer.Write(head.Revision);
+        }
+
+        if (KeptThrough != 0)
+        {
+            writer.Write(KeptThrough);
         }
 
         if (Generation != 0)

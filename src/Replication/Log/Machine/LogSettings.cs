@@ -9,6 +9,10 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
 {
     public static LogSettings None { get; } = new(default, []);
 
+    /// <summary>Gets the clock of an age limit. It is encoded last, after a nil in place of a consumer's name.
+    /// </summary>
+    public RetentionClock Clock { get; init; } = RetentionClock.Unset;
+
     public static LogCursor ReadCursor(ref StrictReader reader) =>
         new(ReadNumber(ref reader), reader.ReadInRange(0, long.MaxValue - 1), new(ReadNumber(ref reader)));
 
@@ -43,7 +47,12 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
             List<StoredConsumer> consumers = [];
             while (!reader.End)
             {
-                string name = reader.ReadString() ?? "";
+                if (reader.ReadString() is not { } name)
+                {
+                    LogSettings settings = new(retention, [.. consumers]) { Clock = RetentionClock.Read(ref reader) };
+                    return reader.End ? settings : null;
+                }
+
                 if (!LogControl.IsName(name) || consumers.Count == LogLimits.MaxConsumers
                     || string.CompareOrdinal(consumers.LastOrDefault()?.Name, name) >= 0)
                 {
@@ -89,11 +98,24 @@ internal sealed record LogSettings(LogRetention Retention, StoredConsumer[] Cons
             writer.Write(consumer.RenewedAt);
         }
 
+        if (Clock.IsSet)
+        {
+            writer.WriteNil();
+            Clock.Write(ref writer);
+        }
+
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
     }
 
     public StoredConsumer? Find(string name) => Array.Find(Consumers, consumer => consumer.Name == name);
+
+    /// <summary>Replaces the policy. A new age limit applies to the full age of the existing records.</summary>
+    public LogSettings With(LogRetention retention, long now) => this with
+    {
+        Retention = retention,
+        Clock = retention.MaxAge is null ? RetentionClock.Unset : Retention.MaxAge is null ? new(now, []) : Clock,
+    };
 
     public LogSettings With(StoredConsumer consumer)
     {

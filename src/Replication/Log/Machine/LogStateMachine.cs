@@ -188,8 +188,13 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             return false;
         }
 
-        new LogReply(_head.IsPrimary ? LogStatus.ConditionFailed : LogStatus.NotPrimary, _state.Next)
-            .Write(result, _head);
+        LogReply reply = _head.IsPrimary
+            ? new(LogStatus.ConditionFailed, _state.Next)
+            {
+                KeptThrough = _head.EndOf(batch.Condition.ExpectedHistoryId),
+            }
+            : new(LogStatus.NotPrimary, _state.Next);
+        reply.Write(result, _head);
         return true;
     }
 

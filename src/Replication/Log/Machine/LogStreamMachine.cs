@@ -37,10 +37,10 @@ internal readonly struct LogStreamMachine(IRevisionEngine engine, LogHead head, 
             case LogCommandKind.SetRetention when control.Retention != default && !head.AreLinksUpgraded:
                 return new(LogStatus.UpgradePending);
             case LogCommandKind.SetRetention:
-                head.Settings = head.Settings with { Retention = control.Retention };
+                head.Settings = head.Settings.With(control.Retention, Now);
                 return Done;
             case LogCommandKind.Retain:
-                RetentionRules.Apply(head, state, context.Timestamp);
+                RetentionRules.Apply(head, state, context.Timestamp, control.TimeoutMilliseconds);
                 return Done;
             case LogCommandKind.Hold:
                 head.Hold(control.Standby);
@@ -65,7 +65,10 @@ internal readonly struct LogStreamMachine(IRevisionEngine engine, LogHead head, 
         long first = head.Bounds.Next;
         if (!head.HasHistory(batch.Condition.ExpectedHistoryId) || (batch.Condition.ExpectedPosition ?? first) != first)
         {
-            return new(LogStatus.ConditionFailed, first);
+            return new(LogStatus.ConditionFailed, first)
+            {
+                KeptThrough = head.EndOf(batch.Condition.ExpectedHistoryId),
+            };
         }
 
         if (batch.HasHeaders && !head.AreLinksUpgraded)
@@ -77,6 +80,7 @@ internal readonly struct LogStreamMachine(IRevisionEngine engine, LogHead head, 
         while (batch.TryTake(out ReadOnlySpan<byte> record, out int headerBytes))
         {
             KeyRevisions numbers = LogKeys.NumbersOf(head.TakeOffset(record.Length), headerBytes);
+            head.NoteHeaders(next, headerBytes);
             LogRecords.Add(engine, KeySpace.User, next++, record, numbers);
         }
 

@@ -19,10 +19,16 @@ internal static class RetentionRules
             return null;
         }
 
-        return head.Size.Bytes > policy.MaxBytes ? 0 : head.OldestAt + AgeOf(policy);
+        return head.Size.Bytes > policy.MaxBytes ? 0 : head.Settings.Clock.AgesFrom(head.OldestAt) + AgeOf(policy);
     }
 
-    public static void Apply(LogHead head, EngineSnapshot state, HybridTimestamp now)
+    /// <summary>Gets when the next entry is needed, to trim or to show that time passes; null if none is.</summary>
+    public static long? NextEntryAt(LogHead head) =>
+        head is { IsPrimary: true, IsCounted: true, Size.Bytes: > 0, Settings.Retention.MaxAge: not null }
+            ? Math.Min(DueAt(head) ?? long.MaxValue, head.Settings.Clock.NextCheckAt)
+            : DueAt(head);
+
+    public static void Apply(LogHead head, EngineSnapshot state, HybridTimestamp now, long maxStep)
     {
         if (!head.IsCounted)
         {
@@ -34,7 +40,15 @@ internal static class RetentionRules
         (_, long first, long next) = head.Bounds;
         long limit = policy.WaitUpToBytes is long wait ? Math.Max(FirstNeeded(head), FirstWithin(wait, next)) : next;
         long bySize = policy.MaxBytes is long bytes ? FirstWithin(bytes, limit) : first;
-        long byAge = AgeOf(policy) is long age ? records.FirstSince(now.UnixMilliseconds - age + 1) : first;
+        long byAge = first;
+        if (AgeOf(policy) is long age)
+        {
+            RetentionClock clock = head.Settings.Clock.Advance(now.UnixMilliseconds, maxStep);
+            head.Settings = head.Settings with { Clock = clock };
+            byAge = LogKeys.Search(first, next, position =>
+                now.UnixMilliseconds - clock.AgesFrom((records.TimestampAt(position) ?? now).UnixMilliseconds) < age);
+        }
+
         head.Bounds = head.Bounds with { First = Math.Min(limit, Math.Max(bySize, byAge)) };
         head.OldestAt = (records.TimestampAt(head.Bounds.First) ?? now).UnixMilliseconds;
 

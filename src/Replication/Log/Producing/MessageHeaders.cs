@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Text;
+using Replication.Codecs;
 
 namespace Replication.Log.Producing;
 
@@ -18,7 +19,7 @@ internal static class MessageHeaders
         Dictionary<string, string>? copy = headers is { Count: > 0 } ? new(headers, StringComparer.Ordinal) : null;
         if (Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C, Id: { } id } activity)
         {
-            copy ??= new(StringComparer.Ordinal);
+            copy ??= new TraceOnly();
             if (!copy.ContainsKey(TraceParent) && TrySet(copy, TraceParent, id)
                 && activity.TraceStateString is { Length: > 0 } state)
             {
@@ -29,11 +30,17 @@ internal static class MessageHeaders
         return copy;
     }
 
-    /// <summary>Sets a header, or removes it if it does not fit.</summary>
+    /// <summary>Tells whether a record has headers although its caller gave none.</summary>
+    public static bool AreAutomatic(LogMessage message) => message.Headers is TraceOnly;
+
+    public static LogMessage WithoutAutomatic(LogMessage message) =>
+        AreAutomatic(message) ? new(message.Value) : message;
+
+    /// <summary>Sets a header, or removes it if it is invalid or does not fit.</summary>
     public static bool TrySet(Dictionary<string, string> headers, string name, string value)
     {
         headers[name] = value;
-        bool fits = headers.Count <= LogLimits.MaxHeaders && SizeOf(headers) <= LogLimits.MaxHeaderBytes;
+        bool fits = HeaderCodec.Check(headers, out _) is null;
         if (!fits)
         {
             headers.Remove(name);
@@ -41,4 +48,6 @@ internal static class MessageHeaders
 
         return fits;
     }
+
+    private sealed class TraceOnly() : Dictionary<string, string>(StringComparer.Ordinal);
 }

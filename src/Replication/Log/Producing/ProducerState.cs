@@ -19,6 +19,7 @@ internal sealed class ProducerState
 {
     private long? _historyId;
     private long _sequence;
+    private (long HistoryId, long Position)? _required;
     private RejectReason _lastReason = RejectReason.NoQuorum;
 
     public ProducerStep Next => _historyId is null ? ProducerStep.ReadHistory
@@ -34,6 +35,31 @@ internal sealed class ProducerState
 
     /// <summary>Gets whether an attempt at the current batch may have been executed.</summary>
     public bool IsUnresolved { get; private set; }
+
+    /// <summary>Gets a condition that always fails, and whose result <see cref="OnProbed"/> takes.</summary>
+    public LogAppendCondition ProbeCondition =>
+        new() { ExpectedPosition = long.MaxValue, ExpectedHistoryId = _required?.HistoryId };
+
+    /// <summary>Gets the first lost position, once a required record is lost. Nothing may be sent then.</summary>
+    public long? LostFrom { get; private set; }
+
+    /// <summary>Names a committed record that the log must have for any later batch to be sent.</summary>
+    public void Require(long historyId, long position) => _required = (historyId, position);
+
+    public void OnProbed(LogAppendResult probe)
+    {
+        if (_required is { } last && probe.HistoryId != last.HistoryId && probe.KeptThrough < last.Position)
+        {
+            LostFrom = probe.KeptThrough + 1;
+        }
+        else
+        {
+            OnHistory(probe.HistoryId);
+        }
+    }
+
+    /// <summary>Takes a new request id for a changed batch, because the session remembers the refusal.</summary>
+    public void OnRefused() => _sequence++;
 
     public void OnHistory(long historyId) => _historyId = historyId;
 

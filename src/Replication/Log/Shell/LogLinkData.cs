@@ -1,6 +1,7 @@
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
+using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Log.Links;
 using Replication.Log.Machine;
@@ -10,12 +11,15 @@ using Replication.Storage.Engine.Snapshots;
 namespace Replication.Log.Shell;
 
 /// <summary>Reads a log for its links. Its records are both its state and its history.</summary>
-internal sealed class LogLinkData(GroupClient group, LogStateMachine machine) : ILinkedData
+internal sealed class LogLinkData(GroupClient group, LogStateMachine machine, FormatGate? gate = null) : ILinkedData
 {
     public GroupKind Kind => GroupKind.ReplicatedLog;
 
     // The entry of the first link creates the head.
     public ValueTask PrepareAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
+
+    public async ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) =>
+        await new FormatWait(group, gate).ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false);
 
     public bool IsEmpty(EngineSnapshot state) =>
         LogHead.IsReplaceable(LogKeys.ReadBounds(state), (LogHead?)state.Metadata);

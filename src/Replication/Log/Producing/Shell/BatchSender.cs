@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Kv;
 using Replication.Primitives;
 using Replication.Sessions;
 
@@ -15,10 +16,14 @@ internal sealed class BatchSender(IReplicatedLog log, TimeSpan deliveryTimeout, 
     private readonly TimeSpan _sessionTimeout = deliveryTimeout + TimeSpan.FromMinutes(1);
     private long _lastCommit = long.MinValue;
 
+    /// <summary>Gets whether the log has lost an enqueued record that it had committed.</summary>
+    public bool HasLostRecords => _state.LostFrom is not null;
+
     /// <summary>Sends a batch until it has a result or its time is up.</summary>
     /// <param name="records">The batch.</param>
     /// <param name="queuedAt">When it was queued. Time spent behind batches that commit does not count.</param>
-    public async Task<LogAppendResult> SendAsync(IReadOnlyList<LogMessage> records, long queuedAt)
+    /// <param name="isEnqueued">Whether later batches may follow only in a history that has this one.</param>
+    public async Task<LogAppendResult> SendAsync(IReadOnlyList<LogMessage> records, long queuedAt, bool isEnqueued)
     {
         TimeSpan left = deliveryTimeout - time.GetElapsedTime(Math.Max(queuedAt, _lastCommit));
         if (left <= TimeSpan.Zero)
@@ -39,6 +44,11 @@ internal sealed class BatchSender(IReplicatedLog log, TimeSpan deliveryTimeout, 
                 if (_state.OnAppended(attempt) is { } result)
                 {
                     _lastCommit = result.Outcome == WriteOutcome.Committed ? time.GetTimestamp() : _lastCommit;
+                    if (isEnqueued && result.Outcome == WriteOutcome.Committed)
+                    {
+                        _state.Require(result.HistoryId, result.Position + records.Count - 1);
+                    }
+
                     return result;
                 }
 
@@ -51,6 +61,18 @@ internal sealed class BatchSender(IReplicatedLog log, TimeSpan deliveryTimeout, 
             catch (OperationCanceledException) when (deadline.IsCancellationRequested)
             {
                 break;
+            }
+            catch (KeyValueStoreException) when (HasLostRecords)
+            {
+                throw;
+            }
+            catch (KeyValueStoreException error)
+                when (error.Error == StoreError.UpgradePending && records.Any(MessageHeaders.AreAutomatic))
+            {
+                // An older standby cannot copy headers.
+                records = [.. records.Select(MessageHeaders.WithoutAutomatic)];
+                _state.OnRefused();
+                continue;
             }
             catch (Exception error) when (error is not NotPrimaryException && backoff.ShouldRetry(error))
             {
@@ -97,14 +119,23 @@ internal sealed class BatchSender(IReplicatedLog log, TimeSpan deliveryTimeout, 
         {
             // A failed condition names the history. Unlike GetInfoAsync, it needs no permission to read.
             LogAppendResult probe = await log
-                .AppendBatchAsync(Probe, new() { ExpectedPosition = long.MaxValue }, default, token)
+                .AppendBatchAsync(Probe, _state.ProbeCondition, default, token)
                 .ConfigureAwait(false);
-            _state.OnHistory(probe.Outcome switch
+            _state.OnProbed(probe.Outcome switch
             {
-                WriteOutcome.ConditionFailed => probe.HistoryId,
+                WriteOutcome.ConditionFailed => probe,
                 WriteOutcome.Rejected => throw FailureOf(probe),
                 _ => throw FailureOf(probe with { Outcome = WriteOutcome.Rejected, Reason = RejectReason.NoQuorum }),
             });
+        }
+
+        if (_state.LostFrom is long lost)
+        {
+            throw new KeyValueStoreException(
+                StoreError.SessionLost,
+                $"Log '{log.Name}' lost its records from position {lost} on in a failover, restore or recovery. This "
+                + "producer had enqueued some of them, and has stopped so that it leaves no gap. Enqueue them again "
+                + "with a new producer.");
         }
 
         if (_state.Next == ProducerStep.OpenSession)

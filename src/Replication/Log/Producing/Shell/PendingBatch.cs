@@ -26,6 +26,9 @@ internal sealed class PendingBatch : IValueTaskSource<LogAppendResult>
     /// <summary>Gets the sum of its records' <see cref="SizeOf"/>.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets or sets the part of <see cref="Bytes"/> whose callers have stopped waiting.</summary>
+    public long AbandonedBytes { get; set; }
+
     public long QueuedAt { get; init; }
 
     /// <summary>Gets whether its records were enqueued, so that nobody waits for their results.</summary>

@@ -1,0 +1,39 @@
+using Replication.Grpc.Tests.Continuity;
+using Replication.Kv;
+using Replication.Log;
+
+namespace Replication.Grpc.Tests.Streams;
+
+public sealed class ProducerGapTests
+{
+    [Fact(Timeout = 180_000)]
+    public async Task An_enqueuing_producer_continues_only_if_its_last_record_survived()
+    {
+        await using Scene scene = new(1);
+        await scene.StartAsync();
+        await using LogProducer kept = scene.Log.CreateProducer();
+        await using LogProducer cut = scene.Log.CreateProducer();
+        await SendAsync(cut, 1);
+        await scene.CopyAsync();
+        await scene.PromoteAsync(links => links.SwitchoverAsync(Scene.Link));
+        await SendAsync(cut, 2);
+        await SendAsync(kept, 3);
+        await scene.CopyAsync();
+        await scene.OnStandbyAsync(links => links.PauseAsync(Scene.Link));
+        await SendAsync(cut, 4);
+
+        await scene.PromoteAsync(links => links.FailoverAsync(Scene.Link));
+
+        // This reuses the lost position, so the log's length does not show the loss.
+        await SendAsync(kept, 5);
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(() => SendAsync(cut, 6));
+        Assert.Contains("from position 4 on", error.Message, StringComparison.Ordinal);
+        Assert.Equal([1, 2, 3, 5], await scene.Log.ReadAsync(1).Select(record => record.Value.Length).ToListAsync());
+    }
+
+    private static async Task SendAsync(LogProducer producer, int bytes)
+    {
+        await producer.EnqueueAsync(new byte[bytes]);
+        await producer.FlushAsync();
+    }
+}
