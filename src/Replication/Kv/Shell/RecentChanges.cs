@@ -7,6 +7,7 @@ internal sealed class RecentChanges
 {
     // Weak, so that an idle store holds no batches.
     private readonly WeakReference<Entry?>?[] _slots = new WeakReference<Entry?>?[16];
+    private readonly WeakReference<Stretch?> _skipped = new(null);
 
     public IReadOnlyList<KeyValueChange> Read(
         HistoryReader history, StoreHead head, ref HistoryMark position, ChangeQuery query)
@@ -20,9 +21,18 @@ internal sealed class RecentChanges
         WeakReference<Entry?> slot = _slots[span.GetHashCode() & (_slots.Length - 1)] ??= new(null);
         if (!slot.TryGetTarget(out Entry? entry) || !entry.Matches(span, query))
         {
+            // Idle watchers share a position, and each reads from there to report progress.
+            if (_skipped.TryGetTarget(out Stretch? skipped) && skipped.Span == span
+                && !skipped.Changes(query.Range, history))
+            {
+                position = skipped.End;
+                return [];
+            }
+
             List<KeyValueChange> changes = history.ReadChanges(ref position, query);
             if (changes.Count == 0)
             {
+                _skipped.SetTarget(new Stretch(span, position));
                 return changes;
             }
 
@@ -31,6 +41,17 @@ internal sealed class RecentChanges
 
         position = entry.End;
         return entry;
+    }
+
+    private sealed record Stretch((long From, long To) Span, HistoryMark End)
+    {
+        private ChangeIndex? _keys;
+
+        public bool Changes(KeyRange range, HistoryReader history)
+        {
+            (int first, int last) = (_keys ??= history.BuildIndex(Span.From, Span.To)).Find(range);
+            return first < last;
+        }
     }
 
     private sealed class Entry(List<KeyValueChange> changes, (long, long) span, ChangeQuery query, HistoryMark end)
