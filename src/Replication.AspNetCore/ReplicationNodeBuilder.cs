@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using Microsoft.Extensions.DependencyInjection;
 using Replication.Hosting;
@@ -64,7 +65,8 @@ public sealed class ReplicationNodeBuilder
     /// <typeparam name="T">The machine; see <see cref="ReplicationBuilder.AddStateMachine{T}"/>.</typeparam>
     /// <param name="name">1 to 128 characters, equal on all nodes.</param>
     /// <returns>This builder.</returns>
-    public ReplicationNodeBuilder AddStateMachine<T>(string name)
+    public ReplicationNodeBuilder AddStateMachine<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(string name)
         where T : class, IStateMachine
     {
         Services.AddNamed(name, provider => provider.GetRequiredService<ReplicationNode>().Host.StateMachine<T>(name));

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Configuration;
@@ -17,6 +19,10 @@ public static class ReplicationSessionExtensions
     /// <param name="services">The services.</param>
     /// <param name="configuration">The section with the <see cref="ReplicationSessionOptions"/>, if any.</param>
     /// <param name="configure">Changes the options after they are read.</param>
+    [DynamicDependency(ConfigurationReader.Bound, typeof(ReplicationSessionOptions))]
+    [DynamicDependency(ConfigurationReader.Bound, typeof(CookieBuilder))]
+    [DynamicDependency(ConfigurationReader.Bound, typeof(IList<string>))]
+    [DynamicDependency(ConfigurationReader.Bound, typeof(ICollection<string>))]
     public static IServiceCollection AddReplicationSessions(
         this IServiceCollection services, IConfiguration? configuration = null,
         Action<ReplicationSessionOptions>? configure = null)
@@ -24,6 +30,12 @@ public static class ReplicationSessionExtensions
         ArgumentNullException.ThrowIfNull(services);
         services.TryAddSingleton<AmbientSession>();
         services.TryAddSingleton<StoreDecorator>(provider => provider.GetRequiredService<AmbientSession>().Attach);
+        if (!JsonSerializer.IsReflectionEnabledByDefault)
+        {
+            services.ConfigureHttpJsonOptions(
+                json => json.SerializerOptions.TypeInfoResolverChain.Add(ProblemJson.Default));
+        }
+
         return services.Configure<ReplicationSessionOptions>(options =>
         {
             if (configuration is not null)

@@ -1,9 +1,13 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Runtime.InteropServices;
 using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
+using Amazon.SecurityToken;
+using Amazon.SSO;
+using Amazon.SSOOIDC;
 
 namespace Replication.Backup.S3;
 
@@ -127,6 +131,14 @@ public sealed class S3BackupStorage : IBackupStorage, IDisposable
     /// <summary>Returns the location.</summary>
     public override string ToString() => $"{Scheme}{_bucket}/{_prefix}";
 
+    // The SDK creates these by name for role, web identity and SSO credentials, so trimming must keep them. Its
+    // alternative, a registered client, would affect the whole process and ignore a role's source credentials.
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceConfig))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOConfig))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOOIDCClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOOIDCConfig))]
     private static AmazonS3Client Connect(S3BackupOptions options)
     {
         // Backups have their own checksums, and not every compatible service knows the SDK's.

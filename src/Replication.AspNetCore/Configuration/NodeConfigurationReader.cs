@@ -1,5 +1,12 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
 using Microsoft.Extensions.Configuration;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Kv;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
+using Replication.Storage.Engine;
 using Replication.Storage.Identity;
 using static Replication.Configuration.ConfigurationReader;
 
@@ -10,6 +17,19 @@ internal static class NodeConfigurationReader
 {
     private const string MembersForm = """node ids from 1 with addresses, such as { "1": "https://node1:7001" }""";
 
+    [DynamicDependency(Bound, typeof(ReplicaHostOptions))]
+    [DynamicDependency(Bound, typeof(NodeId))]
+    [DynamicDependency(Bound, typeof(CopyRule))]
+    [DynamicDependency(Bound, typeof(KeyValueLimits))]
+    [DynamicDependency(Bound, typeof(KeyValueEngineOptions))]
+    [DynamicDependency(Bound, typeof(KeyValueStoreOptions))]
+    [DynamicDependency(Bound, typeof(IDictionary<string, CopyRule>))]
+    [DynamicDependency(Bound, typeof(IDictionary<string, KeyValueStoreOptions>))]
+    [DynamicDependency(Bound, typeof(GrpcTransportOptions))]
+    [DynamicDependency(Bound, typeof(AccessOptions))]
+    [DynamicDependency(Bound, typeof(CertificateFiles))]
+    [DynamicDependency(Bound, typeof(IPEndPoint))]
+    [DynamicDependency(Bound, typeof(IDictionary<NodeId, Uri>))]
     public static void Read(IConfiguration configuration, ReplicationNodeOptions options) => ReadKeys(
         configuration,
         ("ClusterName", key => options.ClusterName = Text(key)),

@@ -12,7 +12,7 @@ using Replication.Primitives;
 namespace Replication.Cli.Commands;
 
 /// <summary>The shared options and the connection of a command that calls a running cluster.</summary>
-internal sealed class ClientContext : IDisposable
+internal sealed class ClientContext
 {
     public static readonly string[] SettingNames =
     [
@@ -75,7 +75,9 @@ internal sealed class ClientContext : IDisposable
         command.Add(TimeoutOption);
         return command.WithSettings(SettingNames).WithConfig().Runs(async parsed =>
         {
-            using ClientContext context = new(parsed);
+            // The connections end with the process. Disposing the client would cancel their reads, and the stack
+            // trace of that cancellation would be a large part of a native command's time.
+            ClientContext context = new(parsed);
             try
             {
                 await action(context);
@@ -164,8 +166,6 @@ internal sealed class ClientContext : IDisposable
             Console.Error.WriteLine($"Served at the level '{ResultJson.NameOf(served)}'.");
         }
     }
-
-    public void Dispose() => Client.Dispose();
 
     private ExitCode CodeOf(ReplicationException error) => error switch
     {

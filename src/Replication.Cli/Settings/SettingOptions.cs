@@ -7,10 +7,12 @@ internal static class SettingOptions
 {
     public const string Config = "--config";
 
+    private static readonly Dictionary<string, Setting> ByName = SettingTable.All.ToDictionary(setting => setting.Name);
+
     /// <summary>Adds an option for each of the named settings.</summary>
     public static Command WithSettings(this Command command, params string[] names)
     {
-        foreach (Setting setting in names.Select(name => SettingTable.All.Single(s => s.Name == name)))
+        foreach (Setting setting in names.Select(name => ByName[name]))
         {
             command.Add(Repeatable(setting.Option, setting.Form, setting.Description));
         }
@@ -21,7 +23,8 @@ internal static class SettingOptions
     /// <summary>Accepts all other settings without listing them, so one argument list serves every command.</summary>
     public static Command WithHiddenSettings(this Command command)
     {
-        foreach (Setting setting in SettingTable.All.Where(s => command.Options.All(o => o.Name != s.Option)))
+        HashSet<string> listed = [.. command.Options.Select(option => option.Name)];
+        foreach (Setting setting in SettingTable.All.Where(s => listed.Add(s.Option)))
         {
             command.Add(Repeatable(setting.Option, setting.Form, setting.Description, hidden: true));
         }

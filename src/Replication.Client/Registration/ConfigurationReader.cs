@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
 using Replication.Grpc;
@@ -10,6 +11,13 @@ internal static class ConfigurationReader
 {
     public const string LinkedCluster = "LinkedCluster";
 
+    /// <summary>What the binder uses of an options class or a collection.</summary>
+    public const DynamicallyAccessedMemberTypes Bound = DynamicallyAccessedMemberTypes.PublicConstructors
+        | DynamicallyAccessedMemberTypes.PublicProperties | DynamicallyAccessedMemberTypes.PublicMethods
+        | DynamicallyAccessedMemberTypes.Interfaces;
+
+    [DynamicDependency(Bound, typeof(ReplicationClientOptions))]
+    [DynamicDependency(Bound, typeof(CertificateFiles))]
     public static void Read(IConfiguration configuration, ReplicationClientOptions options)
     {
         RequireObject(configuration);
@@ -74,6 +82,11 @@ internal static class ConfigurationReader
         }
     }
 
+    /// <summary>Binds options. The caller keeps every class and collection in them from being trimmed, with a
+    /// <see cref="DynamicDependencyAttribute"/> for <see cref="Bound"/>.</summary>
+    /// <remarks>The binder's source generator would ignore type converters.</remarks>
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "Callers keep the bound types.")]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "The options create their own collections.")]
     public static void Bind(IConfiguration section, object options)
     {
         RequireObject(section);
