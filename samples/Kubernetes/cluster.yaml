@@ -75,7 +75,8 @@ spec:
         runAsUser: 1654
         runAsGroup: 1654
         fsGroup: 1654
-        fsGroupChangePolicy: OnRootMismatch
+        # OnRootMismatch would miss files that root wrote later, as in a restore from another pod.
+        fsGroupChangePolicy: Always
         seccompProfile:
           type: RuntimeDefault
       # Preferences, so that the sample also starts on one machine. Use DoNotSchedule in production.

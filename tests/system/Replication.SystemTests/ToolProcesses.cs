@@ -15,7 +15,12 @@ internal sealed class ToolProcesses : IAsyncDisposable
     /// <summary>Gets variables for the processes that start from now on.</summary>
     public Dictionary<string, string> Environment { get; } = [];
 
-    public void Write(string name, string text) => File.WriteAllText(Path.Combine(_directory.Path, name), text);
+    /// <summary>Gets or sets the program that runs commands and servers from now on.</summary>
+    public string Program { get; set; } = ToolProgram.Location;
+
+    public string PathOf(string name) => Path.Combine(_directory.Path, name);
+
+    public void Write(string name, string text) => File.WriteAllText(PathOf(name), text);
 
     public Process Start(ProcessStartInfo start)
     {
@@ -69,6 +74,6 @@ internal sealed class ToolProcesses : IAsyncDisposable
         _directory.Dispose();
     }
 
-    private Process StartTool(string arguments) => Start(KvNodeProgram.Prepare(
-        arguments.Split(' '), assembly: Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll")));
+    private Process StartTool(string arguments) =>
+        Start(KvNodeProgram.Prepare(arguments.Split(' '), assembly: Program));
 }

@@ -42,7 +42,7 @@ public sealed class InputAdviceTests
     {
         string line = $"{arguments} --timeout 10ms --endpoints 127.0.0.1:{FreePorts.Take(1)[0]}";
         using Process tool =
-            Process.Start(KvNodeProgram.Prepare(line.Split(' '), wrapper, typeof(Tool).Assembly.Location))!;
+            Process.Start(KvNodeProgram.Prepare(line.Split(' '), wrapper, ToolProgram.Location))!;
         return await tool.StandardError.ReadToEndAsync().WaitAsync(TimeSpan.FromMinutes(2));
     }
 }

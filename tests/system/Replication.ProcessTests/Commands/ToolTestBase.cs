@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net.NetworkInformation;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
-using Replication.Cli;
 using Replication.Grpc;
 using Replication.ProcessTests.Support;
 
@@ -14,7 +13,7 @@ public abstract class ToolTestBase : IDisposable
     private readonly TemporaryDirectory _directory = new("replication-tool");
     private readonly List<Process> _started = [];
 
-    protected static string Assembly => typeof(Tool).Assembly.Location;
+    protected static string Assembly => ToolProgram.Location;
 
     protected string[] Connection { get; set; } = [];
 

@@ -76,5 +76,5 @@ public abstract class BackupToolTest : IDisposable
 
     private static ProcessStartInfo Prepare(string arguments) => KvNodeProgram.Prepare(
         arguments.Split(' ', StringSplitOptions.RemoveEmptyEntries),
-        assembly: Path.Combine(AppContext.BaseDirectory, "Replication.Cli.dll"));
+        assembly: ToolProgram.Location);
 }

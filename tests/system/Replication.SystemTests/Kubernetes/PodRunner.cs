@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Runtime.InteropServices;
 using Docker.DotNet.Models;
 using DotNet.Testcontainers.Builders;
 using DotNet.Testcontainers.Containers;
@@ -8,6 +7,7 @@ using DotNet.Testcontainers.Networks;
 using Harness.Drivers;
 using KvProcesses.Processes;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.SystemTests.Native;
 using YamlDotNet.RepresentationModel;
 
 namespace Replication.SystemTests.Kubernetes;
@@ -29,21 +29,15 @@ internal sealed class PodRunner : IAsyncDisposable
 
     public IReadOnlyList<Pod> Pods => _pods;
 
-    // The tool's output in the configuration of these tests.
-    private static string ToolDirectory => Path.Combine(
-        Tool.RepositoryRoot,
-        "src/Replication.Cli",
-        Path.GetRelativePath(Path.Combine(AppContext.BaseDirectory, "../../.."), AppContext.BaseDirectory));
-
     public static string AddressOf(int ordinal) => $"https://{HostOf(ordinal)}:7001";
 
     public async Task SetUpAsync()
     {
         await RunAsync(Path.Combine(Tool.RepositoryRoot, "jepsen/docker/prepare"));
         (await DockerEngine.ConnectAsync()).Dispose();
-        await BuildImageAsync();
-        await RunAsync("dotnet", Path.Combine(ToolDirectory, "Replication.Cli.dll"), "certs", "--nodes", "9",
-            "--output", PathOf("replication-tls"));
+        string tool = ToolProgram.Native ?? await NativeBuild.PublishAsync("src/Replication.Cli", "replication");
+        await BuildImageAsync(Path.GetDirectoryName(tool)!);
+        await RunAsync(tool, "certs", "--nodes", "9", "--output", PathOf("replication-tls"));
 
         // The default mode of a Secret's files.
         await RunAsync("chmod", "-R", "a+rX", PathOf("replication-tls"));
@@ -118,17 +112,16 @@ internal sealed class PodRunner : IAsyncDisposable
         host.Memory = long.Parse(memory[..^2], CultureInfo.InvariantCulture) << (memory[^2] == 'G' ? 30 : 20);
     }
 
-    private async Task BuildImageAsync()
+    private async Task BuildImageAsync(string toolDirectory)
     {
         string context = PathOf("context");
         Directory.CreateDirectory(Path.Combine(context, "samples"));
         await RunAsync("cp", "-r", Manifests.Folder, Path.Combine(context, "samples"));
-        await RunAsync("cp", "-r", ToolDirectory, Path.Combine(context, "app"));
+        await RunAsync("cp", "-r", toolDirectory, Path.Combine(context, "app"));
         await RunAsync(
             "docker", "build", "--quiet", "--network=none", "--target=prebuilt", $"--tag={_name}",
             $"--file={context}/samples/Kubernetes/Dockerfile",
             $"--build-arg=BASE_IMAGE={BaseImage}", $"--build-arg=SDK_IMAGE={BaseImage}",
-            $"--build-arg=DOTNET_ROOT={Path.GetFullPath("../../..", RuntimeEnvironment.GetRuntimeDirectory())}",
             context);
     }
 
@@ -179,6 +172,12 @@ internal sealed class PodRunner : IAsyncDisposable
                 // A claim is writable through fsGroup, and an emptyDir by everyone.
                 await RunAsync("install", "--directory", $"--mode={(volume is null ? "2775" : "777")}",
                     $"--group={spec.Text("securityContext.fsGroup") ?? "0"}", path);
+            }
+            else if (volume is null && spec.Text("securityContext.fsGroupChangePolicy") != "OnRootMismatch")
+            {
+                // The kubelet does this before it starts a pod.
+                await RunAsync("chgrp", "-R", spec.Text("securityContext.fsGroup")!, path);
+                await RunAsync("chmod", "-R", "ug+rwX", path);
             }
 
             binds.Add($"{path}:{mount.Text("mountPath")}{(mount.Text("readOnly") == "true" ? ":ro" : "")}");

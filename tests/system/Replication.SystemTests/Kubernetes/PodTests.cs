@@ -66,6 +66,9 @@ public sealed class PodTests(ITestOutputHelper output)
         await nodes[0].UntilReadyAsync();
 
         await Task.WhenAll(nodes.Select(node => node.TerminateAsync()));
+
+        // One volume returns as if root had written it.
+        (await Tool.RunAsync("chown", ["-R", "0:0", Path.Combine(runner.VolumeOf(1), "founder")])).AssertSuccess();
         nodes[1] = await runner.StartNodeAsync(1);
         await nodes[1].UntilLoggedAsync("\"event\":\"ready\"");
         Assert.Equal(HttpStatusCode.ServiceUnavailable, await nodes[1].ProbeAsync("readinessProbe"));

@@ -1,0 +1,52 @@
+using System.Text.Json.Serialization;
+using Microsoft.Extensions.Options;
+using Recipes;
+using Replication;
+using Replication.Grpc;
+
+// snippet: service
+WebApplicationBuilder builder = WebApplication.CreateSlimBuilder(args);
+builder.Services.AddReplicationNode(builder.Configuration.GetSection("Replication"))
+    .AddKeyValueStore("orders")
+    .AddStateMachine<Counter>("counter");
+builder.Services.AddReplicationSessions(builder.Configuration.GetSection("Sessions"));
+
+WebApplication app = builder.Build();
+app.UseReplicationSessions();
+app.MapPut("/orders/{id}", async Task (string id, string item, IKeyValueStore store) =>
+{
+    await store.PutJsonAsync(id, new Order(item), ShopJson.Default.Order);
+});
+// end
+app.MapHealthChecks("/health");
+app.MapReplicationDashboard("/replication");
+app.MapGet("/settings", (IOptions<ReplicationNodeOptions> node, IOptions<ReplicationSessionOptions> sessions) =>
+    string.Join(
+        ' ',
+        node.Value.Host.Engine.ValueCacheBytesMax,
+        node.Value.Host.StoreOverrides["orders"].MaxWatchers,
+        node.Value.Host.GroupCommitRules["text"].DataCopiesMin,
+        node.Value.Host.GroupCommitRules["object"].Regions[0],
+        node.Value.Transport.PeerAddresses[new(2)].Port,
+        sessions.Value.Cookie.Name,
+        sessions.Value.SigningKeys.Count));
+
+// The client has a container of its own, as in a second application.
+HostApplicationBuilder remote = Host.CreateEmptyApplicationBuilder(null);
+remote.Services.AddReplicationClient(builder.Configuration.GetSection("Client")).AddKeyValueStore("orders");
+using IHost client = remote.Build();
+IKeyValueStore orders = client.Services.GetRequiredService<IKeyValueStore>();
+app.MapGet("/remote/{id}", async Task<string> (string id) =>
+    (await orders.GetJsonAsync(id, ShopJson.Default.Order))!.Item);
+
+await app.StartAsync();
+await client.Services.GetRequiredService<ReplicationClient>().BootstrapAsync();
+Console.WriteLine("""{"event":"ready"}""");
+await app.WaitForShutdownAsync();
+
+// snippet: json
+internal sealed record Order(string Item);
+
+[JsonSerializable(typeof(Order))]
+internal sealed partial class ShopJson : JsonSerializerContext;
+// end

@@ -1,0 +1,91 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Reflection;
+using KvProcesses.Processes;
+using Replication.Grpc;
+using Replication.Hosting;
+
+namespace Replication.SystemTests.Native;
+
+/// <summary>Applications that embed a node or the client work with Native AOT.</summary>
+public sealed class EmbeddingTests
+{
+    private const string App = "Replication.NativeApp";
+
+    [Fact]
+    public void Every_options_class_that_configuration_fills_is_kept_from_trimming()
+    {
+        Type[] roots =
+        [
+            typeof(ReplicaHostOptions), typeof(GrpcTransportOptions), typeof(ReplicationClientOptions),
+            typeof(ReplicationSessionOptions),
+        ];
+        IEnumerable<Type?> kept =
+            from type in roots.SelectMany(root => root.Assembly.GetTypes())
+            from method in type.GetMethods(BindingFlags.Public | BindingFlags.Static)
+            from dependency in method.GetCustomAttributes<DynamicDependencyAttribute>()
+            select dependency.Type;
+
+        Assert.Empty(roots.SelectMany(ClassesIn).Except(kept));
+    }
+
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task A_native_application_reads_its_settings_and_runs_a_node_and_a_client()
+    {
+        await using ToolProcesses processes = new();
+        await processes.RunAsync("certs --nodes 1 --output certs");
+        processes.Program = Environment.GetEnvironmentVariable("NATIVE_APP")
+            ?? await NativeBuild.PublishAsync($"tests/system/{App}", App);
+        IReadOnlyList<int> ports = FreePorts.Take(3);
+        string cluster = (await File.ReadAllTextAsync(processes.PathOf("certs/cluster-id"))).Trim();
+        processes.Write("appsettings.json", Settings(cluster, ports[1], ports[2]));
+        await processes.ServeAsync($"--urls http://127.0.0.1:{ports[0]}");
+        using HttpClient http = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false });
+        http.BaseAddress = new($"http://127.0.0.1:{ports[0]}");
+
+        Assert.Equal($"33554432 7 3 east {ports[2]} shop 1", await http.GetStringAsync("/settings"));
+        using HttpResponseMessage put = await http.PutAsync("/orders/1?item=tea", null);
+        Assert.StartsWith("shop=", put.EnsureSuccessStatusCode().Headers.GetValues("Set-Cookie").First());
+        Assert.Equal("tea", await http.GetStringAsync("/remote/1"));
+        Assert.Contains("counter", await http.GetStringAsync("/replication/dashboard/state"));
+        await Databases.DatabaseServer.UntilAsync(async () => (await http.GetAsync("/health")).IsSuccessStatusCode);
+
+        http.DefaultRequestHeaders.Add("Replication-Session", "unsigned");
+        using HttpResponseMessage refused = await http.GetAsync("/remote/1");
+        Assert.Equal(HttpStatusCode.BadRequest, refused.StatusCode);
+        Assert.Contains("InvalidSignature", await refused.Content.ReadAsStringAsync());
+    }
+
+    private static IEnumerable<Type> ClassesIn(Type type) =>
+        type.IsClass && type.Namespace!.StartsWith("Replication", StringComparison.Ordinal)
+            ? type.GetProperties(BindingFlags.Public | BindingFlags.Instance)
+                .SelectMany(property => ClassesIn(property.PropertyType)).Append(type)
+            : type.GenericTypeArguments.SelectMany(ClassesIn);
+
+    private static string Settings(string cluster, int port, int peerPort) => $$"""
+        {
+          "Logging": { "LogLevel": { "Default": "Warning" } },
+          "Replication": {
+            "ClusterName": "{{cluster}}", "NodeId": 1, "Members": { "1": "127.0.0.1:{{port}}" },
+            "Authority": "certs/ca.pem", "Certificate": "certs/node1.pem", "CertificateKey": "certs/node1.key",
+            "Host": {
+              "WriteTimeout": "1min", "ReadTimeout": "00:01:00", "SelfHealing": "dry-run",
+              "CommitRule": { "DataCopiesMin": 1 },
+              "GroupCommitRules": { "text": "copies=3", "object": { "Regions": ["east"] } },
+              "Engine": { "ValueCacheBytesMax": "32MiB" },
+              "StoreOverrides": { "orders": { "MaxWatchers": 7 } }
+            },
+            "Transport": { "Listen": "127.0.0.1:{{port}}", "PeerAddresses": { "2": "https://127.0.0.1:{{peerPort}}" } }
+          },
+          "Client": {
+            "Endpoints": "127.0.0.1:{{port}}", "ClusterId": "{{cluster}}", "CallTimeout": "1min",
+            "Authority": "certs/ca.pem", "Certificate": "certs/operator.pem", "CertificateKey": "certs/operator.key"
+          },
+          "Sessions": {
+            "Cookie": { "Name": "shop", "SameSite": "Strict", "MaxAge": "01:00:00" },
+            "SigningKeys": ["{{Convert.ToBase64String([.. Enumerable.Range(0, 32).Select(i => (byte)i)])}}"]
+          }
+        }
+        """;
+}
