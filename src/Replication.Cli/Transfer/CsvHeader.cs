@@ -25,6 +25,9 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
     /// <summary>Gets another line that could be the header.</summary>
     private long? Rival { get; init; }
 
+    /// <summary>Gets the line of the next row, if empty rows come between.</summary>
+    private long? LineAfterGap { get; init; }
+
     public static bool IsSameName(string left, string right) =>
         left.Trim().Equals(right.Trim(), StringComparison.OrdinalIgnoreCase);
 
@@ -44,7 +47,9 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
                 + $"'{second.Separator}'. Choose one with --separator.");
         }
 
-        return best.Rival is not long rival ? best : throw new ImportFormatException(
+        // Without column names to look for, a row that stands apart could be a title.
+        long? rival = best.Rival ?? (columns.Length == 0 && settings.HeaderLine is null ? best.LineAfterGap : null);
+        return rival is null ? best : throw new ImportFormatException(
             best.Line, $"The header could be this line or line {rival}. Choose one with --header-line.");
     }
 
@@ -99,12 +104,14 @@ internal sealed record CsvHeader(char Separator, long Line, string[] Names)
         Row? rival = index > 0 && !IsTitle(rows[index - 1]) ? rows[0]
             : line is null && columns.Length > 0 && below is not null && HasColumns(below) ? below
             : null;
+        long lastLine = header.Line + header.Cells.Sum(cell => cell.AsSpan().Count('\n'));
         return new(separator, header.Line, [.. header.Cells.Select(NameOf)])
         {
             IsPadded = header.Filled > 1 && header.Cells.Skip(1).All(cell => cell is "" or [' ', ..]),
             HasTitle = index > 0,
             FitsRows = (below ?? header).Cells.Length == header.Cells.Length,
             Rival = rival?.Line,
+            LineAfterGap = below?.Line > lastLine + 1 ? below.Line : null,
         };
 
         bool HasColumns(Row row) => columns.All(column => row.Cells.Any(cell => IsSameName(NameOf(cell), column)));

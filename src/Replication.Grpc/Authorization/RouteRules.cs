@@ -113,7 +113,9 @@ internal sealed class RouteRules
         Visible<LogInfoRequest>("Log/GetInfo", r => r.Group);
         Whole<LogAppendBatchRequest>("Log/AppendBatch", Write, r => r.Group);
         Whole<LogAppendRequest>("Log/Append", Write, r => r.Group);
-        Whole<LogTrimRequest>("Log/Trim", Write | Admin, r => r.Group);
+
+        // A trim before position 1 removes nothing. An import uses it to wait for a durability level.
+        Add<LogTrimRequest>("Log/Trim", (call, r) => call.Demand(r.Before == 1 ? Write : Write | Admin, r.Group));
         Whole<LogSetRetentionRequest>("Log/SetRetention", Write | Admin, r => r.Group);
         Whole<OpenSessionRequest>("Log/OpenSession", Write, r => r.Group);
         Whole<CloseSessionRequest>("Log/CloseSession", Write, r => r.Group);

@@ -2,7 +2,8 @@ namespace Replication.Transfer;
 
 /// <summary>Checks the first and last line of an export, which show that it is whole. Other input has neither.
 /// </summary>
-internal sealed class ExportFrame(string targetKind)
+/// <param name="targetKind">The kind of export to accept; null for any.</param>
+internal sealed class ExportFrame(string? targetKind)
 {
     public const int Format = 1;
     public const string Field = "export";
@@ -16,6 +17,14 @@ internal sealed class ExportFrame(string targetKind)
 
     /// <summary>Gets or sets the number of records since the first line.</summary>
     public long Records { get; set; }
+
+    /// <summary>Tells a frame from a user's object that has a field of the same name.</summary>
+    public static bool Matches(ILookup<string, string> frame) => frame["kind"].FirstOrDefault() switch
+    {
+        Store or Log => frame.Contains("format"),
+        End => frame.Contains("records"),
+        _ => false,
+    };
 
     public void Read(ILookup<string, string> frame, long line)
     {
@@ -39,7 +48,7 @@ internal sealed class ExportFrame(string targetKind)
                 + $"format {Format}. Import it with the release that wrote it.");
         }
 
-        if (Text("kind") != targetKind)
+        if (targetKind is not null && Text("kind") != targetKind)
         {
             throw new ImportFormatException(
                 line, $"This is the export of a {Text("kind")}, but the target is a {targetKind}. Choose another.");

@@ -24,6 +24,9 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords) : IDi
     /// <summary>Gets whether the checks have passed, so that records may have been written.</summary>
     public bool IsWriting { get; private set; }
 
+    /// <summary>Gets or sets the name of the exported store or log; null if the input is not an export.</summary>
+    public string? Source { get; set; }
+
     protected long Records { get; set; }
 
     protected long Imported { get; set; }

@@ -8,19 +8,22 @@ namespace Replication.Transfer;
 /// </summary>
 /// <remarks>Logs keep it, so its text and the input of its hashes must not change.</remarks>
 /// <param name="Start">A hash of the input's first record.</param>
+/// <param name="Source">A hash of the exported group's name; null if the input is not an export.</param>
 /// <param name="Content">A hash of all its records.</param>
 /// <param name="Count">How many of them the log has after this batch.</param>
-internal readonly record struct ImportMark(string Start, string Content, long Count)
+internal readonly record struct ImportMark(string Start, string? Source, string Content, long Count)
 {
     public const string Header = "replication-import";
 
-    // The name, two hashes of 16 and 32 digits, a count and two colons.
-    private const int MaxBytes = 87;
+    // The name, hashes of 16, 16 and 32 digits, a count, a position and four colons.
+    private const int MaxBytes = 124;
 
+    /// <summary>Reads a record's mark. One that names another position was copied, and is ignored.</summary>
     public static ImportMark? Of(LogRecord record) => record.Headers.TryGetValue(Header, out string? text)
-        && text.Split(':') is [string start, string content, string number]
+        && text.Split(':') is [string start, string source, string content, string number, string position]
+        && position == record.Position.ToString(CultureInfo.InvariantCulture)
         && long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long count)
-            ? new(start, content, count)
+            ? new(start, source.Length == 0 ? null : source, content, count)
             : null;
 
     public static int SizeOf(IReadOnlyDictionary<string, string> headers) =>
@@ -29,5 +32,6 @@ internal readonly record struct ImportMark(string Start, string Content, long Co
     public static bool FitsBeside(IReadOnlyDictionary<string, string>? headers) => headers is null
         || (headers.Count < LogLimits.MaxHeaders && SizeOf(headers) + MaxBytes <= LogLimits.MaxHeaderBytes);
 
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Start}:{Content}:{Count}");
+    public string TextAt(long position) =>
+        string.Create(CultureInfo.InvariantCulture, $"{Start}:{Source}:{Content}:{Count}:{position}");
 }

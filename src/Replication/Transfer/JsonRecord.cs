@@ -38,7 +38,7 @@ internal sealed class JsonRecord : IDisposable
     {
         (_import, _isLog) = (import, import is LogImport);
         _valueWriter = new(_value, ExportWriter.JsonOptions);
-        Frame = new(_isLog ? ExportFrame.Log : ExportFrame.Store);
+        Frame = new(HasChosenFields ? null : _isLog ? ExportFrame.Log : ExportFrame.Store);
     }
 
     private enum Field { Ignored, Key, KeyBase64, Value, ValueBase64, ExpiresAt, TtlMs, Lease, Headers, Export }
@@ -47,6 +47,8 @@ internal sealed class JsonRecord : IDisposable
     private enum Part { None = 0, Key = 1, Value = 2, Expiry = 4, Lease = 8, Headers = 16, Export = 32 }
 
     public ExportFrame Frame { get; }
+
+    private bool HasChosenFields => _import.Options is not { KeyField: null, ValueField: null };
 
     private string OtherObjects => _isLog
         ? $"To import other objects, set ImportOptions.ValueField to a field, or to '{Whole}' for the whole object."
@@ -58,9 +60,9 @@ internal sealed class JsonRecord : IDisposable
         (_line, _parts, _expiry, _headers) = (line, Part.None, default, null);
         _key.ResetWrittenCount();
         _value.ResetWrittenCount();
-        if (_import.Options is not { KeyField: null, ValueField: null })
+        if (HasChosenFields)
         {
-            return TryReadChosenFields(ref reader);
+            return TryReadFrame(ref reader) || TryReadChosenFields(ref reader);
         }
 
         while (reader.Read())
@@ -86,6 +88,7 @@ internal sealed class JsonRecord : IDisposable
         if (_parts == Part.Export)
         {
             Frame.Read(_frame!, _line);
+            _import.Source ??= _frame!["name"].FirstOrDefault();
             return;
         }
 
@@ -140,6 +143,22 @@ internal sealed class JsonRecord : IDisposable
         fields.TryGetValue(name, out Field field)
             ? field
             : throw Error($"The field '{name}' is unknown{Spelling.Hint(name, fields.Keys)}. {OtherObjects}");
+
+    /// <summary>Advances the reader only if the object is the whole first or last line of an export.</summary>
+    private bool TryReadFrame(ref Utf8JsonReader reader)
+    {
+        Utf8JsonReader ahead = reader;
+        if (ahead.Read() && ahead.TokenType == JsonTokenType.PropertyName && ahead.ValueTextEquals(ExportFrame.Field)
+            && ahead.Read() && ahead.TokenType == JsonTokenType.StartObject && TryReadNested(ref ahead, Part.Export)
+            && ahead.Read() && ahead.TokenType == JsonTokenType.EndObject && ExportFrame.Matches(_frame!))
+        {
+            reader = ahead;
+            _parts = Part.Export;
+            return true;
+        }
+
+        return false;
+    }
 
     private bool TryReadChosenFields(ref Utf8JsonReader reader)
     {

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using System.Text;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
@@ -63,15 +64,17 @@ internal sealed class LogImport : Import
 
     protected override async Task CheckAsync(CancellationToken cancellationToken)
     {
-        _mark = _mark with { Content = Convert.ToHexStringLower(_hash.GetCurrentHash()) };
+        _mark = _mark with
+        {
+            Source = Source is null ? null : Convert.ToHexStringLower(XxHash3.Hash(Encoding.UTF8.GetBytes(Source))),
+            Content = Convert.ToHexStringLower(_hash.GetCurrentHash()),
+        };
         foreach (List<StagedRecord> batch in _hasFullHeaders ? ReadBatches(0, 1, cancellationToken) : [])
         {
             _ = MessagesOf(batch, 0);
         }
 
-        LogInfo info = await RetryAsync(
-            () => _log.GetInfoAsync(ReadConsistency.Linearizable, cancellationToken).AsTask(), cancellationToken)
-            .ConfigureAwait(false);
+        LogInfo info = await GetInfoAsync(cancellationToken).ConfigureAwait(false);
         _historyId = info.HistoryId;
         if (_next < 1 || _next > info.LastPosition + 1)
         {
@@ -96,6 +99,7 @@ internal sealed class LogImport : Import
     protected override async Task WriteAsync(CancellationToken cancellationToken)
     {
         long end = 0;
+        long confirmed = 0;
         foreach (List<StagedRecord> batch in ReadBatches(0, 1, cancellationToken))
         {
             end += batch.Count;
@@ -110,7 +114,7 @@ internal sealed class LogImport : Import
                 LogMessage[] messages = MessagesOf(batch[^(int)(end - _mark.Count)..], end);
                 if (await AppendAsync(messages, _next, cancellationToken).ConfigureAwait(false))
                 {
-                    (_mark, _next) = (_mark with { Count = end }, _next + messages.Length);
+                    (_mark, _next, confirmed) = (_mark with { Count = end }, _next + messages.Length, end);
                 }
                 else
                 {
@@ -118,10 +122,32 @@ internal sealed class LogImport : Import
                 }
             }
 
-            Imported = _mark.Count - Skipped;
+            if (end == Records && confirmed < end)
+            {
+                await ConfirmAsync(cancellationToken).ConfigureAwait(false);
+                confirmed = end;
+            }
+
+            Imported = Math.Max(0, confirmed - Skipped);
             Options.Progress?.Report(Result);
         }
     }
+
+    // A mark shows only that a quorum has its batch. A later write that reaches the log's durability level covers all
+    // records before it, and a trim before position 1 is a write that changes nothing.
+    private async Task ConfirmAsync(CancellationToken stop)
+    {
+        await RetryAsync(
+            async () => (await _log.TrimAsync(1, default, stop).ConfigureAwait(false)).EnsureCommitted(), stop)
+            .ConfigureAwait(false);
+        if ((await GetInfoAsync(stop).ConfigureAwait(false)).HistoryId != _historyId)
+        {
+            throw HistoryChanged(_log.Name);
+        }
+    }
+
+    private Task<LogInfo> GetInfoAsync(CancellationToken stop) =>
+        RetryAsync(() => _log.GetInfoAsync(ReadConsistency.Linearizable, stop).AsTask(), stop);
 
     private byte[] CheckHeaders(long line, Dictionary<string, string> headers)
     {
@@ -148,7 +174,7 @@ internal sealed class LogImport : Import
         }
 
         Dictionary<string, string> headers = batch[carrier].DecodeHeaders() ?? [];
-        headers[ImportMark.Header] = (_mark with { Count = count }).ToString();
+        headers[ImportMark.Header] = (_mark with { Count = count }).TextAt(_next + carrier);
         messages[carrier] = messages[carrier] with { Headers = headers };
         return messages;
     }
@@ -167,7 +193,7 @@ internal sealed class LogImport : Import
         }
     }
 
-    /// <summary>Reads to the end of the log. The latest mark of this input tells its progress.</summary>
+    /// <summary>Reads to the end of the log. The highest mark of this input tells its progress.</summary>
     private async Task SearchAsync(CancellationToken stop)
     {
         string? doubt = null;
@@ -194,11 +220,16 @@ internal sealed class LogImport : Import
                     ImportMark? mark = ImportMark.Of(record);
                     if (mark?.Content == _mark.Content)
                     {
-                        (_mark, doubt) = (mark.Value, null);
+                        (_mark, doubt) = (_mark with { Count = Math.Max(_mark.Count, mark.Value.Count) }, null);
                     }
                     else if (mark?.Start == _mark.Start && _mark.Count == 0)
                     {
                         doubt = $"position {record.Position} is from another import with the same first record";
+                    }
+                    else if (Source is not null && mark?.Source == _mark.Source && _mark.Count == 0)
+                    {
+                        doubt = $"position {record.Position} is from another export of '{Source}'. Make sure that "
+                            + "this export has only the records that are missing";
                     }
                 }
 

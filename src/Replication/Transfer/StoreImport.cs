@@ -19,6 +19,7 @@ internal sealed class StoreImport : Import
     private readonly byte[] _lastKey = new byte[KeyValueFormat.KeyBytesMax];
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
     private readonly Lock _gate = new();
+    private readonly HashSet<string> _expiredKeys = [];
     private int _lastKeyBytes;
     private StagedRecord _longestKey;
     private bool _mayRepeatKeys;
@@ -56,7 +57,6 @@ internal sealed class StoreImport : Import
         if (expiry.Deadline <= _now)
         {
             Skipped++;
-            return;
         }
 
         key = _prefix.Length == 0 ? key : (byte[])[.. _prefix, .. key];
@@ -74,14 +74,26 @@ internal sealed class StoreImport : Import
 
     protected override async Task CheckAsync(CancellationToken cancellationToken)
     {
-        ImportFormatException? duplicate =
-            _mayRepeatKeys ? DuplicateKeys.Find(ReadBatches(0, 1, cancellationToken).SelectMany(batch => batch)) : null;
+        IEnumerable<StagedRecord> records = ReadBatches(0, 1, cancellationToken).SelectMany(batch => batch);
+        ImportFormatException? duplicate = _mayRepeatKeys ? DuplicateKeys.Find(records) : null;
         if (duplicate is not null && !Options.AllowDuplicates)
         {
             throw duplicate;
         }
 
         _mayRepeatKeys = duplicate is not null;
+        if (_mayRepeatKeys && Skipped > 0)
+        {
+            // The last record of a key decides, so if it has expired, the earlier ones are skipped too.
+            foreach (StagedRecord record in records)
+            {
+                string key = Convert.ToBase64String(record.Label.Span);
+                _ = record.Expiry.Deadline <= _now ? _expiredKeys.Add(key) : _expiredKeys.Remove(key);
+            }
+
+            Skipped = records.LongCount(IsExpired);
+        }
+
         await ProbeAsync(_longestKey, cancellationToken).ConfigureAwait(false);
         await ProbeAsync(Largest, cancellationToken).ConfigureAwait(false);
     }
@@ -98,12 +110,19 @@ internal sealed class StoreImport : Import
                 .ConfigureAwait(false);
             foreach (List<StagedRecord> batch in ReadBatches(writer, writers, stop))
             {
-                await WriteAsync(batch, session, stop).ConfigureAwait(false);
+                batch.RemoveAll(IsExpired);
+                if (batch.Count > 0)
+                {
+                    await WriteAsync(batch, session, stop).ConfigureAwait(false);
+                }
             }
 
             await _store.CloseSessionAsync(session, stop).ConfigureAwait(false);
         });
     }
+
+    private bool IsExpired(StagedRecord record) => record.Expiry.Deadline <= _now
+        || (_expiredKeys.Count > 0 && _expiredKeys.Contains(Convert.ToBase64String(record.Label.Span)));
 
     // Only the nodes know their size limits. They check them even for a write whose condition cannot hold.
     private async Task ProbeAsync(StagedRecord record, CancellationToken cancellationToken)

@@ -129,6 +129,67 @@ public sealed class LogTransferTests : TransferTestBase
         }
     }
 
+    [Fact]
+    public async Task Copied_and_lower_marks_do_not_change_the_progress()
+    {
+        (IReplicatedLog log, IReplicatedLog other) = (await StartLogAsync(), await StartLogAsync());
+        await log.ImportAsync(Input(Text));
+        var carriers = await log.ReadAsync(1).Where(record => record.Headers.Count > 0).ToListAsync();
+        await log.AppendBatchAsync([new(carriers[0].Value, carriers[0].Headers)]);
+        await other.AppendBatchAsync([new(carriers[^1].Value, carriers[^1].Headers)]);
+
+        Assert.Equal(new(20, 0, 20), await log.ImportAsync(Input(Text)));
+        Assert.Equal(new(20, 20, 0), await other.ImportAsync(Input(Text)));
+
+        await InterruptAsync(log, Text, new() { SearchFrom = 22 });
+        Assert.Equal(new(20, 0, 20), await log.ImportAsync(Input(Text)));
+    }
+
+    [Fact]
+    public async Task A_copy_is_not_repeated_after_its_source_was_trimmed()
+    {
+        (IReplicatedLog source, IReplicatedLog target) = (await StartLogAsync(), await StartLogAsync());
+        await source.ImportAsync(Input(Text));
+        await InterruptAsync(target, await ExportAsync(source), new());
+        await source.TrimAsync(2);
+
+        await RefusedAsync("position 5 is from another export of 'events'", target, await ExportAsync(source));
+
+        await target.ImportAsync(Input(await ExportAsync(source, 6)), new() { SearchFrom = 6 });
+        Assert.Equal(Values, await target.ReadAsync(1).Select(record => record.ReadString()).ToArrayAsync());
+    }
+
+    [Fact]
+    public async Task Importing_whole_objects_checks_and_omits_the_frame()
+    {
+        (IReplicatedLog source, IReplicatedLog target) = (await StartLogAsync(), await StartLogAsync());
+        ImportOptions whole = new() { ValueField = "." };
+        Assert.Equal(new(3, 3, 0), await source.ImportAsync(
+            Input("""{"export":true} {"export":{"kind":"log"}} {"export":{"kind":"end","records":1},"a":1}"""), whole));
+        string text = await ExportAsync(source);
+
+        var error = await Assert.ThrowsAsync<ImportFormatException>(
+            () => target.ImportAsync(Input(text[..text.TrimEnd().LastIndexOf('\n')]), whole));
+
+        Assert.Contains("cut off after 3 records", error.Message);
+        Assert.Equal(new(3, 3, 0), await target.ImportAsync(Input(text), whole));
+    }
+
+    private static async Task<string> ExportAsync(IReplicatedLog log, long? from = null)
+    {
+        using MemoryStream file = new();
+        await log.ExportAsync(file, new() { FromPosition = from });
+        return TextOf(file);
+    }
+
+    /// <summary>Imports only the first batch.</summary>
+    private static async Task InterruptAsync(IReplicatedLog log, string text, ImportOptions options)
+    {
+        IReplicatedLog crashing = InterceptedLog.Of(log, async append =>
+            await append() is { Outcome: not WriteOutcome.Committed } result ? result : throw new IOException());
+        await Assert.ThrowsAsync<IOException>(() => crashing.ImportAsync(Input(text), options));
+    }
+
     private static async Task RefusedAsync(string message, IReplicatedLog log, string text) => Assert.Contains(
         message, (await Assert.ThrowsAsync<ReplicationException>(() => log.ImportAsync(Input(text)))).Message);
 

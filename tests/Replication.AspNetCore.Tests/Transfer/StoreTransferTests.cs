@@ -133,6 +133,27 @@ public sealed class StoreTransferTests : TransferTestBase
     }
 
     [Fact]
+    public async Task An_expired_record_counts_as_a_duplicate()
+    {
+        IKeyValueStore store = Store(await StartNodeAsync());
+        await store.PutAsync("c", "kept");
+        const string Text = """
+            {"key":"a","value":"old"}
+            {"key":"a","value":"new","expiresAt":"2001-01-01T00:00:00Z"}
+            {"key":"b","value":"old","expiresAt":"2001-01-01T00:00:00Z"}
+            {"key":"b","value":"new"}
+            {"key":"c","value":"new","expiresAt":"2001-01-01T00:00:00Z"}
+            """;
+
+        await Assert.ThrowsAsync<ImportFormatException>(() => store.ImportAsync(Input(Text)));
+        Assert.Equal(new(5, 1, 4), await store.ImportAsync(Input(Text), new() { AllowDuplicates = true }));
+
+        Assert.Null(await store.GetStringAsync("a"));
+        Assert.Equal("new", await store.GetStringAsync("b"));
+        Assert.Equal("kept", await store.GetStringAsync("c"));
+    }
+
+    [Fact]
     public async Task A_retried_batch_is_written_once_and_a_failover_is_reported()
     {
         IKeyValueStore store = Store(await StartNodeAsync());

@@ -22,6 +22,9 @@ public sealed class LogAccessTests : GuardedNodeTest
         LogAppendCondition atEnd = new() { ExpectedPosition = (await writer.GetInfoAsync()).LastPosition + 1 };
         var session = await writer.OpenSessionAsync();
         (await writer.AppendBatchAsync([new(new byte[1])], atEnd, session.Next())).EnsureCommitted();
+        (await writer.TrimAsync(1)).EnsureCommitted();
+        await DeniedAsync(() => writer.TrimAsync(2).AsTask());
+        await DeniedAsync(() => reader.TrimAsync(1).AsTask());
         LogConsumerClaim claim = (await reader.ClaimConsumerAsync("c", "i", Hour))!;
         Assert.True(await reader.CommitConsumerAsync(claim, await reader.SeekAsync(LogStart.End)));
 

@@ -34,6 +34,25 @@ public sealed class LinkedLogTests : TwoSiteTest
     }
 
     [Fact]
+    public async Task An_import_waits_for_the_standby_even_if_the_primary_has_all_records()
+    {
+        byte[] file = """{"value":"a"}"""u8.ToArray();
+        await Task.WhenAll(new[] { East, West }.Select(at => at.Client.ReplicatedLog("log").GetInfoAsync().AsTask()));
+        await West.FollowAsync(East, "log");
+        IReplicatedLog log = East.Client.ReplicatedLog("log");
+        await log.WithDurability(Geo).AppendStringAsync("first");
+        await West.Client.Links("log").PauseAsync("dr");
+        await log.ImportAsync(new MemoryStream(file));
+
+        var repeated = log.WithDurability(Geo).ImportAsync(new MemoryStream(file));
+        await Assert.ThrowsAsync<TimeoutException>(() => repeated.WaitAsync(TimeSpan.FromSeconds(1)));
+        await West.Client.Links("log").ResumeAsync("dr");
+
+        Assert.Equal(new(1, 0, 1), await repeated);
+        Assert.Equal(2, await West.Client.ReplicatedLog("log").ReadAsync(1, ReadConsistency.Eventual).CountAsync());
+    }
+
+    [Fact]
     public async Task Consumers_and_streams_follow_a_failover_but_batches_and_claims_stay_in_their_history()
     {
         LogMessage[] batch = [.. Enumerable.Repeat(new LogMessage(Key), 300)];

@@ -153,6 +153,27 @@ public sealed class ImportParserTests
         Assert.Matches("^Line 3: .* 16 MiB", error.Message);
     }
 
+    [Theory]
+    [InlineData("Exported;2026-01-31\n\nid;name\n1;Ada")]
+    [InlineData("Exported;2026-01-31\r\n;\r\nid;name\r\n1;Ada")]
+    [InlineData("Customers\n\nname\nAda")]
+    public void Without_named_columns_a_row_that_stands_apart_is_ambiguous(string text)
+    {
+        byte[] file = Encoding.UTF8.GetBytes(text);
+
+        var error = Assert.Throws<ImportFormatException>(() => CsvHeader.Find(file, [], default));
+
+        Assert.Matches("^Line 1: .* or line 3.*--header-line", error.Message);
+        Assert.Equal(1, CsvHeader.Find(file, [], new(HeaderLine: 1)).Line);
+        Assert.Equal(3, CsvHeader.Find(file, [], new(HeaderLine: 3)).Line);
+    }
+
+    [Theory]
+    [InlineData("Customers\n\nid;name\n1;Ada", 3)]
+    [InlineData("id;\"first\nname\"\n1;Ada", 1)]
+    public void Without_named_columns_a_clear_header_is_found(string text, long line) =>
+        Assert.Equal(line, CsvHeader.Find(Encoding.UTF8.GetBytes(text), [], default).Line);
+
     private static T Pick<T>(Random random, params T[] choices) => choices[random.Next(choices.Length)];
 
     private static string Cell(Random random) => string.Concat(random.GetItems(Pieces, random.Next(6)));
