@@ -1,7 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using Grpc.AspNetCore.Server;
-using Grpc.Core;
 using Grpc.Reflection;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
@@ -35,8 +33,8 @@ internal sealed class ServiceTable
         _services.ForEach(service => container.AddSingleton(service.Instance.GetType(), service.Instance));
 
         // AddGrpcReflection does the same, but gives every trimmed application a warning.
-        container.AddSingleton(_ => new ReflectionServiceImpl(Describe()));
-        container.AddSingleton(_ => new ReflectionV1ServiceImpl(Describe()));
+        container.AddSingleton(server => new ReflectionServiceImpl(Describe(server)));
+        container.AddSingleton(server => new ReflectionV1ServiceImpl(Describe(server)));
         container.AddSingleton(interceptor).AddGrpc(options =>
         {
             Configure(options);
@@ -64,15 +62,20 @@ internal sealed class ServiceTable
         options.CompressionProviders = [new BoundedGzip()];
     }
 
-    // Trimming keeps the methods of a generated service class, which include this getter.
-    private static ServiceDescriptor? DescriptorOf(object service) =>
-        service.GetType().GetCustomAttribute<BindServiceMethodAttribute>()?.BindType
-            .GetMethod("get_Descriptor")?.Invoke(null, null) as ServiceDescriptor;
-
-    private ServiceDescriptor[] Describe() =>
-    [
-        .. _services.Select(service => DescriptorOf(service.Instance)).OfType<ServiceDescriptor>(),
-        global::Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
-        global::Grpc.Reflection.V1.ServerReflection.Descriptor,
-    ];
+    private static IEnumerable<ServiceDescriptor> Describe(IServiceProvider server)
+    {
+        ServiceDescriptor[] known =
+        [
+            Api.V1.Backups.Descriptor, Api.V1.Bootstrap.Descriptor, Api.V1.Catalog.Descriptor,
+            Api.V1.Gateway.Descriptor, Api.V1.GeoLinks.Descriptor, Api.V1.History.Descriptor,
+            Api.V1.KeyValue.Descriptor, Api.V1.Leases.Descriptor, Api.V1.LinkAdmin.Descriptor, Api.V1.Log.Descriptor,
+            Api.V1.Membership.Descriptor, Api.V1.NodeDiagnostics.Descriptor, Api.V1.StateMachine.Descriptor,
+            global::Grpc.Health.V1.Health.Descriptor,
+            global::Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
+            global::Grpc.Reflection.V1.ServerReflection.Descriptor,
+        ];
+        return server.GetRequiredService<EndpointDataSource>().Endpoints
+            .Select(endpoint => endpoint.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.ServiceName)
+            .OfType<string>().Distinct().Select(name => known.Single(service => service.FullName == name));
+    }
 }
