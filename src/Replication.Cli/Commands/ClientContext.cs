@@ -100,6 +100,12 @@ internal sealed class ClientContext
                     && e.Message.StartsWith("There is no group", StringComparison.Ordinal))
             {
                 string remedy = hasStore ? "Choose one with --store." : "'run' and 'dev' host logs with --logs NAME.";
+                if (groups.FirstOrDefault(name => e.Message.Contains($"group '{name}':", StringComparison.Ordinal))
+                    is { } other)
+                {
+                    remedy = $"'{other}' is a group of another kind. {remedy}";
+                }
+
                 throw new NodeException(
                     ExitCode.BadSetting, $"{e.Message} The groups are: {string.Join(", ", groups)}. {remedy}", e);
             }

@@ -46,7 +46,7 @@ internal static class LogCommands
         ClientContext.Define(
             new("retention", "Show or change when a log trims itself. Limits that you omit stay.")
             {
-                LogOptions.Name, MaxAge, MaxBytes, WaitUpTo, Off, LogOptions.Durability,
+                LogOptions.Name, MaxAge, MaxBytes, WaitUpTo, Off, Confirmation.Yes, LogOptions.Durability,
             },
             RetentionAsync, hasStore: false),
         LogConsumerCommands.Create(),
@@ -129,7 +129,8 @@ internal static class LogCommands
         }
 
         RemoteReplicatedLog log = await context.OpenLogAsync();
-        LogRetention old = isOff ? default : (await log.GetInfoAsync()).Retention;
+        LogInfo info = await log.GetInfoAsync();
+        LogRetention old = isOff ? default : info.Retention;
         LogRetention retention = new()
         {
             MaxAge = age == TimeSpan.Zero ? null : age ?? old.MaxAge,
@@ -138,10 +139,38 @@ internal static class LogCommands
         };
         if (hasLimit || isOff)
         {
+            await ConfirmRemovalAsync(given, log, info, retention);
             await log.SetRetentionAsync(retention);
         }
 
         context.Print($"Retention: {Describe(retention)}", ToJson(retention));
+    }
+
+    // A mistyped unit would otherwise empty the log within a second.
+    private static async Task ConfirmRemovalAsync(
+        ParseResult given, RemoteReplicatedLog log, LogInfo info, LogRetention wanted)
+    {
+        List<string> removed = [];
+        if (wanted.MaxBytes is long size && size < info.SizeBytes && size < (info.Retention.MaxBytes ?? long.MaxValue))
+        {
+            removed.Add($"the oldest {Amounts.Bytes(info.SizeBytes - size)} of {Amounts.Bytes(info.SizeBytes)}");
+        }
+
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        if (wanted.MaxAge is { } age && age < (info.Retention.MaxAge ?? TimeSpan.MaxValue)
+            && age < now - DateTimeOffset.UnixEpoch)
+        {
+            long expired = (await log.SeekAsync(LogStart.At(now - age))).Position + 1 - info.FirstPosition;
+            if (expired > 0)
+            {
+                removed.Add($"{expired:N0} of {info.Count:N0} records by their age");
+            }
+        }
+
+        if (removed.Count > 0)
+        {
+            Confirmation.Require(given, $"The new limits remove {string.Join(", and ", removed)}.");
+        }
     }
 
     private static string Describe(LogRetention retention)

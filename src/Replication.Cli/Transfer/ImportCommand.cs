@@ -40,9 +40,9 @@ internal static class ImportCommand
         "--durability", "LEVEL", "quorum (default), all, regions:N, regions:NAME,NAME or geo:LINK",
         WriteDurability.Parse);
 
-    private static readonly Option<bool?> IsCsv = CommandLine.Option<bool?>(
+    private static readonly Option<string> Format = CommandLine.Option(
         "--format", "FORMAT", "json or csv (default: detected)",
-        text => IsCsvName(text) ?? throw new FormatException("json or csv is expected"));
+        text => IsCsvName(text) is null ? throw new FormatException("json or csv is expected") : text);
 
     private static readonly Option<Encoding> CodePage = CommandLine.Option(
         "--encoding", "NAME", "a code page such as windows-1252 (default: UTF-8 or UTF-16)", ParseEncoding);
@@ -65,7 +65,7 @@ internal static class ImportCommand
         new("import", "Check a JSON or CSV file, and load it into a store or a log. Safe to repeat.")
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
-            Durability, IsCsv, CodePage, Separator, HeaderLine, KeepCase,
+            Durability, Format, CodePage, Separator, HeaderLine, KeepCase,
         },
         RunAsync);
 
@@ -115,7 +115,7 @@ internal static class ImportCommand
             ? new StoreImport((await context.OpenStoreAsync()).WithDurability(parsed.GetValue(Durability)), options)
             : new LogImport(log.WithDurability(parsed.GetValue(Durability)), options);
         CsvSettings csv = new(parsed.GetValue(Separator), parsed.GetValue(HeaderLine), parsed.GetValue(KeepCase));
-        bool? isCsv = parsed.GetValue(IsCsv) ?? IsCsvName(Path.GetExtension(path).TrimStart('.'));
+        bool? isCsv = IsCsvName(parsed.GetValue(Format) ?? Path.GetExtension(path).TrimStart('.'));
         try
         {
             await using Stream input = Open(path);

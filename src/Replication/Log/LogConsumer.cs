@@ -36,6 +36,7 @@ public sealed class LogConsumer
     /// the run is stopped or the claim is lost.</param>
     /// <param name="cancellationToken">Stops the run, which waits for the handler, tries for up to 10 s to commit and
     /// release its claim, and returns normally.</param>
+    /// <exception cref="ArgumentException">The log or the dead-letter log does not exist.</exception>
     /// <exception cref="LogTrimmedException">The next record was trimmed. Reset the consumer.</exception>
     /// <exception cref="ReplicationException">The cluster refused a call for good; or the last retry of a record threw
     /// the inner exception, and there is no dead-letter log.</exception>
@@ -44,6 +45,7 @@ public sealed class LogConsumer
     {
         ArgumentNullException.ThrowIfNull(handler);
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        await CheckDeadLetterLogAsync(cancellationToken).ConfigureAwait(false);
         RecordDispatcher dispatcher = new(_log.Name, Name, handler, _options);
         string instance = _options.Instance ?? $"{Environment.MachineName}-{Random.Shared.NextInt64():x16}";
         TimeProvider time = _options.Time;
@@ -93,6 +95,23 @@ public sealed class LogConsumer
 
             await Task.Delay(_options.Tick, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    // A wrong name must not stay hidden until the first record fails.
+    private async Task CheckDeadLetterLogAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (_options.DeadLetterLog is { } log)
+            {
+                await log.GetInfoAsync(ReadConsistency.Eventual, cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (
+            error is ReplicationException or NotSupportedException or OperationCanceledException)
+        {
+            // Records that succeed do not need that log.
         }
     }
 

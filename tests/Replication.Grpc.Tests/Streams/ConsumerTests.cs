@@ -75,6 +75,17 @@ public sealed class ConsumerTests : SingleNodeTest
     }
 
     [Fact]
+    public async Task A_missing_dead_letter_log_is_reported_before_any_record_fails()
+    {
+        LogConsumer consumer =
+            LogOf(true).CreateConsumer("c", new() { StopAtEnd = true, DeadLetterLog = Client.ReplicatedLog("typo") });
+
+        var error = await Assert.ThrowsAsync<ArgumentException>(() => consumer.RunAsync((_, _) => default));
+
+        Assert.Contains("'typo'", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_claim_counts_from_when_its_commit_was_sent()
     {
         ConsumerState state = new(new("c", 1, 1, default), 10 * Minute, TimeSpan.Zero);
@@ -97,7 +108,9 @@ public sealed class ConsumerTests : SingleNodeTest
         await using RunningConsumer without = Start(null);
         var error = await Assert.ThrowsAsync<ReplicationException>(() => without.Run);
         Assert.IsType<TaskCanceledException>(error.InnerException);
-        await using RunningConsumer broken = Start(Client.ReplicatedLog("missing"));
+
+        // The wrapper has no GetInfoAsync, so only the append fails.
+        await using RunningConsumer broken = Start(new InterceptedLog(Client.ReplicatedLog("missing")));
         await Assert.ThrowsAsync<ArgumentException>(() => broken.Run);
         await using RunningConsumer working = Start(Client.ReplicatedLog("dead"));
         await working.Run;

@@ -23,6 +23,8 @@ public sealed class LogCommandTests : ToolTestBase
 
         await FailAsync(2, "Nothing was trimmed", Words("trim e --before 20"));
         await LogAsync("trim e --before 2");
+        await FailAsync(2, "The new limits remove the oldest", Words("retention e --max-bytes 1B"));
+        await FailAsync(2, "'kv' is a group of another kind", Words("info kv"));
         await LogAsync("retention e --max-age 7d --max-bytes 1MiB");
         await LogAsync("retention e --max-age none --wait-up-to 2MiB");
 

@@ -23,7 +23,7 @@ public sealed class TransferCommandTests : ToolTestBase
         Assert.Equal(2100, (int)(await JsonAsync("export", export))["records"]!);
         await PipeAsync(await SucceedAsync("scan", "--json", "--limit=3"), "import", "-", "--key-prefix=copy/");
         Assert.Equal("2100\n", await SucceedAsync("delete", "--prefix=u/", "--in-steps"));
-        Assert.Equal(2100, (int)(await JsonAsync("import", export))["imported"]!);
+        Assert.Equal(2100, (int)(await JsonAsync("import", export, "--format", "json"))["imported"]!);
 
         using ReplicationClient client = Connect();
         Assert.Equal(2103, await client.KeyValueStore("kv").CountAsync());
