@@ -123,7 +123,7 @@ public interface ICheckpointedStateMachine : IDisposable
     internal void Apply(in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result) =>
         Apply(context, command.Span, result);
 
-    /// <summary>Lets the machine give its own reason for a command that its session refuses. It changes nothing.
+    /// <summary>Lets the machine refuse a command that its session would refuse or replay. It changes nothing.
     /// </summary>
     /// <returns>Whether it wrote a result.</returns>
     internal bool TryRefuse(ReadOnlySpan<byte> command, IBufferWriter<byte> result) => false;

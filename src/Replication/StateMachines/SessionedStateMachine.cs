@@ -222,13 +222,14 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 CommandResult.Write(CommandResultCode.Applied, result);
                 result.Write(kept);
                 break;
+            case var _ when _machine.TryRefuse(command.Span, _result):
+                // Comes before a replay: sessions outlast a failback, which may have discarded the stored write.
+                CommandResult.Write(CommandResultCode.Applied, result);
+                result.Write(_result.WrittenSpan);
+                break;
             case SessionVerdict.Replay:
                 CommandResult.WriteReplayed(stored.Id, stored.Timestamp, result);
                 result.Write(stored.Result.Span);
-                break;
-            case var _ when _machine.TryRefuse(command.Span, _result):
-                CommandResult.Write(CommandResultCode.Applied, result);
-                result.Write(_result.WrittenSpan);
                 break;
             case SessionVerdict.Expired:
                 CommandResult.Write(CommandResultCode.SessionExpired, result);
