@@ -51,6 +51,7 @@ public sealed class LogConsumer
         TimeProvider time = _options.Time;
         Backoff errors = new();
         long? failingSince = null;
+        long? trimmedAt = null;
         bool isWaiting = false;
         while (!cancellationToken.IsCancellationRequested)
         {
@@ -83,6 +84,12 @@ public sealed class LogConsumer
                 && error is OperationCanceledException or WriteFailedException)
             {
                 return;
+            }
+            catch (LogTrimmedException error) when (error.Position != trimmedAt)
+            {
+                // A delayed commit may have moved the consumer on since its claim. The next claim shows that.
+                trimmedAt = error.Position;
+                continue;
             }
             catch (ReplicationException error) when (ShouldRetry(error, errors, failingSince))
             {

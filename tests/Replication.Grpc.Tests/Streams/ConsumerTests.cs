@@ -74,6 +74,33 @@ public sealed class ConsumerTests : SingleNodeTest
         await AdvanceAsync(time, TimeSpan.Zero, () => consumer.Seen == "a b b");
     }
 
+    [Fact(Timeout = Limit)]
+    public async Task A_trim_behind_a_delayed_commit_is_no_gap()
+    {
+        IReplicatedLog log = await FilledAsync();
+        LogCursor second = await log.SeekAsync(LogStart.At(3));
+        InterceptedLog delayed = new(log)
+        {
+            AfterClaim = async claim =>
+            {
+                await log.CommitConsumerAsync(claim, second);
+                await log.TrimAsync(3);
+            },
+        };
+        using CancellationTokenSource stop = new();
+        List<long> seen = [];
+
+        await delayed.CreateConsumer("c").RunAsync(
+            async (record, _) =>
+            {
+                seen.Add(record.Position);
+                await stop.CancelAsync();
+            },
+            stop.Token);
+
+        Assert.Equal([3], seen);
+    }
+
     [Fact]
     public async Task A_missing_dead_letter_log_is_reported_before_any_record_fails()
     {

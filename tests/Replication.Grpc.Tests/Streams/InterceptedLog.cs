@@ -14,6 +14,8 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog
 
     public Action<LogConsumerClaim?> OnClaim { get; set; } = _ => { };
 
+    public Func<LogConsumerClaim, Task> AfterClaim { get; set; } = _ => Task.CompletedTask;
+
     public ClientSession? Session { get; private set; }
 
     public string Name => log.Name;
@@ -33,6 +35,7 @@ internal sealed class InterceptedLog(IReplicatedLog log) : IReplicatedLog
     {
         LogConsumerClaim? claim = await log.ClaimConsumerAsync(name, instance, timeout, start, cancellationToken);
         OnClaim(claim);
+        await (claim is null ? Task.CompletedTask : AfterClaim(claim));
         return claim;
     }
 

@@ -72,9 +72,13 @@ internal sealed class SimulatedConsumer(GeoWorld world, OperationRecorder histor
     private async Task<bool> DeliverAsync(ConsumerState state)
     {
         LogCursor after = state.Handled;
-        (_, List<LogRecord>? records) = await _connection
-            .CallAsync(log => log.ReadAfterAsync(after, ReadConsistency.ConsistentPrefix).Take(50).ToListAsync())
-            .ConfigureAwait(false);
+        (bool isOk, List<LogRecord>? records) =
+            await _connection.CallAsync(log => ReadUnlessTrimmedAsync(log, after)).ConfigureAwait(false);
+        if (isOk && records is null)
+        {
+            return false;
+        }
+
         foreach (LogRecord record in records ?? [])
         {
             // The fault is a handler that throws.
@@ -88,6 +92,19 @@ internal sealed class SimulatedConsumer(GeoWorld world, OperationRecorder histor
         }
 
         return true;
+    }
+
+    private static async ValueTask<List<LogRecord>?> ReadUnlessTrimmedAsync(ReplicatedLog log, LogCursor after)
+    {
+        try
+        {
+            return await log.ReadAfterAsync(after, ReadConsistency.ConsistentPrefix).Take(50).ToListAsync()
+                .ConfigureAwait(false);
+        }
+        catch (Errors.LogTrimmedException)
+        {
+            return null;
+        }
     }
 
     private async Task CommitAsync(ConsumerState state, bool release)
