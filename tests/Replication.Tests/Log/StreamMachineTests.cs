@@ -234,12 +234,17 @@ public sealed class StreamMachineTests : IDisposable
         await UpgradeAsync();
         await _log.AppendBatchAsync(Batch(256, 100, "same"));
         List<LogRecord> page = [];
-        _log.ReadPage(1, 257, page, default);
+        long least = long.MaxValue;
 
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        _log.ReadPage(1, 257, page, default);
+        // A collection drops the rest of the thread's buffer, which counts as allocated.
+        for (int run = 0; run < 20; run++)
+        {
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            _log.ReadPage(1, 257, page, default);
+            least = Math.Min(least, GC.GetAllocatedBytesForCurrentThread() - before);
+        }
 
-        Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / page.Count, 100, 145);
+        Assert.InRange(least / page.Count, 100, 145);
     }
 
     [Fact]
