@@ -46,7 +46,7 @@ internal sealed class PutNode : ITransport
         };
         _executor = new GroupExecutor(turn, _logInbox, log, files, reserveBytes: 256 << 20);
         IKeyValueEngine engine = new LsmEngineFactory().Open(
-            files, records, "kv", new KeyValueEngineOptions { VersionWindow = TimeSpan.FromMilliseconds(100) });
+            files, records, "kv", new KeyValueEngineOptions { VersionWindow = TimeSpan.Zero });
         GroupOrigin origin = new()
         {
             Name = "kv",
