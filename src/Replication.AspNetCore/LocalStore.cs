@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Replication.Encryption;
 using Replication.Faster;
 using Replication.Hosting;
 using Replication.Kv;
@@ -45,6 +46,22 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
             new PhysicalFileSystem(directory), new FasterRecordLogFactory(), name, Checked(options), cancellationToken);
     }
 
+    /// <summary>Opens or creates a durable store whose files are encrypted. A plain one is rewritten in the background.
+    /// </summary>
+    /// <exception cref="Errors.EncryptionKeyException">The key is wrong or unreadable.</exception>
+    /// <exception cref="Errors.DataDirectoryException">The directory cannot be used.</exception>
+    public static Task<LocalStore> OpenEncryptedAsync(
+        string directory, IKeyWrapper keys, KeyValueStoreOptions? options = null, string name = DefaultName,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(directory);
+        ArgumentNullException.ThrowIfNull(keys);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        return StartAsync(
+            new PhysicalFileSystem(directory), new FasterRecordLogFactory(), name, Checked(options ?? new()),
+            cancellationToken, keys);
+    }
+
     /// <summary>Creates an empty store in memory. Above the disk it runs the same code as any other store.</summary>
     /// <param name="cancellationToken">Stops the start.</param>
     /// <returns>The store. Dispose it to stop its threads.</returns>
@@ -70,12 +87,12 @@ public sealed class LocalStore : DelegatingKeyValueStore, IAsyncDisposable
 
     private static async Task<LocalStore> StartAsync(
         IFileSystem files, IRecordLogFactory records, string name, KeyValueStoreOptions options,
-        CancellationToken cancellationToken)
+        CancellationToken cancellationToken, IKeyWrapper? keys = null)
     {
         StandaloneNode.EnsureInitialized(files);
         ReplicaHostDefinition definition = new()
         {
-            Options = new() { ClusterId = StandaloneNode.ClusterId, NodeId = StandaloneNode.Id },
+            Options = new() { ClusterId = StandaloneNode.ClusterId, NodeId = StandaloneNode.Id, KeyWrapper = keys },
             Directory = DataDirectory.Open(files, StandaloneNode.ClusterId, StandaloneNode.Id),
             Records = records,
             Transport = new InMemoryNetwork().CreateTransport(StandaloneNode.Id),

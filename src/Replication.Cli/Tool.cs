@@ -38,6 +38,7 @@ internal static class Tool
         DataDirectoryException e => (ExitCode.BadDirectory, e.Message),
         StorageCorruptedException e => (ExitCode.Corrupted, e.Message),
         StorageFailedException e => (ExitCode.StorageFailed, e.Message),
+        EncryptionKeyException e => (ExitCode.BadSetting, e.Message),
         Access.YamlFileException e => (ExitCode.BadSetting, e.Message),
         ArgumentException e => (ExitCode.BadSetting,
             FlagNames.Insert(e.Message.Replace($" (Parameter '{e.ParamName}')", "", StringComparison.Ordinal))),
@@ -61,7 +62,7 @@ internal static class Tool
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(), DoctorCommand.Create(),
-            ConfirmClockCommand.Create(),
+            ConfirmClockCommand.Create(), KeyFileCommands.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

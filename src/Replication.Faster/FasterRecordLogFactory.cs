@@ -9,7 +9,7 @@ namespace Replication.Faster;
 /// Stateless and callable from any thread. The files are those that <see cref="SegmentRecordLogFactory"/> leaves, byte
 /// for byte.
 /// </remarks>
-public sealed class FasterRecordLogFactory : IRecordLogFactory
+public sealed class FasterRecordLogFactory : IRecordLogFactory, IBuiltInRecordLogFactory
 {
     /// <inheritdoc/>
     public IRecordLog Open(

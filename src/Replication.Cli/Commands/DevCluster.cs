@@ -114,7 +114,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
         {
             Stores = shared.Stores,
             Logs = shared.Logs,
-            Host = { ClusterId = ClusterId, NodeId = self.NodeId },
+            Host = { ClusterId = ClusterId, NodeId = self.NodeId, KeyWrapper = shared.Host.Keys },
             Network = { Listen = new IPEndPoint(IPAddress.Loopback, self.Address.Port) },
         };
         settings.Host.LeaseDuration = shared.Host.LeaseDuration;

@@ -24,7 +24,7 @@ internal static class DevCommand
         command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
         command.WithSettings(["Http", .. AccessSettings.Server.Select(s => s.Name)]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
-        return command.Runs(ExecuteAsync);
+        return command.WithSettings("EncryptionKey").Runs(ExecuteAsync);
     }
 
     private static async Task<ExitCode> ExecuteAsync(ParseResult parsed)

@@ -1,5 +1,6 @@
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Storage.Files;
 using Replication.Storage.Inspection;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
@@ -11,8 +12,9 @@ internal static class InspectCommand
 {
     public static async Task<ExitCode> InspectAsync(NodeSettings settings)
     {
+        IFileSystem files = await OfflineDirectory.OpenAsync(settings);
         DataDirectoryInspection found = await Terminal.WithProgressAsync("Verifying checksums",
-            Task.Run(() => DataDirectoryInspection.Read(OfflineDirectory.Open(settings), settings.Hosted)));
+            Task.Run(() => DataDirectoryInspection.Read(files, settings.Hosted)));
         Report(found);
         return found.Findings.Count == 0 ? ExitCode.Stopped : throw new NodeException(
             ExitCode.LeftByCrash, "A crash left incomplete writes; no durable data is missing. To remove them, "
@@ -21,8 +23,9 @@ internal static class InspectCommand
 
     public static async Task<ExitCode> RepairAsync(NodeSettings settings)
     {
+        IFileSystem files = await OfflineDirectory.OpenAsync(settings);
         Report(await Terminal.WithProgressAsync("Repairing",
-            Task.Run(() => DataDirectoryInspection.Repair(OfflineDirectory.Open(settings), settings.Hosted))));
+            Task.Run(() => DataDirectoryInspection.Repair(files, settings.Hosted))));
         return ExitCode.Stopped;
     }
 

@@ -10,7 +10,7 @@ internal static class NodeCommands
     {
         string[] founding = ["Member", "Join", "RegionPriorities"];
         string[] changing = ["Add", "Learner", "Remove", "Groups", "ChangeTimeout"];
-        string[] offline = ["DataDirectory", "Stores", "Logs"];
+        string[] offline = ["DataDirectory", "Stores", "Logs", "EncryptionKey"];
         string[] calling = ["Endpoints", "Token", "TokenFile"];
         string[] running =
             [.. SettingTable.All.Select(s => s.Name).Except(["Join", .. changing, .. calling, "AcceptDataLoss"])];

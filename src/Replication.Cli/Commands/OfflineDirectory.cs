@@ -1,17 +1,18 @@
 using Replication.Cli.Settings;
 using Replication.Storage.Files;
+using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 
 /// <summary>The data directory for commands that work on it while its node doesn't run.</summary>
 internal static class OfflineDirectory
 {
-    public static PhysicalFileSystem Open(NodeSettings settings)
+    public static Task<IFileSystem> OpenAsync(NodeSettings settings)
     {
         RequiredSettings.Need(settings.DataDirectory.Length == 0, "--data-directory");
         string path = Path.GetFullPath(settings.DataDirectory);
         return Directory.Exists(path)
-            ? new PhysicalFileSystem(path)
+            ? EncryptedDirectory.UnlockAsync(new PhysicalFileSystem(path), settings.Host.Keys)
             : throw new NodeException(ExitCode.BadDirectory,
                 $"--data-directory {path} does not exist. Check the path, and that every disk is mounted.");
     }

@@ -10,7 +10,7 @@ internal static class RecoverQuorumCommand
 {
     public static async Task<ExitCode> ExecuteAsync(NodeSettings settings, int epoch)
     {
-        PhysicalFileSystem files = OfflineDirectory.Open(settings);
+        IFileSystem files = await OfflineDirectory.OpenAsync(settings);
         if (settings.AcceptDataLoss == Guid.Empty)
         {
             QuorumRecovery plan = QuorumRecovery.Plan(files, settings.Hosted);

@@ -43,6 +43,7 @@ internal static class StatusCommand
                 ["Node", "Address", "Store", "Role", "Term", "Commit", "Applied", "Keys", "Size"],
                 nodes.SelectMany(node => GroupsOf(node).DefaultIfEmpty().Select(group => Row(node, group))));
             WriteRegionLosses(views);
+            EncryptionText.Write(nodes);
         }
 
         string[] problems =
@@ -50,6 +51,7 @@ internal static class StatusCommand
             .. nodes.Where(node => node.Error is not null).Select(node => $"Node {node.Id}: {node.Error}"),
             .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
                 group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
+            .. EncryptionText.Problems(nodes),
             .. views.GroupBy(group => group.Group)
                 .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader))
                 .Select(replicas => $"No leader of '{replicas.Key}' responded."),
@@ -136,6 +138,7 @@ internal static class StatusCommand
         ["address"] = AddressOf(node),
         ["error"] = node.Error,
         ["uptimeSeconds"] = node.Report?.UptimeMs / 1000.0,
+        ["encryption"] = EncryptionText.ToJson(node),
         ["groups"] = groups.ToJsonArray(group => new JsonObject
         {
             ["group"] = group.Status.Group,

@@ -56,6 +56,8 @@ internal static class SettingTable
             (s, t) => s.Certificates.Password = t),
         new("Authority", "PATH", "PEM file of the authorities that sign nodes and clients", (s, t) =>
             s.Certificates.AuthorityPath = Path(t)),
+        new("EncryptionKey", "FILE", "key file for encryption at rest, from 'replication keys create'", (s, t) =>
+            s.Host.EncryptionKey = Path(t)),
         .. AccessSettings.Server,
         .. AccessSettings.Client,
         new("MaxClientConnections", "NUMBER", "connection limit; 0 derives it from open-file and memory limits (0)",

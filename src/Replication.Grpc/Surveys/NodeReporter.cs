@@ -65,6 +65,11 @@ internal sealed class NodeReporter(
             report.DiskAvailableBytes = vitals.DiskAvailableBytes;
         }
 
+        if (host.Encryption is var (keyId, hasPlainText, problem))
+        {
+            report.Encryption = new() { KeyId = keyId, HasPlainText = hasPlainText, Problem = problem ?? "" };
+        }
+
         if (host.UnconfirmedClockJump is { } jump)
         {
             report.TrustedUnixTimeMs = jump.TrustedTime.ToUnixTimeMilliseconds();

@@ -1,6 +1,7 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
 using Replication.Errors;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
@@ -68,9 +69,17 @@ public static class BackupArchive
         RestorePlan[] plans = choice.Plans;
         List<OtherHistory> others = await OtherHistory.FindAsync(location, choice, options).ConfigureAwait(false);
         EpochFloors floors = await RestoreEpochs.FindAsync(location, options).ConfigureAwait(false);
-        List<RestoredGroup> restored = await BlockingStream.RunAsync(
-            () => new DirectoryRestore(location, directory, options) { TakenAt = choice.Backup.CreatedAt }
-                .Run(clusterId, node, plans, floors)).ConfigureAwait(false);
+        Func<EncryptedFileSystem>? encrypt = null;
+        if (options.KeyWrapper is { } keys)
+        {
+            EncryptedDirectory.RequireBuiltIn(options.Engines, options.Records);
+            encrypt = await EncryptedDirectory.PrepareAsync(directory, keys, cancellationToken).ConfigureAwait(false);
+        }
+
+        DirectoryRestore restore =
+            new(location, directory, options) { TakenAt = choice.Backup.CreatedAt, Encrypt = encrypt };
+        List<RestoredGroup> restored =
+            await BlockingStream.RunAsync(() => restore.Run(clusterId, node, plans, floors)).ConfigureAwait(false);
         string[] warnings =
         [
             .. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []),

@@ -1,3 +1,4 @@
+using Replication.Encryption;
 using Replication.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Records;
@@ -30,4 +31,8 @@ public sealed class RestoreOptions
 
     /// <summary>Gets or sets the node's custom record log; null for the built-in one or FASTER.</summary>
     public IRecordLogFactory? Records { get; set; }
+
+    /// <summary>Gets or sets the master keys that open encrypted backups. The current one also encrypts the restored
+    /// directory, even if the backup is not encrypted. Null, the default, means no encryption.</summary>
+    public IKeyWrapper? KeyWrapper { get; set; }
 }

@@ -6,6 +6,7 @@ using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -28,7 +29,7 @@ internal sealed class GroupKindEvidence
         _definition = definition;
         try
         {
-            RecordLogCheck.Run(Files, DirectoryLayout.Log, _ => _commands);
+            RecordLogCheck.Run(Files, DirectoryLayout.Log, log => EncryptedRecordLog.Decrypting(Files, log, _commands));
         }
         catch (ReplicationException error) when (error is StorageCorruptedException or DataDirectoryException)
         {

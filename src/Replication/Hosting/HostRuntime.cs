@@ -128,6 +128,9 @@ internal sealed class HostRuntime : IAsyncDisposable
     /// <summary>Gets or sets what changes the groups; it ends before the files are closed.</summary>
     public GroupChanges? Changes { get; set; }
 
+    /// <summary>Gets or sets the background work of encryption at rest; null on a plain node.</summary>
+    public HostEncryption? Encryption { get; set; }
+
     /// <summary>Gets the handler of the transport.</summary>
     public PeerMessageRouter Router { get; }
 
@@ -148,6 +151,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             .Register(_parts.Options, _log, _executors[0].Executor.Turn.Memory, () => _disk.AvailableBytes);
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
         _links.Start();
+        Encryption?.Start(Failed, Faulted);
         _healing?.Start(_clock, _logger, this);
     }
 
@@ -285,6 +289,11 @@ internal sealed class HostRuntime : IAsyncDisposable
         if (Changes is not null)
         {
             await Changes.StopAsync().ConfigureAwait(false);
+        }
+
+        if (Encryption is not null)
+        {
+            await Encryption.DisposeAsync().ConfigureAwait(false);
         }
 
         await _workers.StopAsync().ConfigureAwait(false);

@@ -1,6 +1,7 @@
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Diagnostics;
+using Replication.Encryption;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
@@ -70,6 +71,9 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets the jump of this node's clock that awaits confirmation; null if there is none.</summary>
     public ClockJump? UnconfirmedClockJump => _runtime.WallClock.Jump;
 
+    /// <summary>Gets the state of encryption at rest; null if this node's files are not encrypted.</summary>
+    public EncryptionStatus? Encryption => _runtime.Encryption?.Status;
+
     /// <summary>Gets the names of the groups, in ordinal order.</summary>
     public IReadOnlyList<string> Groups => _groups.Names;
 
@@ -95,12 +99,15 @@ public sealed class ReplicaHost : IAsyncDisposable
         try
         {
             Check(definition);
-            await new StorageConversion(definition, cancellationToken).RunAsync().ConfigureAwait(false);
+            HostEncryption? encryption = await HostEncryption.OpenAsync(
+                definition, new StorageConversion(definition, cancellationToken).RunAsync, cancellationToken)
+                .ConfigureAwait(false);
             HostCatalog catalog = new(definition.Directory);
             HostedGroups groups = new(definition, catalog);
             runtime = CreateRuntime(definition, catalog, groups);
             runtime.Changes = new GroupChanges(definition, catalog, groups, runtime);
             definition.Directory.Failed = runtime.Failed;
+            runtime.Encryption = encryption;
             ReplicaHost host = new(definition, groups, runtime, runtime.Changes, catalog);
             runtime.Faulted.UnsafeRegister(static state => ((ReplicaHost)state!).EndSubscriptions(), host);
             await runtime.StartAsync(cancellationToken).ConfigureAwait(false);

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
+using Replication.Encryption;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -10,6 +11,8 @@ namespace Replication.Hosting;
 /// <summary>Settings of a host. Checked when the host starts; an error names the setting and the value.</summary>
 public sealed class ReplicaHostOptions
 {
+    private KeyFile? _keyFile;
+
     /// <summary>Gets or sets the cluster; equal on all its nodes.</summary>
     public Guid ClusterId { get; set; }
 
@@ -87,6 +90,17 @@ public sealed class ReplicaHostOptions
     /// <value>The default is false: such a node refuses to start, and changes nothing. Other nodes always convert.
     /// </value>
     public bool ConvertStorage { get; set; }
+
+    /// <summary>Gets or sets the path of a <see cref="KeyFile"/>, which turns encryption at rest on. From then on, the
+    /// data directory cannot be opened without its key.</summary>
+    /// <value>The default is null: files are not encrypted.</value>
+    public string? EncryptionKey { get; set => (field, _keyFile) = (value, null); }
+
+    /// <summary>Gets or sets the application's key service, instead of <see cref="EncryptionKey"/>.</summary>
+    public IKeyWrapper? KeyWrapper { get; set; }
+
+    /// <summary>Gets the master keys from either option; null if encryption is off.</summary>
+    internal IKeyWrapper? Keys => KeyWrapper ?? (EncryptionKey is null ? null : _keyFile ??= new(EncryptionKey));
 
     /// <summary>Gets or sets where the leader of a group must know an entry to be durable before it commits it, besides
     /// on a majority. The setting of the node that leads counts: give all nodes the same.</summary>

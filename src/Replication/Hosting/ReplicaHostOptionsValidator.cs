@@ -34,6 +34,11 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
             failures.Add($"NodeId is {options.NodeId}; it must be at least 1.");
         }
 
+        if (options.EncryptionKey is { } path && (string.IsNullOrWhiteSpace(path) || options.KeyWrapper is not null))
+        {
+            failures.Add($"EncryptionKey is '{path}'; it must be the path of a key file, and excludes KeyWrapper.");
+        }
+
         if (options.LogFlushesMax is < 1 or > 8)
         {
             failures.Add($"LogFlushesMax is {options.LogFlushesMax}; it must be from 1 to 8.");

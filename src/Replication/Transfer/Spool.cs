@@ -1,12 +1,16 @@
+using System.Buffers;
+using Replication.Encryption;
+
 namespace Replication.Transfer;
 
-/// <summary>Keeps blocks of bytes for one operation: the first 4 MiB in memory, and the rest in a temporary file.
-/// </summary>
+/// <summary>Keeps blocks of bytes for one operation: the first 4 MiB in memory, and the rest in a temporary file,
+/// which is encrypted with a key that is never stored.</summary>
 /// <remarks>Reads are thread-safe once writing has ended.</remarks>
 internal sealed class Spool : IDisposable
 {
     private const int MaxMemoryBytes = 4 << 20;
 
+    private readonly Cipher _cipher = new(Entropy.Secure.Next(Cipher.KeyBytes), Entropy.Secure);
     private FileStream? _file;
     private long _fileBytes;
     private int _memoryBytes;
@@ -19,10 +23,13 @@ internal sealed class Spool : IDisposable
             return new(bytes.ToArray(), 0, bytes.Length);
         }
 
+        int length = bytes.Length + Cipher.Overhead;
+        byte[] stored = ArrayPool<byte>.Shared.Rent(length);
+        _cipher.Encrypt(bytes, _fileBytes, stored.AsSpan(0, length));
         try
         {
             _file ??= CreateFile();
-            RandomAccess.Write(_file.SafeFileHandle, bytes, _fileBytes);
+            RandomAccess.Write(_file.SafeFileHandle, stored.AsSpan(0, length), _fileBytes);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
@@ -31,8 +38,9 @@ internal sealed class Spool : IDisposable
                 + $"with enough space. {error.Message}", error);
         }
 
-        _fileBytes += bytes.Length;
-        return new(null, _fileBytes - bytes.Length, bytes.Length);
+        ArrayPool<byte>.Shared.Return(stored);
+        _fileBytes += length;
+        return new(null, _fileBytes - length, bytes.Length);
     }
 
     /// <summary>Reads a block. The result is valid until the buffer, which grows as needed, is used again.</summary>
@@ -48,16 +56,24 @@ internal sealed class Spool : IDisposable
             buffer = new byte[2 * block.Length];
         }
 
-        for (int done = 0; done < block.Length;)
+        int length = block.Length + Cipher.Overhead;
+        byte[] stored = ArrayPool<byte>.Shared.Rent(length);
+        for (int done = 0; done < length;)
         {
-            int read = RandomAccess.Read(_file!.SafeFileHandle, buffer.AsSpan(done..block.Length), block.Offset + done);
+            int read = RandomAccess.Read(_file!.SafeFileHandle, stored.AsSpan(done..length), block.Offset + done);
             done += read > 0 ? read : throw new EndOfStreamException("A temporary file was truncated.");
         }
 
-        return buffer.AsMemory(0, block.Length);
+        bool isIntact = _cipher.TryDecrypt(stored.AsSpan(0, length), block.Offset, buffer.AsSpan(0, block.Length));
+        ArrayPool<byte>.Shared.Return(stored);
+        return isIntact ? buffer.AsMemory(0, block.Length) : throw new IOException("A temporary file is damaged.");
     }
 
-    public void Dispose() => _file?.Dispose();
+    public void Dispose()
+    {
+        _file?.Dispose();
+        _cipher.Dispose();
+    }
 
     // Only the owner can read the file, and it disappears even if the process is killed.
     private static FileStream CreateFile()

@@ -6,7 +6,10 @@ namespace Replication.Architecture.Tests.Layers;
 public sealed partial class FolderLayerTests
 {
     private static readonly string[] Leaves =
-        ["Replication.Primitives", "Replication.Errors", "Replication.Codecs", "Replication.Diagnostics"];
+    [
+        "Replication.Primitives", "Replication.Errors", "Replication.Codecs", "Replication.Diagnostics",
+        "Replication.Encryption",
+    ];
 
     private static readonly string[] Seams =
         [.. Leaves, "Replication.Sessions", "Replication.StateMachines", "Replication.Storage",
@@ -26,6 +29,7 @@ public sealed partial class FolderLayerTests
             ["Replication.Codecs", "Replication.Serialization.MessagePackSerializationException"],
         ["Replication.Errors"] = ["Replication.Primitives"],
         ["Replication.Codecs"] = [],
+        ["Replication.Encryption"] = ["Replication.Errors", "Replication.Storage.Files"],
         ["Replication.Parsing"] = ["Replication.Storage.Identity"],
         ["Replication.Serialization"] = ["Replication.Codecs"],
         ["Replication.Diagnostics"] = ["Replication.Primitives"],

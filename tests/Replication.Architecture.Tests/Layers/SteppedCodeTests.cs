@@ -21,7 +21,7 @@ public sealed class SteppedCodeTests
         "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
         "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
         "Replication.Sessions.ClientSession",
-        "Replication.Storage.Identity.DataDirectory",
+        "Replication.Storage.Identity.DataDirectory", "Replication.Storage.Identity.EncryptedDirectory",
 
         // It holds a date that the caller gives, and reads no clock.
         "Replication.Log.LogStart",
@@ -30,7 +30,7 @@ public sealed class SteppedCodeTests
     // Readers and background work share these. The simulator calls them on one thread, where a lock never waits.
     private static readonly string[] LockingTypes =
     [
-        "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder",
+        "Replication.Storage.Caching.", "Replication.Storage.Tables.TableFolder", "Replication.Storage.Encrypting.",
         "Replication.Storage.Memtables.KeyList",
         "Replication.Storage.Manifests.ManifestStore", "Replication.Storage.Compaction.Compactor",
         "Replication.Storage.Engine.Snapshots.StatePublisher", "Replication.Storage.Scrubbing.Scrubber",

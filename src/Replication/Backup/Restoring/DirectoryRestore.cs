@@ -4,6 +4,7 @@ using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
@@ -18,6 +19,9 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
     /// <summary>Gets when the backup was taken. The log time of an idle group may be much older.</summary>
     public required DateTimeOffset TakenAt { get; init; }
 
+    /// <summary>Gets what turns encryption on in the empty directory; null for a plain one.</summary>
+    public Func<EncryptedFileSystem>? Encrypt { get; init; }
+
     public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans, EpochFloors floors)
     {
         InMemoryFileSystem draft = new();
@@ -31,8 +35,15 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         RequireEmpty();
         try
         {
+            IdentityContent identity = IdentityFile.Read(draft) with { Incarnation = incarnation };
+            if (Encrypt is not null)
+            {
+                files = Encrypt();
+                identity = identity with { Version = IdentityFile.EncryptedVersion };
+            }
+
             floors.Write(files);
-            return Write(IdentityFile.Read(draft) with { Incarnation = incarnation }, plans);
+            return Write(identity, plans);
         }
         catch
         {
@@ -102,7 +113,7 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         try
         {
             string[] names = [IdentityFile.Name, GroupKindsFile.Name, ClockFile.Name, EpochFloors.FileName];
-            foreach (string name in names)
+            foreach (string name in names.Append(KeyRing.FileName))
             {
                 files.Delete(name);
                 files.Delete(name + AtomicFile.TemporaryEnding);

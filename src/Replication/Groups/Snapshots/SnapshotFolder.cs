@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using Replication.Errors;
 using Replication.Raft.Primitives;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Shipping;
@@ -220,7 +221,9 @@ internal sealed class SnapshotFolder(IFileSystem files, string directory)
         }
 
         using IFile file = files.Open(Receiving, FileOpenMode.Existing);
-        return file.Length;
+
+        // A transfer from before encryption was turned on starts again.
+        return file is PlainFile ? -1 : file.Length;
     }
 
     // What can't be read is no loss: the file is received from its beginning.

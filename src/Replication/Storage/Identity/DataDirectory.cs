@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 
@@ -36,7 +37,7 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Gets the files below it.</summary>
-    public IFileSystem Files { get; }
+    public IFileSystem Files { get; private set; }
 
     /// <summary>Gets whose it is.</summary>
     public NodeIdentity Identity => _content.Identity;
@@ -137,7 +138,7 @@ public sealed class DataDirectory : IDisposable
     internal static DataDirectory OpenOffline(IFileSystem files)
     {
         return IsInitialized(files)
-            ? Open(files, _ => { })
+            ? Open(files, _ => EncryptedDirectory.RequireUnlocked(files))
             : throw new DataDirectoryException(
                 $"This is not an initialized data directory: it holds no file '{IdentityFile.Name}'. Check the path "
                     + "and that every disk is mounted. For a new node, run 'replication init' first.");
@@ -201,6 +202,21 @@ public sealed class DataDirectory : IDisposable
             if (HasOldFormat)
             {
                 Rewrite(_content with { Version = IdentityFile.TablesVersion });
+            }
+        }
+    }
+
+    internal bool IsEncrypted => Files is EncryptedFileSystem;
+
+    /// <summary>Continues with the encrypted view, and durably makes earlier releases refuse the directory.</summary>
+    internal void Encrypt(EncryptedFileSystem files)
+    {
+        lock (_gate)
+        {
+            Files = files;
+            if (_content.Version != IdentityFile.EncryptedVersion)
+            {
+                Rewrite(_content with { Version = IdentityFile.EncryptedVersion });
             }
         }
     }
@@ -327,6 +343,7 @@ public sealed class DataDirectory : IDisposable
         {
             IdentityContent content = IdentityFile.Read(files);
             check(content);
+            EncryptedDirectory.RequireKeyRing(files, content);
             return new DataDirectory(files, content, heldLock);
         }
         catch

@@ -28,6 +28,9 @@ internal static class IdentityFile
     /// would take such groups for empty ones.</summary>
     public const int TablesVersion = 2;
 
+    /// <summary>The same content in an encrypted directory.</summary>
+    public const int EncryptedVersion = 3;
+
     private const int GuidBytes = 16;
 
     private const int BootBytes = 8;
@@ -60,7 +63,8 @@ internal static class IdentityFile
 
     public static IdentityContent Read(IFileSystem files)
     {
-        ReadOnlySpan<byte> content = AtomicFile.Read(files, Name, out int version, FormatVersion, TablesVersion);
+        ReadOnlySpan<byte> content =
+            AtomicFile.Read(files, Name, out int version, FormatVersion, TablesVersion, EncryptedVersion);
         Guid cluster = TakeGuid(ref content);
         var node = new NodeId(TakeInt32(ref content));
         var identity = new NodeIdentity(cluster, node, TakeGuid(ref content));

@@ -2,6 +2,7 @@ using System.Globalization;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Manifests;
@@ -41,8 +42,8 @@ internal sealed class DirectoryReader(IFileSystem files)
         WalReplay? replay = null;
         Collect(() =>
         {
-            NoteTornTail(
-                RecordLogCheck.Run(files, DirectoryLayout.Log, options => replay = new WalReplay(options, removed)));
+            NoteTornTail(RecordLogCheck.Run(files, DirectoryLayout.Log, options =>
+                EncryptedRecordLog.Decrypting(files, options, replay = new WalReplay(options, removed))));
             replay?.Finish();
         });
         return replay?.Recovered ?? [];

@@ -44,6 +44,10 @@ internal sealed class RecordAppender
         return gap == 0 ? null : Filler(gap);
     }
 
+    /// <summary>Gets the filler that leads from a sector boundary to the middle or the end of the page.</summary>
+    public RecordFrame HalfPageFiller() =>
+        Filler(((_geometry.RoomInPage(TailAddress) - 1) % (_geometry.PageBytes / 2)) + 1);
+
     /// <summary>Gets the frame of the next record of data.</summary>
     public RecordFrame Data(int dataBytes) =>
         new(_geometry.FrameBytesAt(TailAddress, dataBytes), _bootCount, _nextSequence, DurableAddress,

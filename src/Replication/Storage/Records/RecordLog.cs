@@ -65,6 +65,36 @@ internal abstract class RecordLog : IRecordLog
         }
     }
 
+    /// <summary>Gets the address that the next record gets if it has this size.</summary>
+    public long AddressOfNext(int bytes) => TailAddress + (Appender.PageFiller(bytes)?.FrameBytes ?? 0);
+
+    /// <summary>Durably fills up the last segment and removes the spares, so that new records share no file with old
+    /// bytes. Call it before the first append.</summary>
+    /// <returns>The segment of the next record.</returns>
+    public long BeginFreshSegment()
+    {
+        try
+        {
+            Segments.Cut(TailAddress);
+            Segments.Sync();
+            while (TailAddress > RecordGeometry.FirstAddress && Segments.Geometry.OffsetInSegment(TailAddress) > 0)
+            {
+                AppendFrame(Appender.HalfPageFiller(), default, default);
+            }
+        }
+        catch (Exception exception)
+        {
+            throw Faulted(exception);
+        }
+
+        Flush();
+        WriteHint();
+        return Segments.Geometry.SegmentOf(TailAddress);
+    }
+
+    /// <summary>Has earlier segments deleted when they are given up, instead of kept as spares.</summary>
+    public void NeverRecycleBefore(long segment) => Segments.FirstReusable = segment;
+
     public void Flush()
     {
         ThrowIfUnusable();

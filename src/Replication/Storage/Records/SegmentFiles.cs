@@ -53,6 +53,9 @@ internal sealed class SegmentFiles : IDisposable
 
     public RecordGeometry Geometry { get; }
 
+    /// <summary>Gets or sets the first segment that may become a spare, which keeps its old bytes.</summary>
+    public long FirstReusable { get; set; }
+
     /// <summary>Gets the numbers of the files there are, in order.</summary>
     public IList<long> Segments => _open.Keys;
 
@@ -165,7 +168,7 @@ internal sealed class SegmentFiles : IDisposable
         foreach (long doomed in Segments.Where(segment => segment < firstKept).ToArray())
         {
             long target = Math.Max(Segments[^1], tail) + 1;
-            if (target > tail + spares || LengthOf(doomed) != Geometry.SegmentBytes)
+            if (doomed < FirstReusable || target > tail + spares || LengthOf(doomed) != Geometry.SegmentBytes)
             {
                 Delete(doomed);
                 continue;
@@ -208,7 +211,7 @@ internal sealed class SegmentFiles : IDisposable
     public StorageCorruptedException Corrupted(long address, string message) =>
         new(FileName(Geometry.SegmentOf(address)), Geometry.OffsetInSegment(address), message);
 
-    private static bool TryParse(string name, out long segment)
+    public static bool TryParse(string name, out long segment)
     {
         segment = 0;
         return name.StartsWith(Prefix, StringComparison.Ordinal)

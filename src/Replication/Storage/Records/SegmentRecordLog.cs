@@ -69,7 +69,7 @@ internal sealed class SegmentRecordLog : RecordLog
 /// <summary>
 /// Opens record logs that write on their caller's thread: for simulations and tests, and where FASTER is not wanted.
 /// </summary>
-public sealed class SegmentRecordLogFactory : IRecordLogFactory
+public sealed class SegmentRecordLogFactory : IRecordLogFactory, IBuiltInRecordLogFactory
 {
     /// <inheritdoc/>
     public IRecordLog Open(

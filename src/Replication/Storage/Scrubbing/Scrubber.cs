@@ -142,6 +142,10 @@ internal sealed class Scrubber(ManifestStore store)
         {
             table.Unreadable(0, error);
         }
+        catch (StorageCorruptedException error)
+        {
+            table.Undecryptable(error);
+        }
 
         return false;
     }

@@ -118,6 +118,10 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
     public StorageCorruptedException Damaged(long offset, string what) =>
         folder.Report(generation, new(Path, offset, $"{what}.") { IsInTable = true });
 
+    /// <summary>Records a failed decryption as damage, and returns the error to throw.</summary>
+    public StorageCorruptedException Undecryptable(StorageCorruptedException error) =>
+        Damaged(error.Offset, "an encrypted page is damaged, altered or out of place");
+
     /// <summary>Records an I/O error as damage, and returns the error to throw.</summary>
     public StorageCorruptedException Unreadable(long offset, StorageFailedException error) =>
         Damaged(offset, $"the file cannot be read: {(error.InnerException ?? error).Message.TrimEnd('.')}");
@@ -190,6 +194,10 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
         catch (StorageFailedException error)
         {
             throw Unreadable(offset, error);
+        }
+        catch (StorageCorruptedException error) when (!error.IsInTable)
+        {
+            throw Undecryptable(error);
         }
     }
 

@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 
@@ -44,6 +45,11 @@ internal sealed class WriteAheadLog : IDisposable
         _groups = replay.Groups;
         Recovered = replay.Recovered;
         Report = report;
+        if (_groups.Count == 0 && PlainBelow > 0)
+        {
+            // No group will release them.
+            log.TruncatePrefix(PlainBelow);
+        }
     }
 
     /// <summary>Gets the groups found at opening.</summary>
@@ -73,7 +79,10 @@ internal sealed class WriteAheadLog : IDisposable
 
     /// <summary>Gets the address of the first segment that stays if the log is cleaned: what is needed of the records
     /// before is to be copied. 0 if the log is short enough. Callable from any thread.</summary>
-    public long CleanBelow => CleanBelowBeyond(SegmentsMax);
+    public long CleanBelow => Math.Max(CleanBelowBeyond(SegmentsMax), PlainBelow);
+
+    // An encrypted log cleans its plain segments, however short it is.
+    private long PlainBelow => _log is EncryptedRecordLog log && log.BeginAddress < log.PlainBelow ? log.PlainBelow : 0;
 
     /// <summary>Gets <see cref="CleanBelow"/> for a full disk, where even one unneeded segment is worth
     /// freeing.</summary>
@@ -90,7 +99,7 @@ internal sealed class WriteAheadLog : IDisposable
         IRecordLogFactory factory, IFileSystem files, RecordLogOptions options, IReadOnlySet<GroupId>? removed = null)
     {
         var replay = new WalReplay(options, removed);
-        IRecordLog log = factory.Open(files, options, replay, out RecordLogReport report);
+        IRecordLog log = EncryptedRecordLog.Open(factory, files, options, replay, out RecordLogReport report);
         try
         {
             replay.Finish();
