@@ -3,6 +3,7 @@ using System.Numerics;
 using Replication.Codecs;
 using Replication.Groups.Shell;
 using Replication.Kv.Duties;
+using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Raft.Primitives;
@@ -77,6 +78,9 @@ public sealed partial class KeyValueStore : IKeyValueStore
 
     /// <summary>Gets this node's replica, for checks that read its system rows.</summary>
     internal LocalReplica Replica => _replica;
+
+    /// <summary>Gets the operations of etcd mode.</summary>
+    internal EtcdRequests Etcd => field ??= new(this, _writer, _barrier);
 
     /// <summary>Gets whether the store has an active-active link, so that the level served depends on the key.
     /// </summary>

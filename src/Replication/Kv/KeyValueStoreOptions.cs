@@ -6,6 +6,8 @@ namespace Replication.Kv;
 /// <summary>The settings of a key-value store. Use the same values on all nodes; the leader's limits apply.</summary>
 public sealed class KeyValueStoreOptions
 {
+    private const long DefaultHistoryBytes = 256L << 20;
+
     /// <summary>Gets or sets whether this node agrees to turn revisions on. That happens once all members agree, is
     /// permanent, and ends rollback to release 0.1.</summary>
     /// <value>The default value is true.</value>
@@ -16,13 +18,13 @@ public sealed class KeyValueStoreOptions
     /// <value>The default value is linearizable.</value>
     public string DefaultConsistency { get; set; } = "linearizable";
 
-    /// <summary>Gets or sets how long history is kept, in log time.</summary>
+    /// <summary>Gets or sets how long history is kept, in log time. It does not apply in etcd mode.</summary>
     /// <value>The default value is 1 hour. From 1 s to 3,650 days.</value>
     public TimeSpan MaxHistoryAge { get; set; } = TimeSpan.FromHours(1);
 
     /// <summary>Gets or sets how much history is kept. A change counts with its key, new value and old value.</summary>
-    /// <value>In bytes. The default value is 256 MiB. At least 64 KiB.</value>
-    public long MaxHistoryBytes { get; set; } = 256L << 20;
+    /// <value>In bytes. The default value is 256 MiB, which etcd mode raises to 2 GiB. At least 64 KiB.</value>
+    public long MaxHistoryBytes { get; set; } = DefaultHistoryBytes;
 
     /// <summary>Gets or sets how far holds, such as those of paged scans, may grow the history.</summary>
     /// <value>In bytes. The default value is 4 GiB. At least 0.</value>
@@ -37,6 +39,9 @@ public sealed class KeyValueStoreOptions
     /// <summary>Gets or sets the most watches on each node.</summary>
     /// <value>The default value is 10,000. At least 0.</value>
     public int MaxWatchers { get; set; } = 10_000;
+
+    /// <summary>Gets the history limit in etcd mode. Kubernetes needs ten minutes of history.</summary>
+    internal long MaxEtcdHistoryBytes => MaxHistoryBytes == DefaultHistoryBytes ? 2L << 30 : MaxHistoryBytes;
 
     /// <summary>Gets or sets the size of history chunks. Simulations use small ones.</summary>
     internal int ChunkBytes { get; set; } = StoreHead.MaxChunkBytes;

@@ -25,11 +25,14 @@ internal sealed class TestReplica : IDisposable
     public const string ReceivedPath = "received";
 
     private readonly bool _isLog;
+    private readonly LsmEngineFactory _engines = new();
     private readonly SessionLimits? _limits;
     private readonly IFileSystem _files = new InMemoryFileSystem();
 
-    public TestReplica(bool isLog = false, SessionLimits? limits = null, IFileSystem? files = null)
+    public TestReplica(
+        bool isLog = false, SessionLimits? limits = null, IFileSystem? files = null, LsmEngineFactory? engines = null)
     {
+        _engines = engines ?? _engines;
         _files = files ?? _files;
         _isLog = isLog;
         _limits = limits;
@@ -193,7 +196,7 @@ internal sealed class TestReplica : IDisposable
 
     private void Open()
     {
-        Engine = new LsmEngineFactory()
+        Engine = _engines
             .Open(_files, new SegmentRecordLogFactory(), "group", new KeyValueEngineOptions());
         Log = _isLog ? new LogStateMachine(Engine, _files) : null;
         Machine = new SessionedStateMachine((ICheckpointedStateMachine?)Log ?? new KvStateMachine(Engine, _files),

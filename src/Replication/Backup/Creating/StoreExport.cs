@@ -32,7 +32,7 @@ internal static class StoreExport
                 + "Take a full backup.");
         }
 
-        destination.Write(head.IsUpgraded ? ChangeFrames.Format2Mark : []);
+        destination.Write(head.IsEtcd ? ChangeFrames.EtcdMark : head.IsUpgraded ? ChangeFrames.Format2Mark : []);
         HistoryReader history = new(state, head, new HistoryCache(maxIndexBytes: 0));
         for (HistoryMark at = history.FindLast(mark => mark.Revision <= after); at.Offset < head.EndOffset;)
         {

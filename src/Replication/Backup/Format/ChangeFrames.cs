@@ -14,6 +14,9 @@ internal static class ChangeFrames
     /// data even if its own client wrote the manifest.</summary>
     public static ReadOnlySpan<byte> Format2Mark => [2, 0, 0, 0xFF];
 
+    /// <summary>Gets what takes the place of <see cref="Format2Mark"/> for a store in etcd mode.</summary>
+    public static ReadOnlySpan<byte> EtcdMark => [2, 1, 0, 0xFF];
+
     /// <summary>Writes a frame. An empty one ends the data.</summary>
     public static void Write(Stream destination, List<ShippedChange> changes)
     {

@@ -73,7 +73,9 @@ internal sealed class StoreReplay
     /// <summary>Applies the changes of one backup, which ends at a revision, as far as the options ask.</summary>
     public void Apply(BlockingStream.Reader frames, long through)
     {
-        bool isFormat2 = frames.TrySkip(ChangeFrames.Format2Mark);
+        bool isEtcd = frames.TrySkip(ChangeFrames.EtcdMark);
+        _head.IsEtcd |= isEtcd;
+        bool isFormat2 = isEtcd || frames.TrySkip(ChangeFrames.Format2Mark);
         _head.IsUpgraded |= isFormat2;
         _hasIncrements = true;
         while (ChangeFrames.Read(frames) is [_, ..] changes)

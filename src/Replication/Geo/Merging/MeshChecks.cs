@@ -44,6 +44,13 @@ internal static class MeshChecks
     public static void RequireFits(GeoState state, EngineSnapshot data, Mesh wanted)
     {
         string cluster = $"The store at {wanted.Self.Address}";
+        if (data.Metadata is GroupHead { IsEtcd: true })
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"{cluster} is in etcd mode, which needs one order of all writes. Use an active-passive link.");
+        }
+
         if (state.Links is [var other, ..])
         {
             throw new LinkException(

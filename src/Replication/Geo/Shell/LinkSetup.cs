@@ -74,7 +74,10 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         {
             throw new LinkException(
                 LinkError.Incompatible,
-                $"Log '{Group}' has headers, consumers or retention, which {link.Peer} cannot copy until it has "
+                (replica.Head.IsEtcd
+                    ? $"Store '{Group}' is in etcd mode"
+                    : $"Log '{Group}' has headers, consumers or retention")
+                + $", which {link.Peer} cannot copy until it has "
                 + "finished its upgrade to release 0.3. Start and upgrade every member there, remove HoldUpgrade, and "
                 + "try again.");
         }

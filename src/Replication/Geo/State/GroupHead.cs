@@ -32,6 +32,9 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets or sets whether the group has format 4. Until then, entries apply as in release 0.2.</summary>
     public bool IsUpgraded { get; set; }
 
+    /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent and needs format 4.</summary>
+    public bool IsEtcd { get; set; }
+
     /// <summary>Gets whether this group and the other ends of its active-passive links have format 4.</summary>
     public bool AreLinksUpgraded => IsUpgraded && Array.TrueForAll(Geo.Links, static link => link.IsPeerUpgraded);
 
@@ -59,8 +62,8 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets the first position that a log keeps; null for a store.</summary>
     public virtual long? FirstKept => null;
 
-    /// <summary>Gets whether this is a log that only a standby in format 4 can copy.</summary>
-    public virtual bool NeedsUpgradedStandby => false;
+    /// <summary>Gets whether this is a group that only a standby in format 4 can copy.</summary>
+    public virtual bool NeedsUpgradedStandby => IsEtcd;
 
     public int Format =>
         IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;

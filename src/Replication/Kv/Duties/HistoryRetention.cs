@@ -1,4 +1,5 @@
 using System.Numerics;
+using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
@@ -21,6 +22,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan RaiseInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan CompactionGrace = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(10);
 
     private readonly LeaderProposer _proposer = new();
     private StoreHead? _checked;
@@ -29,10 +31,11 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
     private Instant _dueAt;
     private Instant _raiseAt;
     private Instant _ageAt;
+    private Instant _warnAt;
     private Instant _discardAt = Instant.Never;
 
     /// <summary>Gets the configured limits, lowered to what the disk and the memory allow.</summary>
-    public StoreLimits LimitsFor(ReplicaGroup group, TurnContext turn, long historyBytes)
+    public StoreLimits LimitsFor(ReplicaGroup group, TurnContext turn, long historyBytes, bool isEtcd = false)
     {
         // A quarter leaves room for keys and other stores. Powers of two keep the limits from changing often.
         long space = ((turn.CheckpointSpaceBytes - environment.DiskReserveBytes) / 4) + (historyBytes / 4);
@@ -42,7 +45,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
         // A member of release 0.2 needs memory in proportion to its history.
         long indexed = group.Resources.Allowance.Bytes == long.MaxValue ? long.MaxValue : environment.MemoryLimitBytes;
         return new StoreLimits(
-            Math.Min(options.MaxHistoryBytes, disk),
+            Math.Min(isEtcd ? options.MaxEtcdHistoryBytes : options.MaxHistoryBytes, disk),
             Math.Min(Math.Min(options.MaxHeldHistoryBytes, disk) / 2, indexed) * 2,
             Math.Clamp(memory / 8, MinEntryBytes, StoreLimits.MaxEntryBytes),
             options.MaxLeases);
@@ -56,6 +59,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
             return ReferenceEquals(head, _checked) ? Instant.Max(readyAt, _dueAt) : readyAt;
         }
 
+        WarnOfEtcdTrim(group, turn, head);
         (_checked, _checkAt) = (head, turn.Now + CheckInterval);
         _discardAt = head.OldestChange > head.Start.Revision + 1
             ? Instant.Min(_discardAt, turn.Now + CompactionGrace)
@@ -65,7 +69,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
         StoreLimits limits = turn.IsDiskFull
             && group.Resources.HasQuorumOfPeersWithSpace(group.Raft.Membership, group.Peers)
             ? head.Limits
-            : LimitsFor(group, turn, head.HistoryBytes);
+            : LimitsFor(group, turn, head.HistoryBytes, head.IsEtcd);
         _dueAt = Instant.Min(
             limits == head.Limits ? Instant.Never
                 : limits.HistoryBytes < head.Limits.HistoryBytes ? turn.Now : _raiseAt,
@@ -85,6 +89,18 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private static long RoundDown(long bytes) => 1L << BitOperations.Log2((ulong)bytes);
 
+    // etcd's clients expect history to stay until they compact it.
+    private void WarnOfEtcdTrim(ReplicaGroup group, TurnContext turn, StoreHead head)
+    {
+        if (head.IsEtcd && turn.Now >= _warnAt && head.HistoryId == _checked?.HistoryId
+            && head.OldestRevision > Math.Max(_checked.OldestRevision, head.CompactedRevision)
+            && head.EndOffset - _checked.Start.Offset > head.Limits.HistoryBytes)
+        {
+            _warnAt = turn.Now + WarningInterval;
+            turn.Logger.EtcdHistoryTrimmed(group.Name, head.OldestRevision, head.Limits.HistoryBytes);
+        }
+    }
+
     // While the log is ahead of the clock, its time runs at half speed, but only a new entry shows that.
     private long EstimateLogTime(TurnContext turn, HybridTimestamp logTime)
     {
@@ -95,7 +111,7 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private Instant TrimAt(StoreHead head, Instant now, long logMilliseconds)
     {
-        Instant at = head.HistoryBytes == 0 ? Instant.Never : Instant.Max(
+        Instant at = head.HistoryBytes == 0 || head.IsEtcd ? Instant.Never : Instant.Max(
             _ageAt, When(head.Start.Timestamp.UnixMilliseconds + (long)options.MaxHistoryAge.TotalMilliseconds));
         return head.Holds.Length == 0 ? at
             : head.Holds[0].Revision < head.OldestRevision ? now

@@ -78,6 +78,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         head.Tail = tail.ToArray();
         engine.Trim(KeySpace.System, 0, tailChunk);
         (head.Revision, head.EndOffset) = (last.Revision, last.Offset);
+        head.CompactedRevision = Math.Min(head.CompactedRevision, last.Revision);
         _tailBytes = head.TailBytes;
     }
 
@@ -93,11 +94,31 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         return error;
     }
 
+    public StoreError CompactForEtcd(long revision)
+    {
+        // etcd accepts revision 0 as long as nothing has been compacted.
+        StoreError error =
+            revision <= head.CompactedRevision ? StoreError.Compacted : CheckRetained(Math.Max(revision, 1));
+        if (error == StoreError.None)
+        {
+            head.CompactedRevision = revision;
+            FollowCompaction();
+        }
+
+        return error;
+    }
+
+    /// <summary>Gives up the history that etcd's clients have compacted and no hold needs. Kubernetes compacts every
+    /// five minutes, which must not break incremental backups or a lagging standby.</summary>
+    public void FollowCompaction() =>
+        head.OldestRevision = Math.Max(head.OldestRevision, Math.Min(head.CompactedRevision, HeldRevision));
+
     /// <summary>Drops expired holds, and then the history beyond the limits.</summary>
     public void Trim(HybridTimestamp now, long maxAgeMilliseconds)
     {
         head.Holds = Array.FindAll(
             head.Holds, hold => hold.Until > now.UnixMilliseconds && hold.Revision >= head.OldestRevision);
+        FollowCompaction();
         DiscardWhile(mark => mark.Revision < head.OldestRevision || (mark.Revision <= HeldRevision
             && now.UnixMilliseconds - mark.Timestamp.UnixMilliseconds >= maxAgeMilliseconds));
         TrimToSize();
@@ -119,6 +140,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         }
 
         head.Holds = holds;
+        FollowCompaction();
         TrimToSize();
         return StoreError.None;
     }

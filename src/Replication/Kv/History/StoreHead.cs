@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Buffers.Binary;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
@@ -14,9 +15,17 @@ internal sealed record StoreHead : GroupHead
     public const int MaxChunkBytes = 16 << 10;
 
     private const long LeaseStepTag = 10;
+    private const long EtcdTag = 50;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
+
+    /// <summary>Gets or sets the revision to which etcd's clients have compacted; -1 if they never have.
+    /// <see cref="OldestRevision"/> follows it as far as holds allow.</summary>
+    public long CompactedRevision { get; set; } = -1;
+
+    /// <summary>Gets the oldest revision that etcd's clients can read or watch.</summary>
+    public long OldestEtcdRevision => Math.Max(OldestRevision, CompactedRevision);
 
     /// <summary>Gets or sets the last discarded revision. The history holds all later ones.</summary>
     public HistoryMark Start { get; set; }
@@ -110,6 +119,19 @@ internal sealed record StoreHead : GroupHead
         return buffer.WrittenSpan.ToArray();
     }
 
+    /// <summary>Encodes etcd mode for a standby, as the compacted revision. Null for other stores.</summary>
+    public override byte[]? SettingsAt(long revision)
+    {
+        if (!IsEtcd)
+        {
+            return null;
+        }
+
+        byte[] settings = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(settings, Math.Min(CompactedRevision, revision));
+        return settings;
+    }
+
     /// <summary>Gets the id of the history in which a revision was written.</summary>
     public long OriginOf(long revision)
     {
@@ -126,6 +148,10 @@ internal sealed record StoreHead : GroupHead
     {
         base.WriteUpgradedFields(ref writer);
         NumberList.Write(ref writer, LeaseStepTag, LeaseStep);
+        if (IsEtcd)
+        {
+            NumberList.Write(ref writer, EtcdTag, CompactedRevision);
+        }
     }
 
     protected override void ReadUpgradedField(long[] field)
@@ -133,6 +159,10 @@ internal sealed record StoreHead : GroupHead
         if (field is [LeaseStepTag, long step])
         {
             LeaseStep = step;
+        }
+        else if (field is [EtcdTag, long compacted])
+        {
+            (IsEtcd, CompactedRevision) = (true, compacted);
         }
         else
         {

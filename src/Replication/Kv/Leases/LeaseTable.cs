@@ -19,6 +19,9 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     private const int RowBytes = 320;
     private const int TimerBytes = 128;
 
+    // Older releases of CoreDNS use the low 32 bits of a lease id as an upper bound of a record's time to live.
+    private const long MinEtcdLowBits = 1 << 30;
+
     private bool _isRewriting;
 
     public LeaseRow? Find(long id) => engine.Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : null;
@@ -30,6 +33,27 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
         head.LastLeaseId = Math.Max(IdsBefore(head.Epoch), head.IsUpgraded ? head.LastLeaseId : long.MinValue);
 
     public static long IdsBefore(int epoch) => (long)(epoch - 1) << IdBits;
+
+    /// <summary>Gets the id to issue after another. In etcd mode it skips those that clients have chosen.</summary>
+    public long NextId(long last)
+    {
+        long id = last + 1;
+        while (head.IsEtcd && ((id & uint.MaxValue) < MinEtcdLowBits || Find(id) is not null))
+        {
+            id = Math.Max(id + 1, (id >> 32 << 32) + MinEtcdLowBits);
+        }
+
+        return id;
+    }
+
+    /// <summary>Drops a copy of a lease if its source has granted the same id again with another term.</summary>
+    public void RemoveIfReplaced(long id, long term)
+    {
+        if (head.IsEtcd && id != 0 && Find(id) is { } lease && lease.Term != term)
+        {
+            Remove(id);
+        }
+    }
 
     public bool HasKeys(long id)
     {
@@ -111,6 +135,8 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
         foreach (LeaseBalance balance in balances)
         {
+            RemoveIfReplaced(balance.Id, balance.Term);
+
             // The change feed does not show leases without keys.
             if (balance.Term > 0 && Find(balance.Id) is null)
             {

@@ -51,7 +51,7 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
     /// <summary>Executes a link command. Returns false if it changed nothing.</summary>
     public bool Execute(in ApplyContext context, LinkCommand command) => command switch
     {
-        { Step: LinkStep.SetMesh, State: { } state } =>
+        { Step: LinkStep.SetMesh, State: { } state } when !head.IsEtcd || state.Mesh is null =>
             Configure(state.Mesh, context.Timestamp.UnixMilliseconds, clearsAlarms: command.Number != 0),
         { Step: LinkStep.Collect } => Collect(context.Timestamp.UnixMilliseconds),
         { Step: LinkStep.Merge, Batch: { } batch } => head.Geo.Mesh is { IsPaused: false } mesh

@@ -13,6 +13,7 @@ internal enum MergeRefusal
     RegisterWrite = 4,
     CounterWrite = 5,
     SetWrite = 6,
+    EtcdMode = 7,
 }
 
 /// <summary>Finds the requests whose meaning would not hold across the clusters of an active-active link.</summary>
@@ -41,6 +42,7 @@ internal static class MergeRefusals
         MergeRefusal.Lease => "They cannot have a lease or a time to live. Use a key outside the merged prefixes.",
         MergeRefusal.Read => "They cannot be read linearizably, with bounded staleness or within a write. Read at the "
             + "level 'session' or 'prefix', or set DefaultConsistency to 'linearizable,prefix'.",
+        MergeRefusal.EtcdMode => "The store cannot also be in etcd mode. Delete the link, or serve another store.",
         MergeRefusal.RegisterWrite => "A register allows only put and delete.",
         MergeRefusal.CounterWrite => "A counter allows only increment and delete, in separate requests.",
         _ => "A member of a set allows only delete, and put with an empty value.",

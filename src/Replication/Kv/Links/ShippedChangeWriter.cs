@@ -53,6 +53,7 @@ internal sealed class ShippedChangeWriter(
     /// <summary>Converts a change, and grants its lease if that is new here.</summary>
     public PendingChange Prepare(in ShippedChange change, Row? before, LogIndex index)
     {
+        leases.RemoveIfReplaced(change.Lease, change.LeaseTerm);
         if (change.Lease != 0 && leases.Find(change.Lease) is null)
         {
             leases.Grant(change.Lease, Math.Abs(change.LeaseTerm), isKeyTtl: change.LeaseTerm < 0, index);

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -48,6 +49,7 @@ internal sealed class StoreLinkMachine(
             _shipped.SkipTo(context with { Timestamp = new(timestamp) }, through.Revision);
         }
 
+        CopyEtcdMode(through);
         return true;
     }
 
@@ -75,6 +77,8 @@ internal sealed class StoreLinkMachine(
     protected override void Switched(in ApplyContext context, LinkPosition position)
     {
         history.Restart(context with { Timestamp = new(position.Closed) });
+        _head.CompactedRevision = -1;
+        CopyEtcdMode(position);
         LogIndex index = context.Id.Index;
         leases.RewriteAll(index, lease => leases.Remove(lease.Id), then: () => AttachStagedKeys(index));
     }
@@ -101,6 +105,16 @@ internal sealed class StoreLinkMachine(
 
     protected override bool Merge(in ApplyContext context, LinkCommand command) =>
         writer.Merges.Execute(context, command);
+
+    private void CopyEtcdMode(LinkPosition source)
+    {
+        if (_head.IsUpgraded && source.Settings is { Length: sizeof(long) } settings)
+        {
+            _head.IsEtcd = true;
+            _head.CompactedRevision = Math.Min(LittleEndian.At(settings, 0), source.Revision);
+            history.FollowCompaction();
+        }
+    }
 
     private void AttachStagedKeys(LogIndex index)
     {

@@ -2,6 +2,7 @@ using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
+using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
@@ -67,6 +68,7 @@ internal static class CommandCosts
         return header.Kind switch
         {
             StoreCommandKind.Tick => false,
+            StoreCommandKind.EtcdTransaction => EtcdCosts.ReadsDisk(header.Body, engine),
             StoreCommandKind.Transaction =>
                 header.IsTentative || TransactionCodec.TryRead(header.Body) is not { } read || ReadsDisk(read, engine),
             StoreCommandKind.Batch or StoreCommandKind.MergedPuts => AnyInBatch(
@@ -87,7 +89,7 @@ internal static class CommandCosts
             || IsStamped(operation) || KeyReadsDisk(engine, operation.Key, usesValue: true));
 
     // History needs the value and the lease that a write replaces. A large value may leave the cache at any moment.
-    private static bool KeyReadsDisk(IRevisionEngine engine, ReadOnlyMemory<byte> key, bool usesValue) =>
+    public static bool KeyReadsDisk(IRevisionEngine engine, ReadOnlyMemory<byte> key, bool usesValue) =>
         engine.TryFind(KeySpace.User, key.Span, out Row row) == Lookup.WouldBlock
         || (usesValue && (row.HasAddress || row.Revisions.Lease != 0));
 
@@ -122,6 +124,8 @@ internal static class CommandCosts
     private static bool AddsRows(ReadOnlyMemory<byte> command) =>
         LinkCommand.IsOne(command.Span) ? LinkCommand.AddsData(command.Span) :
         StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
+            || header.Kind == StoreCommandKind.GrantChosen
+            || (header.Kind == StoreCommandKind.EtcdTransaction && EtcdCosts.AddsData(header.Body))
             || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction
                 && transaction.Operations.Any(operation => operation.HasExpiry || operation.NeedsUpgrade
                     || IsStamped(operation))));
@@ -145,7 +149,12 @@ internal static class CommandCosts
             };
         }
 
-        return !StoreCommand.TryRead(command, out StoreCommand header) || header.Kind != StoreCommandKind.Transaction
+        if (StoreCommand.TryRead(command, out StoreCommand header) && header.Kind == StoreCommandKind.EtcdTransaction)
+        {
+            return EtcdCosts.AddsKeys(header.Body, state);
+        }
+
+        return header.Kind != StoreCommandKind.Transaction
             || TransactionCodec.TryRead(header.Body)!.Operations.Any(operation => operation.Kind switch
             {
                 TxnOperationKind.Put => IsStamped(operation) || Grows(operation.Key, operation.HasExpiry),

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Replication.Geo;
 using Replication.Geo.State;
+using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
@@ -23,6 +24,7 @@ internal sealed class RevisionMachine
     private readonly HistoryWriter _history;
     private readonly LeaseTable _leases;
     private readonly TransactionRunner _transactions;
+    private EtcdWriteRunner? _etcd;
     private HybridTimestamp _previousTimestamp;
 
     /// <summary>Takes over the state that an engine holds, and restarts the timers of its leases.</summary>
@@ -117,6 +119,11 @@ internal sealed class RevisionMachine
                 TentativeOutcomes.Record(_engine, Head, context, succeeded);
             }
         }
+        else if (command.Kind == StoreCommandKind.EtcdTransaction && Head.IsEtcd
+            && EtcdCodec.TryRead(command.Body) is { } operation)
+        {
+            (_etcd ??= new(_engine, Head, _leases)).Run(context, operation, Writer, result);
+        }
         else if (Execute(context, command.Kind, command.ReadNumbers()) is var (error, number))
         {
             StoreResult.Write(result, error, number);
@@ -142,8 +149,19 @@ internal sealed class RevisionMachine
                     return (StoreError.TooManyLeases, Head.Limits.Leases);
                 }
 
-                _leases.Grant(++Head.LastLeaseId, ttl, isKeyTtl: false, context.Id.Index);
+                Head.LastLeaseId = _leases.NextId(Head.LastLeaseId);
+                _leases.Grant(Head.LastLeaseId, ttl, isKeyTtl: false, context.Id.Index);
                 return (StoreError.None, Head.LastLeaseId);
+            case (StoreCommandKind.GrantChosen, [> 0 and < long.MaxValue and long id, long ttl])
+                when Head.IsEtcd && ttl is >= LeaseRow.MinTtl and <= LeaseRow.MaxTtl:
+                return GrantChosen(context, id, ttl);
+            case (StoreCommandKind.EnableEtcd, []) when Head.Geo.Mesh is not null:
+                return (StoreError.NotMergeable, (long)MergeRefusal.EtcdMode);
+            case (StoreCommandKind.EnableEtcd, []):
+                Head.IsEtcd |= Head.AreLinksUpgraded;
+                return (Head.IsEtcd ? StoreError.None : StoreError.UpgradePending, 0);
+            case (StoreCommandKind.EtcdCompact, [long revision]) when Head.IsEtcd:
+                return WithAvailableRevision(_history.CompactForEtcd(revision));
             case (StoreCommandKind.KeepAlive, [long id]) when _leases.Find(id) is { } lease:
                 _leases.Renew(lease, context.Id.Index);
                 return (StoreError.None, lease.Ttl);
@@ -185,7 +203,8 @@ internal sealed class RevisionMachine
                 Head.Limits = limits;
 
                 // A fenced store keeps its history for the divergence report.
-                _history.Trim(context.Timestamp, Head.Geo.Role == GeoRole.Fenced ? long.MaxValue : maxAge);
+                _history.Trim(
+                    context.Timestamp, Head.Geo.Role == GeoRole.Fenced || Head.IsEtcd ? long.MaxValue : maxAge);
                 break;
             case (StoreCommandKind.Begin or StoreCommandKind.Upgrade, [long random, long incarnation, ..]):
                 Head.IsUpgraded |= kind == StoreCommandKind.Upgrade;
@@ -196,6 +215,22 @@ internal sealed class RevisionMachine
         }
 
         return (StoreError.None, 0);
+    }
+
+    private (StoreError, long) GrantChosen(in ApplyContext context, long id, long ttl)
+    {
+        if (_leases.Find(id) is not null)
+        {
+            return (StoreError.None, 0);
+        }
+
+        if (Head.Leases >= Head.Limits.Leases)
+        {
+            return (StoreError.TooManyLeases, Head.Limits.Leases);
+        }
+
+        _leases.Grant(id, ttl, isKeyTtl: false, context.Id.Index);
+        return (StoreError.None, id);
     }
 
     private (StoreError, long)? GrantTo(in ApplyContext context, long ttl, OwnerId owner)

@@ -54,6 +54,18 @@ internal enum StoreCommandKind : byte
     /// <summary>In a switchover: the version of the link state, a range of lease ids, and their balances.</summary>
     AdoptLeases = 14,
 
+    /// <summary>Turns etcd mode on. The next three kinds are malformed before it.</summary>
+    EnableEtcd = 15,
+
+    /// <summary>See <see cref="EtcdMode.EtcdCodec"/>.</summary>
+    EtcdTransaction = 16,
+
+    /// <summary>The id and the time to live of a new lease. The result is 0 if the id is in use.</summary>
+    GrantChosen = 17,
+
+    /// <summary>The revision. Unlike <see cref="Compact"/>, it keeps held history and fails if repeated.</summary>
+    EtcdCompact = 18,
+
     /// <summary>Like <see cref="Begin"/>, and moves the store to format 4.</summary>
     Upgrade = 28,
 }

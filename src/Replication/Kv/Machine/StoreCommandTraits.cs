@@ -30,6 +30,8 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
             new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: false),
         StoreCommandKind.Compact or StoreCommandKind.Hold or StoreCommandKind.Retain =>
             new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: false),
+        StoreCommandKind.EnableEtcd or StoreCommandKind.EtcdTransaction or StoreCommandKind.GrantChosen
+            or StoreCommandKind.EtcdCompact => new(IsWrite: true, MayTakeLong: false, NeedsUpgrade: true),
         StoreCommandKind.AdoptLeases => new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: true),
         StoreCommandKind.Upgrade => new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true),
     };

@@ -38,6 +38,32 @@ internal readonly struct LeaseReader(LocalReplica replica)
         return replica.Read(this, (state, reader) => reader.List((EngineSnapshot)state, afterId));
     }
 
+    /// <summary>Reads a lease, optionally its keys, and the revision, all from one state.</summary>
+    public ValueTask<(LeaseInfo? Lease, List<ReadOnlyMemory<byte>> Keys, long Revision)> InspectAsync(
+        long id, bool withKeys, CancellationToken cancellationToken) => ReadAsync(
+        (state, reader) =>
+        {
+            LeaseInfo? lease = reader.Find(state, id);
+            List<ReadOnlyMemory<byte>> keys = lease is not null && withKeys
+                ? [.. state.Rows(SystemTable.LeasedKeys, id, id + 1).Select(row => row.Key[SystemRows.PrefixBytes..])]
+                : [];
+            return (lease, keys, ((StoreHead)state.Metadata!).Revision);
+        },
+        cancellationToken);
+
+    /// <summary>Reads the ids of all leases and the revision from one state.</summary>
+    public ValueTask<(List<long> Ids, long Revision)> ListIdsAsync(CancellationToken cancellationToken) => ReadAsync(
+        static (state, _) => (
+            state.Rows(SystemTable.Leases).Select(SystemRows.NumberOf).ToList(), ((StoreHead)state.Metadata!).Revision),
+        cancellationToken);
+
+    private async ValueTask<T> ReadAsync<T>(Func<EngineSnapshot, LeaseReader, T> read, CancellationToken token)
+    {
+        await CatchUpAsync(token).ConfigureAwait(false);
+        await replica.Group.LeaveStepAsync();
+        return replica.Read(this, (state, reader) => read((EngineSnapshot)state, reader));
+    }
+
     private async ValueTask CatchUpAsync(CancellationToken cancellationToken)
     {
         await replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);

@@ -66,6 +66,14 @@ internal sealed class StoreWriter(LocalReplica replica)
             : throw new WriteFailedException(completion.Outcome, completion.Reason);
     }
 
+    /// <summary>Gets the result of a command that the caller has proposed, or throws why it has none.</summary>
+    public CommandResult RequireApplied(ProposalCompletion completion)
+    {
+        RequirePrimary(completion);
+        return ResultOf(ref completion, "the request")
+            ?? throw new WriteFailedException(completion.Outcome, completion.Reason);
+    }
+
     /// <summary>Commits an entry later than a timestamp, and waits until this node has applied it.</summary>
     public async ValueTask TickAsync(HybridTimestamp after, CancellationToken cancellationToken)
     {

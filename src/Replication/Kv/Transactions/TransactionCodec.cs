@@ -177,10 +177,10 @@ internal static class TransactionCodec
         };
     }
 
-    private static ReadOnlyMemory<byte> ReadKey(ref StrictReader reader) =>
+    public static ReadOnlyMemory<byte> ReadKey(ref StrictReader reader) =>
         ReadBytes(ref reader, 1, KeyValueFormat.KeyBytesMax);
 
-    private static ReadOnlyMemory<byte> ReadBytes(ref StrictReader reader, int min, int max) =>
+    public static ReadOnlyMemory<byte> ReadBytes(ref StrictReader reader, int min, int max) =>
         reader.ReadBytesMemory() is var bytes && bytes.Length >= min && bytes.Length <= max
             ? bytes
             : throw new MessagePackSerializationException($"A key or value must have {min} to {max} bytes.");

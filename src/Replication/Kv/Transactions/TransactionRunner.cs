@@ -24,13 +24,14 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
     private (StoreError Error, long Detail) _failure;
     private long _resultBytes;
     private int _rangeKeys;
-    private int _newLeases;
+    private long _lastLeaseId;
 
     /// <summary>Runs a transaction, writes its result, and returns whether its Then branch took effect.</summary>
     public bool Run(
         in ApplyContext context, KeyValueTransaction transaction, RevisionWriter writer, IBufferWriter<byte> result)
     {
-        (_failure, _resultBytes, _rangeKeys, _newLeases, _state.Index) = (default, 0, 0, 0, context.Id.Index);
+        (_failure, _resultBytes, _rangeKeys, _state.Index) = (default, 0, 0, context.Id.Index);
+        _lastLeaseId = head.LastLeaseId;
         if (head.Geo.Mesh is { } mesh && MergeRefusals.Of(mesh, transaction) is not MergeRefusal.None and var refusal)
         {
             Fail(StoreError.NotMergeable, (long)refusal);
@@ -47,7 +48,8 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
             }
         }
 
-        if (_newLeases > 0 && AddedLeases() is > 0 and int added && head.Leases + added > head.Limits.Leases)
+        if (_lastLeaseId != head.LastLeaseId && AddedLeases() is > 0 and int added
+            && head.Leases + added > head.Limits.Leases)
         {
             Fail(StoreError.TooManyLeases, head.Limits.Leases);
         }
@@ -55,7 +57,7 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         if (_failure == default)
         {
             TransactionCodec.WriteResult(result, holds, _results);
-            head.LastLeaseId += _newLeases;
+            head.LastLeaseId = _lastLeaseId;
             writer.Commit(context, _state.Changes);
         }
         else
@@ -68,12 +70,11 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         return holds && _failure == default;
     }
 
-    private static int SizeOf(in KeyValueItem item) =>
+    public static int SizeOf(in KeyValueItem item) =>
         item.Key.Length + item.Value.Length + KeyValuePage.ItemOverheadBytes;
 
-    private bool Holds(TxnCondition condition)
+    public static bool Holds(TxnCondition condition, in KeyValueItem? found)
     {
-        KeyValueItem? found = _state.Get(condition.Key, withValue: condition.Target == TxnTarget.Value);
         KeyValueItem item = found.GetValueOrDefault();
         int order = condition.Target switch
         {
@@ -91,6 +92,9 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
             _ => order > 0,
         };
     }
+
+    private bool Holds(TxnCondition condition) =>
+        Holds(condition, _state.Get(condition.Key, withValue: condition.Target == TxnTarget.Value));
 
     private TxnOperationResult Execute(TxnOperation operation)
     {
@@ -173,8 +177,8 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
     {
         if ((deadline?.ToUnixTimeMilliseconds() ?? ttl?.Ticks / TimeSpan.TicksPerMillisecond) is { } expiry)
         {
-            _newLeases++;
-            change = change with { Lease = head.LastLeaseId + _newLeases, Ttl = expiry };
+            _lastLeaseId = leases.NextId(_lastLeaseId);
+            change = change with { Lease = _lastLeaseId, Ttl = expiry };
         }
 
         _state.Set(change);
