@@ -75,9 +75,9 @@ public sealed class CatchUpTests
 
     private static async Task<ReplicaHost> AddLearnerAsync(HostCluster cluster, ReplicaHost leader, string group)
     {
-        ReplicaHost learner = await cluster.StartJoinerAsync(2);
+        // A learner that responds before the leader has applied the change may get a state from before it.
         await CatalogCluster.RetryAsync(() => leader.ChangeMembershipAsync(group, new() { Learners = [Member(2)] }));
-        return learner;
+        return await cluster.StartJoinerAsync(2);
     }
 
     private static Task WriteCheckpointsAsync(ReplicaHost leader, string group)
