@@ -10,6 +10,9 @@ internal sealed class BlockWriter : IDisposable
 {
     private const int BufferBytes = 256 << 10;
 
+    // A flush of the write-ahead log waits for the sync that the disk is doing, so each must be short.
+    private const int SyncBytes = 1 << 20;
+
     // After a block that does not compress, so many are not tried.
     private const int CompressionPause = 15;
 
@@ -108,6 +111,11 @@ internal sealed class BlockWriter : IDisposable
         _file ??= _folder.Files.Open(_folder.PathOf(_generation, Number), FileOpenMode.New);
         _hash.Append(_buffer.AsSpan(0, _buffered));
         _file.Write(_written, _buffer.AsSpan(0, _buffered));
+        if (_written / SyncBytes < Length / SyncBytes)
+        {
+            _file.Sync();
+        }
+
         (_written, _buffered) = (Length, 0);
     }
 }
