@@ -23,7 +23,8 @@ internal interface IMachineCompaction
     void TakeOver();
 
     /// <summary>Does a bounded amount of disk work, and leaves the given space free for checkpoints.</summary>
-    void Step(long promisedBytes);
+    /// <remarks>A group that is busy with writes leaves a few files' worth of garbage to a later step.</remarks>
+    void Step(long promisedBytes, bool isBusy);
 
     /// <summary>Continues on the newest files, so that the next step can delete those that they replace.</summary>
     void Refresh();

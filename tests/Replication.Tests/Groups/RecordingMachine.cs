@@ -41,6 +41,8 @@ internal sealed class RecordingMachine(MachineDisk disk, IFileSystem files) : IC
     /// <summary>Gets or sets what each checkpoint is said to write, however little has changed.</summary>
     public long CheckpointBytes { get; set; }
 
+    public bool HasReclaimableSpace { get; set; }
+
     public ICommandMerger? Merger { get; set; }
 
     public List<string> Commands { get; } = [.. disk.Commands];

@@ -13,11 +13,14 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
     // Under steady writes the regular checkpoints free space, and no extra one is made.
     private static readonly TimeSpan ReclaimDelay = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan ReclaimInterval = TimeSpan.FromSeconds(1);
+    private readonly WriteLoad _load = new();
     private Instant _reclaimAt;
     private LogIndex _requested;
 
     /// <summary>Gets when a checkpoint that frees disk space is due.</summary>
-    public Instant Deadline => CanReclaim ? _reclaimAt : Instant.Never;
+    public Instant Deadline => CanReclaim ? ReclaimAt : Instant.Never;
+
+    private Instant ReclaimAt => group.Turn.IsDiskFull || _reclaimAt > _load.HeavyUntil ? _reclaimAt : _load.HeavyUntil;
 
     // On a full disk any checkpoint helps, because it lets the write-ahead log shrink.
     private bool CanReclaim =>
@@ -52,6 +55,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
         }
 
         TurnContext turn = group.Turn;
+        _load.Observe(turn.Now, applier.UnwrittenBytes);
         long logBytes = group.Settings.CheckpointLogBytes;
         long lateness = applier.CheckpointLateness(logBytes, group.Settings.LogBytesMax / 4);
         if (lateness >= 0 || IsReplayLong
@@ -60,7 +64,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
             _reclaimAt = turn.Now + ReclaimDelay;
             Start(Math.Max(0, lateness) % logBytes);
         }
-        else if ((CanReclaim && turn.Now >= _reclaimAt)
+        else if ((CanReclaim && turn.Now >= ReclaimAt)
             || (_requested > applier.CheckpointId.Index && !applier.IsMachineBusy))
         {
             _reclaimAt = turn.Now + ReclaimInterval;

@@ -16,6 +16,7 @@ internal sealed class CompactionScheduler
     private readonly GroupContext _group;
     private readonly GroupApplier _applier;
     private readonly IMachineCompaction _compaction;
+    private readonly WriteLoad _load = new();
     private long _allowedBytes;
     private int _pollSeconds = 1;
     private bool _isRunning;
@@ -50,6 +51,7 @@ internal sealed class CompactionScheduler
     /// <summary>Queues a step if one is due.</summary>
     public void Run()
     {
+        _load.Observe(_group.Turn.Now, _compaction.AppliedBytes);
         if (!_group.Raft.IsLeader || !_compaction.IsBehind)
         {
             _allowedBytes = FullAllowance;
@@ -68,7 +70,7 @@ internal sealed class CompactionScheduler
         {
             (_isRunning, Deadline) = (true, Instant.Never);
             _pollSeconds = _compaction.IsDue ? 1 : Math.Min(_pollSeconds + 1, MaxPollSeconds);
-            turn.Compactions.Post(new StepItem(this, turn));
+            turn.Compactions.Post(new StepItem(this, turn, isBusy: turn.Now < _load.HeavyUntil));
         }
         else
         {
@@ -91,14 +93,14 @@ internal sealed class CompactionScheduler
         });
     }
 
-    private sealed class StepItem(CompactionScheduler owner, TurnContext turn) : BackgroundItem(turn.Home)
+    private sealed class StepItem(CompactionScheduler owner, TurnContext turn, bool isBusy) : BackgroundItem(turn.Home)
     {
         protected override GroupSlot? Slot => owner._group.Slot;
 
         protected override string Name => $"The compaction of group {owner._group.Name}";
 
         protected override void Work() =>
-            owner._compaction.Step(turn.Memory.UnwrittenBytes + turn.Memory.CheckpointBytes);
+            owner._compaction.Step(turn.Memory.UnwrittenBytes + turn.Memory.CheckpointBytes, isBusy);
 
         protected override void Completed(GroupExecutor executor) => owner.StepCompleted();
     }

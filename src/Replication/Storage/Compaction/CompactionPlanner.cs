@@ -13,6 +13,12 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
     private const int Bottom = TableTree.BottomLevel;
     private const int MaxMergedRuns = 24;
 
+    /// <summary>Gets whether more flushes will follow soon. Their merge removes a small store's garbage anyway.
+    /// </summary>
+    public bool IsBusy { get; init; }
+
+    private long MinDeadBytes => IsBusy ? 2L * sizes.TopRuns * sizes.TableBytes : sizes.SmallBytes;
+
     private Dictionary<long, long> Uses => field ??= manifest.ValueUses();
 
     /// <summary>Gets the value files that are worth emptying, the one with the most garbage first.</summary>
@@ -104,7 +110,7 @@ internal sealed class CompactionPlanner(Manifest manifest, TableSizes sizes, dou
         double dead = index == Manifest.UncountedTree
             ? 2.0 * total * tree.Tables.Sum(table => table.Info.Tombstones) / tree.Tables.Sum(table => table.Info.Rows)
             : total - tree.Counts.RowBytes;
-        return tree.Runs[0].Level < Bottom && dead >= Math.Max(sizes.SmallBytes, deadRatio * total)
+        return tree.Runs[0].Level < Bottom && dead >= Math.Max(MinDeadBytes, deadRatio * total)
             ? PushDown(index, tree.Runs[0].Level)
             : null;
     }

@@ -43,8 +43,9 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
 
     /// <summary>Does a bounded amount of work. Damage ends compaction, and is left in the table folder.</summary>
     /// <param name="promisedBytes">The free space that the node's next checkpoints need.</param>
+    /// <param name="isBusy">See <see cref="CompactionPlanner.IsBusy"/>.</param>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
-    public void Step(long promisedBytes = 0)
+    public void Step(long promisedBytes = 0, bool isBusy = false)
     {
         lock (_step)
         {
@@ -57,7 +58,7 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
             using (PinnedManifest pinned = store.Pin())
             {
                 // Work that damage prevents is due again after a repair, which may keep the manifest.
-                bool isSettled = store.Folder.Damage is null && !TryCompact(pinned, promisedBytes);
+                bool isSettled = store.Folder.Damage is null && !TryCompact(pinned, promisedBytes, isBusy);
                 _settled = isSettled && store.Folder.Damage is null ? pinned.Manifest : null;
             }
 
@@ -76,7 +77,7 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         _step.Exit();
     }
 
-    private bool TryCompact(PinnedManifest pinned, long promisedBytes)
+    private bool TryCompact(PinnedManifest pinned, long promisedBytes, bool isBusy)
     {
         Manifest manifest = pinned.Manifest;
         long freeBytes = store.Folder.Files.GetFreeBytes() - promisedBytes;
@@ -87,7 +88,7 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
 
         bool isLow = freeBytes - reserveBytes < (long)LowSpaceTables * Sizes.TableBytes;
         CompactionPlanner eager = new(manifest, Sizes, LowSpaceDeadRatio);
-        CompactionPlanner planner = isLow ? eager : new(manifest, Sizes, deadRatio);
+        CompactionPlanner planner = isLow ? eager : new(manifest, Sizes, deadRatio) { IsBusy = isBusy };
         CompactionJob? job = _running.Generation == manifest.Generation ? _running.Job : null;
         (_running, _blocked) = (default, default);
         try

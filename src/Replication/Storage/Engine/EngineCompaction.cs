@@ -21,7 +21,7 @@ internal sealed class EngineCompaction(LsmEngine engine) : IMachineCompaction
 
     public void TakeOver() => engine.IsCompactedByOwner = true;
 
-    public void Step(long promisedBytes) => engine.Compactor.Step(promisedBytes);
+    public void Step(long promisedBytes, bool isBusy) => engine.Compactor.Step(promisedBytes, isBusy);
 
     public void Refresh() => engine.Refresh();
 

@@ -1,6 +1,8 @@
 using Replication.StateMachines;
+using Replication.Storage.Compaction;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
+using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 using Replication.Testing.Conformance.Engine;
 
@@ -49,6 +51,26 @@ public sealed class EngineSpaceTests
         Reclaim(rig);
 
         Assert.InRange(Used(rig), 0, full / 5);
+    }
+
+    [Fact]
+    public void A_busy_store_leaves_a_little_garbage_to_a_later_poll()
+    {
+        using EngineRig rig = Filled();
+        Put(rig, valueBytes: 1);
+        Reclaim(rig);
+        Compactor compactor = ((LsmEngine)rig.Engine).Compactor;
+        ManifestStore store = ((LsmEngine)rig.Engine).Store;
+        Put(rig, valueBytes: 0);
+        rig.Checkpoint();
+        Manifest flushed = store.Current;
+
+        compactor.Step(isBusy: true);
+        Assert.Same(flushed, store.Current);
+        Assert.True(compactor.NeedsPolling);
+
+        compactor.Step();
+        Assert.NotSame(flushed, store.Current);
     }
 
     [Fact]
