@@ -20,9 +20,10 @@ public sealed class ProjectLayerTests
         ["Replication.Federation.Sqlite"] = ["Replication.Federation"],
         ["Replication.AspNetCore"] = ["Replication.Faster", "Replication.Grpc"],
         ["Replication.Backup.S3"] = ["Replication"],
+        ["Replication.Etcd"] = ["Replication.Grpc"],
         ["Replication.Cli"] =
         [
-            "Replication.Backup.S3", "Replication.Faster", "Replication.Grpc",
+            "Replication.Backup.S3", "Replication.Etcd", "Replication.Faster", "Replication.Grpc",
             "Replication.Federation.PostgreSql", "Replication.Federation.Redis", "Replication.Federation.Sqlite",
         ],
     };

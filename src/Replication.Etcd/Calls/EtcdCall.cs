@@ -1,0 +1,15 @@
+using Replication.Access.Rules;
+using Replication.Grpc.Authorization;
+
+namespace Replication.Etcd.Calls;
+
+/// <summary>An admitted call, over gRPC or JSON.</summary>
+/// <param name="Store">The name of the served store.</param>
+/// <param name="Operation">The name in audit events.</param>
+/// <param name="Caller">Who calls; null if the node has no access policy.</param>
+/// <param name="Token">Fires when the client has gone, its deadline has passed, or the server stops.</param>
+internal readonly record struct EtcdCall(string Store, string Operation, Caller? Caller, CancellationToken Token)
+{
+    /// <summary>Gets the checks of the current policy, which audit and throw a denial; null without a policy.</summary>
+    public AccessCheck? Access => Caller is null ? null : new(Caller.Access, Caller.Principal, Store, Operation);
+}

@@ -1,0 +1,51 @@
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using Replication.Etcd.Protocol;
+using Replication.Kv;
+using Replication.Kv.History;
+using Replication.Kv.Shell;
+
+namespace Replication.Etcd.Calls;
+
+/// <summary>The served store, without access checks. Thread-safe.</summary>
+internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger logger)
+{
+    public KeyValueStore Store => store;
+
+    public LocalReplica Replica => store.Replica;
+
+    public TimeProvider Time => time;
+
+    public ILogger Logger => logger;
+
+    /// <summary>Gets whether the store still waits for an entry that it needs before it can be served.</summary>
+    public bool IsStarting => Replica.Head is not { } head || (head.IsPrimary && !IsPrepared(head));
+
+    public ResponseHeader Header() => Header(Replica.Head!.Revision);
+
+    public ResponseHeader Header(long revision) => new()
+    {
+        // Patroni rejects a lower term under the same id, and a new history may have one.
+        ClusterId = (ulong)Replica.Head!.HistoryId,
+        MemberId = (ulong)Replica.Node.Value,
+        RaftTerm = (ulong)Replica.Group.Status.Raft.CurrentTerm.Value,
+        Revision = revision,
+    };
+
+    /// <summary>Gets the head, or throws if etcd clients must not see this store's revisions.</summary>
+    public StoreHead RequireServing()
+    {
+        Replica.Group.ThrowIfUnreadable();
+        StoreHead? head = Replica.Head;
+        if (head is not null)
+        {
+            Replica.Links?.RequirePrimary(head);
+        }
+
+        return head is not null && IsPrepared(head) ? head : throw EtcdErrors.Of(
+            StatusCode.Unavailable,
+            $"store '{store.Name}' is not ready for etcd clients. If this lasts, see the node's log.");
+    }
+
+    private bool IsPrepared(StoreHead head) => head.Incarnation >= Replica.Environment.Incarnation();
+}
