@@ -37,6 +37,14 @@ internal static class ReportLine
         }
     }
 
+    public static void Etcd(Uri? address)
+    {
+        if (address is not null)
+        {
+            Write(new() { ["event"] = "etcd", ["address"] = Plain(address) });
+        }
+    }
+
     public static void Stopping(int node, string signal) =>
         Write(new() { ["event"] = "stopping", ["node"] = node, ["signal"] = signal });
 

@@ -62,7 +62,7 @@ internal static class Tool
             LogCommands.Create(), StatusCommand.Create(), TransferLeaderCommand.Create(), CertsCommand.Create(),
             TokenCommand.Create(), BootstrapCommand.Create(), .. NodeCommands.Create(),
             BackupCommands.Create(), PolicyCommands.Create(), AuditCommand.Create(), DoctorCommand.Create(),
-            ConfirmClockCommand.Create(), KeyFileCommands.Create(),
+            ConfirmClockCommand.Create(), KeyFileCommands.Create(), EtcdPasswordCommand.Create(),
         ];
         int code = await RunAsync(commands, args.Length == 0 ? ["--help"] : args);
         return args.Length == 0 ? (int)ExitCode.BadSetting : code;

@@ -29,6 +29,8 @@ public sealed class AccessOptions
     /// <summary>Gets or sets the required <c>aud</c> claim. Tokens cannot be accepted without it.</summary>
     public string? TokenAudience { get; set; }
 
+    internal bool AcceptsPasswords { get; set; }
+
     internal bool HasPolicy => PolicyFile is not null || PolicyText is not null;
 
     internal bool AcceptsTokens => TokenKeysFile is not null || TokenAuthority is not null;
@@ -72,7 +74,7 @@ public sealed class AccessOptions
             "Tokens need Access.TokenKeysFile (--token-keys) or TokenAuthority (--token-authority).",
         { TokenAuthority: { } address } when !IsSecure(address) =>
             $"Access.TokenAuthority is {address}. It must be an https address, or an http address on loopback.",
-        { HasPolicy: true, AcceptsTokens: false } when !usesTls =>
+        { HasPolicy: true, AcceptsTokens: false, AcceptsPasswords: false } when !usesTls =>
             "A policy is set, but no caller could authenticate. Enable TLS for client certificates, or set "
                 + "Access.TokenKeysFile (--token-keys) or TokenAuthority (--token-authority).",
         _ => null,

@@ -125,6 +125,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
 
     internal IEnumerable<string> Routes => _listener!.Routes;
 
+    internal PortResources Resources => new(_options, _tls, _connections, _gate, _loggers, _time);
+
     /// <summary>Authenticates a request for metrics, and tells whether its caller may see every group.</summary>
     internal async Task<bool> MayScrapeAsync(HttpContext http)
     {

@@ -13,7 +13,7 @@ internal sealed class FlatSettings(IConfiguration section)
     private static readonly string[] ToolOnly =
     [
         "Stores", "Logs", "Http", "LogLevel", "WaitForBootstrap", "ExitWithInput", "HugePages", "Endpoints", "Token",
-        "TokenFile", "Groups", "ChangeTimeout",
+        "TokenFile", "Groups", "ChangeTimeout", "Etcd", "EtcdStore", "EtcdAdvertise", "EtcdPasswords",
     ];
 
     private readonly SectionRewriter _copy = new(section);

@@ -3,6 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Settings;
 using Replication.Errors;
+using Replication.Etcd;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
@@ -27,6 +28,8 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
     private readonly ClusterMember[] _members = [.. addresses.Select((a, i) => new ClusterMember(new(i + 1), a))];
 
     public Action<ReplicaHost, GrpcTransport>? NodeStarted { get; init; }
+
+    public List<EtcdServer> EtcdServers { get; } = [];
 
     public bool IsTemporary { get; } = path.Length == 0;
 
@@ -66,6 +69,7 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
 
     public async ValueTask DisposeAsync()
     {
+        await Task.WhenAll(EtcdServers.Select(server => server.DisposeAsync().AsTask()));
         await Task.WhenAll(_hosts.Select(host => host.DisposeAsync().AsTask()));
         if (IsTemporary)
         {
@@ -152,6 +156,10 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
 
         transport.Serve(_hosts[^1]);
         NodeStarted?.Invoke(_hosts[^1], transport);
+        if (await shared.Etcd.StartAsync(_hosts[^1], shared.Stores, portOffset: _hosts.Count - 1) is { } etcd)
+        {
+            EtcdServers.Add(etcd);
+        }
     }
 
     private PhysicalFileSystem FilesOf(NodeId node) => new(Path.Combine(Root, $"node{node}"));

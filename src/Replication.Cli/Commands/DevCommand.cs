@@ -23,6 +23,7 @@ internal static class DevCommand
         Command command = new("dev", "Run a local cluster until Ctrl+C.") { Nodes, Port, directory };
         command.WithSettings(["Stores", "Logs", "LogLevel", "LeaseDuration", .. StoreSettings.All.Select(s => s.Name)]);
         command.WithSettings(["Http", .. AccessSettings.Server.Select(s => s.Name)]);
+        command.WithSettings(["Etcd", "EtcdStore", "EtcdPasswords"]);
         command.Options.Single(o => o.Name == "--stores").Aliases.Add("--store");
         return command.WithSettings("EncryptionKey").Runs(ExecuteAsync);
     }
@@ -38,6 +39,7 @@ internal static class DevCommand
 
         NodeSettings settings = SettingSources.ReadCommandLine(parsed);
         AccessSettings.RequireAuditLog(settings);
+        settings.Etcd.Validate(nodes);
         Uri[] addresses = DevCluster.Addresses(port, nodes);
         using StopSignals signals = new();
         using ILoggerFactory loggers =
@@ -68,6 +70,7 @@ internal static class DevCommand
         if (isJson)
         {
             ReportLine.Http(http);
+            cluster.EtcdServers.ForEach(server => ReportLine.Etcd(server.Address));
             ReportLine.Write(new()
             {
                 ["event"] = "ready",
@@ -85,6 +88,11 @@ internal static class DevCommand
         if (http is not null)
         {
             Console.WriteLine($"Dashboard: {http}  Metrics: {http}metrics");
+        }
+
+        if (cluster.EtcdServers.Count > 0)
+        {
+            Console.WriteLine($"etcd API: {string.Join(',', cluster.EtcdServers.Select(s => s.Address.Authority))}");
         }
 
         Console.WriteLine($"Try: replication put greeting hello{options}");

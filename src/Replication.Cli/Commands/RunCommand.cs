@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Console;
 using Replication.Cli.Http;
 using Replication.Cli.Runtime;
 using Replication.Cli.Settings;
+using Replication.Etcd;
 using Replication.Faster;
 using Replication.Grpc;
 using Replication.Hosting;
@@ -23,6 +24,7 @@ internal static partial class RunCommand
         ThreadSettings.Apply();
         RequiredSettings.Check(settings);
         AccessSettings.RequireAuditLog(settings);
+        settings.Etcd.Validate();
         using ReloadSignal reload = new();
         settings.Network.CertificateFiles = Tls.FilesOf(settings);
         if (settings.ExitWithInput)
@@ -51,16 +53,17 @@ internal static partial class RunCommand
         }
 
         ReplicaHost host;
+        EtcdServer? etcd;
         try
         {
-            host = await StartAsync(settings, loggers, reload, operations, signals.Requested);
+            (host, etcd) = await StartAsync(settings, loggers, reload, operations, signals.Requested);
         }
         catch (OperationCanceledException) when (signals.Requested.IsCancellationRequested)
         {
             return ExitCode.Stopped;
         }
 
-        return await RunAsync(host, settings, signals, logger);
+        return await RunAsync(host, etcd, settings, signals, logger);
     }
 
     public static ILoggerFactory CreateLoggers(LogLevel level) =>
@@ -82,7 +85,7 @@ internal static partial class RunCommand
                 console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite;
             }));
 
-    private static async Task<ReplicaHost> StartAsync(
+    private static async Task<(ReplicaHost, EtcdServer?)> StartAsync(
         NodeSettings settings, ILoggerFactory loggers, ReloadSignal reload, OperationsServer operations,
         CancellationToken stop)
     {
@@ -112,8 +115,10 @@ internal static partial class RunCommand
         ReplicaHost host = await StartHostAsync(settings, directory, transport, loggers, stop);
         transport.Serve(host);
         operations.Attach(host, transport);
+        EtcdServer? etcd = await settings.Etcd.StartAsync(host, settings.Stores);
         ReportLine.Ready(settings.Host.NodeId.Value, transport.Address!);
-        return host;
+        ReportLine.Etcd(etcd?.Address);
+        return (host, etcd);
     }
 
     public static async Task<ReplicaHost> StartHostAsync(
@@ -150,7 +155,7 @@ internal static partial class RunCommand
     }
 
     private static async Task<ExitCode> RunAsync(
-        ReplicaHost host, NodeSettings settings, StopSignals signals, ILogger logger)
+        ReplicaHost host, EtcdServer? etcd, NodeSettings settings, StopSignals signals, ILogger logger)
     {
         using CancellationTokenSource ended =
             CancellationTokenSource.CreateLinkedTokenSource(signals.Requested, host.Faulted);
@@ -166,7 +171,7 @@ internal static partial class RunCommand
 
         try
         {
-            await host.DisposeAsync().AsTask().WaitAsync(StopTimeout - TimeSpan.FromMilliseconds(500));
+            await StopAsync(host, etcd).WaitAsync(StopTimeout - TimeSpan.FromMilliseconds(500));
         }
         catch (TimeoutException)
         {
@@ -183,6 +188,12 @@ internal static partial class RunCommand
 
         ReportLine.Stopped(settings.Host.NodeId.Value);
         return ExitCode.Stopped;
+    }
+
+    private static async Task StopAsync(ReplicaHost host, EtcdServer? etcd)
+    {
+        await (etcd?.DisposeAsync().AsTask() ?? Task.CompletedTask);
+        await host.DisposeAsync();
     }
 
     public static async Task UntilAsync(CancellationToken token)

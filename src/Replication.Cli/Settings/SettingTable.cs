@@ -20,6 +20,7 @@ internal static class SettingTable
             s.Listen = EndPoint(t)),
         new("Http", "ADDRESS", "serve metrics, health checks and the dashboard at IP:PORT or https://IP:PORT",
             (s, t) => s.Http = HttpAddress.Parse(t)),
+        .. EtcdSettings.All,
         new("Peer", "ID=ADDRESS", "where this node reaches a peer (default: the member's address); once per peer",
             SetPeer) { IsPerNode = true },
         new("Advertise", "ID=ADDRESS", "node address advertised to clients (default: the member's address); once "

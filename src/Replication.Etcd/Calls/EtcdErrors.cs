@@ -2,6 +2,7 @@ using Grpc.Core;
 using Replication.Access;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Etcd.Calls;
 

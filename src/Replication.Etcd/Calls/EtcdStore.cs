@@ -47,5 +47,5 @@ internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger 
             $"store '{store.Name}' is not ready for etcd clients. If this lasts, see the node's log.");
     }
 
-    private bool IsPrepared(StoreHead head) => head.Incarnation >= Replica.Environment.Incarnation();
+    private bool IsPrepared(StoreHead head) => head.IsEtcd && head.Incarnation >= Replica.Environment.Incarnation();
 }

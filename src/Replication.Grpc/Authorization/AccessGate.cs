@@ -44,6 +44,8 @@ internal sealed class AccessGate : IAsyncDisposable
 
     public AccessController Access { get; }
 
+    public Authenticator Authenticator => _authenticator;
+
     /// <summary>Takes the server's region from its certificate.</summary>
     public void SetCertificate(X509Certificate2? own) =>
         Access.Region = own is null ? null : Principal.FromCertificate(own).Region;

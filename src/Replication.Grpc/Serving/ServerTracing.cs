@@ -20,16 +20,19 @@ internal static class ServerTracing
             ? StartServer($"replication.v1.KeyValue/{call.RequestCase}", parent)
             : null;
 
-    public static Activity? StartServer(ServerCallContext context)
+    public static Activity? StartServer(ServerCallContext context) =>
+        Tracing.Source.HasListeners() ? StartServer(context.GetHttpContext(), context.Method) : null;
+
+    public static Activity? StartServer(HttpContext http, string method)
     {
         if (!Tracing.Source.HasListeners())
         {
             return null;
         }
 
-        IHeaderDictionary headers = context.GetHttpContext().Request.Headers;
+        IHeaderDictionary headers = http.Request.Headers;
         return Tracing.TryContinue(headers.TraceParent, headers.TraceState, out ActivityContext parent)
-            ? StartServer(context.Method.TrimStart('/'), parent)
+            ? StartServer(method.TrimStart('/'), parent)
             : null;
     }
 

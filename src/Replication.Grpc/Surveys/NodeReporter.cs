@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Reflection;
 using Replication.Geo;
 using Replication.Groups.Formats;
@@ -26,6 +27,9 @@ internal sealed class NodeReporter(
 
     /// <summary>Gets or sets the members of all groups.</summary>
     public IReadOnlyList<ClusterMember> Members { get; set; } = [];
+
+    /// <summary>Gets where this node serves the etcd API, by store.</summary>
+    public ConcurrentDictionary<string, string> EtcdUrls { get; } = new();
 
     public Guid ClusterId => clusterId;
 
@@ -126,6 +130,7 @@ internal sealed class NodeReporter(
                 : GroupReport.Types.Kind.StateMachine,
             Members = status.Raft.ToApi(status.Name, leader),
             CommitRule = status.CommitRule.ToString(),
+            EtcdUrl = EtcdUrls.GetValueOrDefault(status.Name, ""),
             Revision = geo?.Revision ?? 0,
             Peers = { status.Peers.Select(Describe) },
             GeoRole = LinkResponses.RoleOf(geo?.Role),

@@ -12,6 +12,9 @@ public static class MetricNames
     /// <summary>Histogram, seconds: calls on a group of this node, embedded or remote.</summary>
     public const string RequestDuration = "replication.request.duration";
 
+    /// <summary>Histogram of the unary calls of etcd clients, in seconds.</summary>
+    public const string EtcdRequestDuration = "replication.etcd.request.duration";
+
     /// <summary>Gauge: 1 if this node knows a leader of the group, else 0.</summary>
     public const string HasLeader = "replication.raft.has_leader";
 

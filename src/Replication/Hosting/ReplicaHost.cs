@@ -276,6 +276,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal HostVitals Vitals => _runtime.Vitals;
 
+    internal Transport.ITransport Network => _definition.Transport;
+
     internal HostedGroup? FindGroup(string group) => _groups.Find(group);
 
     /// <summary>Gets what a group is on this node.</summary>

@@ -73,6 +73,8 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// <summary>Gets the number of open watches.</summary>
     internal int WatchCount => _watches.Count;
 
+    internal StoreWatches Watches => _watches;
+
     /// <summary>Gets the limits against which arguments are validated.</summary>
     internal KeyValueLimits Limits => _limits;
 

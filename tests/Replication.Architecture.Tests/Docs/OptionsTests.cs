@@ -10,7 +10,10 @@ namespace Replication.Architecture.Tests.Docs;
 public sealed partial class OptionsTests
 {
     private static readonly string[] Packages =
-        ["Replication", "Replication.Client", "Replication.Faster", "Replication.Grpc", "Replication.Testing"];
+    [
+        "Replication", "Replication.Client", "Replication.Etcd", "Replication.Faster", "Replication.Grpc",
+        "Replication.Testing",
+    ];
 
     private static IEnumerable<string> OptionPages => Repository.TextFiles.Where(
         p => p.StartsWith("docs/", StringComparison.Ordinal) && p.EndsWith(".md", StringComparison.Ordinal));

@@ -111,7 +111,8 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private Instant TrimAt(StoreHead head, Instant now, long logMilliseconds)
     {
-        Instant at = head.HistoryBytes == 0 || head.IsEtcd ? Instant.Never : Instant.Max(
+        bool isTrimmed = head.HistoryBytes == 0 || (head.IsUpgraded && head.OldestRevision == head.Revision);
+        Instant at = isTrimmed || head.IsEtcd ? Instant.Never : Instant.Max(
             _ageAt, When(head.Start.Timestamp.UnixMilliseconds + (long)options.MaxHistoryAge.TotalMilliseconds));
         return head.Holds.Length == 0 ? at
             : head.Holds[0].Revision < head.OldestRevision ? now

@@ -207,7 +207,14 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         HistoryMark last;
         using (EngineSnapshot state = engine.CaptureApplied())
         {
-            last = new HistoryReader(state, head, new HistoryCache(maxIndexBytes: 0)).FindLast(isOld);
+            HistoryReader reader = new(state, head, new HistoryCache(maxIndexBytes: 0));
+            last = reader.FindLast(isOld);
+            if (head.IsUpgraded && last.Revision == head.Revision)
+            {
+                // The newest record stays, because clients watch from the revision that they have just read.
+                head.OldestRevision = head.Revision;
+                last = reader.FindLast(mark => mark.Revision < head.Revision);
+            }
         }
 
         // The history of a prefix has gaps.

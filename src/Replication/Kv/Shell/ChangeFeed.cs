@@ -38,6 +38,11 @@ internal sealed class ChangeFeed(LocalReplica replica)
             : throw StoreErrors.Of(replica.Name, StoreError.Compacted, reached.OldestChange, $"revision {after + 1}");
     }
 
+    /// <summary>Finds the end of a revision that a head includes.</summary>
+    public HistoryMark Find(long revision, StoreHead head) => ReadHistory(
+        new HistoryMark(revision, default, head.EndOffset),
+        (history, _) => history.FindLast(mark => mark.Revision <= revision) with { Revision = revision });
+
     /// <summary>Reads the next batch, and returns it with its end.</summary>
     public (ChangeBatch Batch, HistoryMark End) Read(
         HistoryMark position, ChangeQuery query, RecentChanges? shared = null) =>

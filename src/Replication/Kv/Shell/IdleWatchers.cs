@@ -83,15 +83,24 @@ internal sealed class IdleWatchers(LocalReplica replica, ChangeFeed feed)
         return waiter;
     }
 
-    /// <summary>Ends a completed wait, and returns a position that skips no change of its keys.</summary>
+    /// <summary>Ends a wait, and returns a position that skips no change of its keys.</summary>
     public HistoryMark EndWait(Waiter waiter)
+    {
+        lock (_gate)
+        {
+            Abandon(waiter);
+            return _end is null ? waiter.Position : throw HostErrors.For(_end);
+        }
+    }
+
+    /// <summary>Forgets a wait. Never throws.</summary>
+    public void Abandon(Waiter waiter)
     {
         lock (_gate)
         {
             _waiters.Remove(waiter);
             _byKey.Remove(waiter);
             _hasWaiters = _waiters.Count > 0 || _byKey.Position is not null;
-            return _end is null ? waiter.Position : throw HostErrors.For(_end);
         }
     }
 

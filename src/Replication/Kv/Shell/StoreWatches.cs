@@ -71,6 +71,20 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
         }
     }
 
+    /// <summary>Opens a watch that its owner drives. It counts against the limit until it is disposed.</summary>
+    public WatchCursor Open(ChangeQuery query, Action wake)
+    {
+        if (Interlocked.Increment(ref _count) > replica.Options.MaxWatchers)
+        {
+            Release();
+            throw StoreErrors.Of(replica.Name, StoreError.TooManyWatchers, replica.Options.MaxWatchers);
+        }
+
+        return new WatchCursor(this, feed, _recent, query, wake);
+    }
+
+    public void Release() => Interlocked.Decrement(ref _count);
+
     private Instant After(TimeSpan? delay) => delay is { } time ? replica.Group.Now + time : Instant.Never;
 
     private int CheckLeader(int failures)

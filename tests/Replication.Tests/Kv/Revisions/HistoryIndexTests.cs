@@ -111,6 +111,25 @@ public sealed class HistoryIndexTests : IDisposable
         Assert.NotEqual(0, IndexRows);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Age_keeps_the_newest_revision_watchable_once_the_store_is_upgraded(bool isUpgraded)
+    {
+        StoreCommandKind first = isUpgraded ? StoreCommandKind.Upgrade : StoreCommandKind.Begin;
+        _replica.Apply(1, StoreCommand.Of(first, 7, 0, 256, 100_000, 0, 1 << 20, 0).ToPayload());
+        WriteOthers(20);
+
+        foreach (int time in new[] { 1000, 2000 })
+        {
+            _replica.Apply(time, StoreCommand.Of(StoreCommandKind.Retain, [1, .. Head.Limits.ToNumbers()]).ToPayload());
+
+            Assert.Equal(Head.Revision, Head.OldestRevision);
+            Assert.Equal(isUpgraded ? Head.Revision : Head.Revision + 1, Head.OldestChange);
+            Assert.Equal(isUpgraded, Head.HistoryBytes > 0);
+        }
+    }
+
     private void Start(long historyBytes) => _replica.Apply(
         1, StoreCommand.Of(StoreCommandKind.Upgrade, 7, 0, 256, historyBytes, 0, 1 << 20, 0).ToPayload());
 

@@ -1,0 +1,21 @@
+using System.Net;
+
+namespace Replication.Etcd;
+
+/// <summary>The settings of an <see cref="EtcdServer"/>. TLS, the access policy and limits are the node's.</summary>
+public sealed class EtcdServerOptions
+{
+    /// <summary>Gets or sets where to listen. The default is 127.0.0.1:2379, and port 0 takes a free one.</summary>
+    public IPEndPoint Listen { get; set; } = new(IPAddress.Loopback, 2379);
+
+    /// <summary>Gets or sets the store to serve. The default is <c>kv</c>.</summary>
+    public string Store { get; set; } = "kv";
+
+    /// <summary>Gets or sets this node's URL in the member list, to which some clients move. The default is the
+    /// listen address, with the node's host if that names all interfaces.</summary>
+    public Uri? AdvertisedAddress { get; set; }
+
+    /// <summary>Gets or sets the file that <c>replication etcd-password</c> has made. It needs an access policy, must
+    /// be the same on all nodes, and is read again when it changes. By default, no password is accepted.</summary>
+    public string? PasswordFile { get; set; }
+}

@@ -1,0 +1,118 @@
+using System.Buffers;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.WebUtilities;
+using Replication.Etcd.Calls;
+
+namespace Replication.Etcd.Json;
+
+/// <summary>Runs calls in the format of etcd's JSON gateway.</summary>
+internal static class JsonGateway
+{
+    private const string ContentType = "application/json";
+
+    public static async Task UnaryAsync<TRequest, TResponse>(HttpContext http, Func<TRequest, Task<TResponse>> run)
+        where TRequest : class, IMessage, new()
+        where TResponse : IMessage
+    {
+        try
+        {
+            RefuseBrowser(http);
+            TRequest? request = await JsonRequests.ReadAsync<TRequest>(http.Request.BodyReader, http.RequestAborted)
+                .ConfigureAwait(false);
+            TResponse response = await run(request ?? new()).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            await WriteAsync(http, 200, isStream: false, json => ProtoJson.Write(json, response)).ConfigureAwait(false);
+        }
+        catch (RpcException e)
+        {
+            await FailAsync(http, e.Status).ConfigureAwait(false);
+        }
+    }
+
+    public static async Task StreamAsync<TRequest, TResponse>(
+        HttpContext http, Func<EtcdStream<TRequest, TResponse>, Task> run)
+        where TRequest : class, IMessage, new()
+        where TResponse : IMessage
+    {
+        try
+        {
+            RefuseBrowser(http);
+            await run(new(token => JsonRequests.ReadAsync<TRequest>(http.Request.BodyReader, token), WriteResultAsync))
+                .ConfigureAwait(false);
+        }
+        catch (RpcException e)
+        {
+            int status = HttpStatusOf(e.StatusCode);
+            JsonObject error = new()
+            {
+                ["grpc_code"] = (int)e.StatusCode,
+                ["http_code"] = status,
+                ["message"] = e.Status.Detail,
+                ["http_status"] = ReasonPhrases.GetReasonPhrase(status),
+                ["code"] = (int)e.StatusCode,
+            };
+            await WriteAsync(http, status, isStream: true, json => new JsonObject { ["error"] = error }.WriteTo(json))
+                .ConfigureAwait(false);
+        }
+
+        Task WriteResultAsync(TResponse response) => WriteAsync(http, 200, isStream: true, json =>
+        {
+            json.WriteStartObject();
+            json.WritePropertyName("result");
+            ProtoJson.Write(json, response);
+            json.WriteEndObject();
+        });
+    }
+
+    public static Task FailAsync(HttpContext http, Status status) => SendAsync(
+        http, HttpStatusOf(status.StatusCode),
+        new() { ["error"] = status.Detail, ["code"] = (int)status.StatusCode, ["message"] = status.Detail });
+
+    public static Task SendAsync(HttpContext http, int status, JsonObject body) =>
+        WriteAsync(http, status, isStream: false, json => body.WriteTo(json));
+
+    // The content type is ignored, so any web page could otherwise post a write to a port on its reader's machine.
+    private static void RefuseBrowser(HttpContext http)
+    {
+        if (http.Request.Headers.Origin.Count > 0)
+        {
+            throw EtcdErrors.Of(StatusCode.PermissionDenied, "requests with an Origin header are not accepted");
+        }
+    }
+
+    private static async Task WriteAsync(HttpContext http, int status, bool isStream, Action<Utf8JsonWriter> write)
+    {
+        ArrayBufferWriter<byte> body = new();
+        using (Utf8JsonWriter json = new(body, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+        {
+            write(json);
+        }
+
+        body.Write(isStream ? "\n"u8 : []);
+        if (!http.Response.HasStarted)
+        {
+            (http.Response.StatusCode, http.Response.ContentType) = (status, ContentType);
+            http.Response.ContentLength = isStream ? null : body.WrittenCount;
+        }
+
+        // One write is one chunk, and some clients parse each chunk as a whole message.
+        await http.Response.Body.WriteAsync(body.WrittenMemory).ConfigureAwait(false);
+    }
+
+    private static int HttpStatusOf(StatusCode code) => code switch
+    {
+        StatusCode.InvalidArgument or StatusCode.OutOfRange or StatusCode.FailedPrecondition => 400,
+        StatusCode.Unauthenticated => 401,
+        StatusCode.PermissionDenied => 403,
+        StatusCode.NotFound => 404,
+        StatusCode.ResourceExhausted => 429,
+        StatusCode.Cancelled => 499,
+        StatusCode.Unimplemented => 501,
+        StatusCode.Unavailable => 503,
+        _ => 500,
+    };
+}

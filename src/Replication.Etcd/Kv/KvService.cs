@@ -1,0 +1,78 @@
+using System.Runtime.CompilerServices;
+using Grpc.Core;
+using Replication.Access;
+using Replication.Etcd.Calls;
+using Replication.Etcd.Protocol;
+using Replication.Kv;
+using Replication.Kv.EtcdMode;
+
+namespace Replication.Etcd.Kv;
+
+/// <summary>etcd's KV service. Thread-safe.</summary>
+internal sealed class KvService(EtcdStore store)
+{
+    // The default of BatchOperationsMax gives etcd's default of 128.
+    private int MaxOperations => Math.Clamp(store.Store.Limits.BatchOperationsMax / 8, 2, EtcdCodec.MaxParts);
+
+    public ValueTask<RangeResponse> RangeAsync(RangeRequest request, EtcdCall call) =>
+        RunAsync<EtcdRange, RangeResponse>(KvRequests.Of(request), call, KvResponses.Of);
+
+    public ValueTask<PutResponse> PutAsync(PutRequest request, EtcdCall call) =>
+        RunAsync<EtcdPut, PutResponse>(KvRequests.Of(request), call, KvResponses.Of);
+
+    public ValueTask<DeleteRangeResponse> DeleteRangeAsync(DeleteRangeRequest request, EtcdCall call) =>
+        RunAsync<EtcdDelete, DeleteRangeResponse>(KvRequests.Of(request), call, KvResponses.Of);
+
+    public ValueTask<TxnResponse> TxnAsync(TxnRequest request, EtcdCall call)
+    {
+        EtcdTransaction transaction = KvRequests.Of(request, MaxOperations);
+        return DuplicateKeys.AreIn(transaction)
+            ? throw EtcdErrors.DuplicateKey()
+            : RunAsync<EtcdTransaction, TxnResponse>(transaction, call, KvResponses.Of);
+    }
+
+    public async ValueTask<CompactionResponse> CompactAsync(CompactionRequest request, EtcdCall call)
+    {
+        call.Access?.All(AccessRights.Admin, KeyRange.All);
+        (_, long revision) = await store.Store.Etcd.CompactAsync(request.Revision, call.Token).ConfigureAwait(false);
+        return new() { Header = store.Header(revision) };
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<TResponse> RunAsync<TOperation, TResponse>(
+        TOperation operation, EtcdCall call, Func<TOperation, EtcdResult, ResponseHeader, TResponse> respond)
+        where TOperation : EtcdOperation
+    {
+        if (call.Access is { } check)
+        {
+            await KvAccess.DemandAsync(check, store.Store, operation, call.Token).ConfigureAwait(false);
+        }
+
+        // A call starts on a socket thread, which must not scan or wait for the disk.
+        if (operation is not EtcdRange { Keys.IsSingle: true, Revision: <= 0, IsSerializable: false }
+            && operation.IsReadOnly)
+        {
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+
+        EtcdResult result = await store.Store.Etcd.ExecuteAsync(operation, call.Token).ConfigureAwait(false);
+        return result.Refusal == EtcdRefusal.None
+            ? respond(operation, result, store.Header(result.Revision))
+            : throw ErrorOf(result.Refusal, operation);
+    }
+
+    private Exception ErrorOf(EtcdRefusal refusal, EtcdOperation operation) => refusal switch
+    {
+        EtcdRefusal.Compacted => EtcdErrors.Compacted(),
+        EtcdRefusal.FutureRevision => EtcdErrors.FutureRevision(),
+        EtcdRefusal.LeaseNotFound => EtcdErrors.LeaseNotFound(),
+        EtcdRefusal.KeyNotFound => EtcdErrors.KeyNotFound(),
+        EtcdRefusal.RequestTooLarge => EtcdErrors.RequestTooLarge(),
+        EtcdRefusal.PastReadInWrite => EtcdErrors.Unsupported(
+            "a transaction that writes cannot read a past revision. Send that range as a request of its own."),
+        _ when operation.IsReadOnly => EtcdErrors.Of(
+            StatusCode.ResourceExhausted,
+            "the response would exceed 1 GiB or a quarter of the node's memory. Set a limit, and read in pages."),
+        _ => StoreErrors.Of(store.Store.Name, StoreError.TransactionTooLarge, store.Replica.Head!.Limits.EntryBytes),
+    };
+}

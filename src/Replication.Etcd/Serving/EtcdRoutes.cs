@@ -1,0 +1,143 @@
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using Microsoft.AspNetCore.Http;
+using Replication.Etcd.Authentication;
+using Replication.Etcd.Calls;
+using Replication.Etcd.Json;
+using Replication.Etcd.Kv;
+using Replication.Etcd.Leases;
+using Replication.Etcd.Members;
+using Replication.Etcd.Protocol;
+using Replication.Etcd.Watching;
+
+namespace Replication.Etcd.Serving;
+
+/// <summary>Everything that the port serves, by gRPC method and by JSON path.</summary>
+internal sealed class EtcdRoutes
+{
+    private const string Package = "etcdserverpb.";
+
+    private readonly CallPipeline _pipeline;
+    private readonly MaintenanceService _maintenance;
+    private readonly GrpcMethods _grpc = new();
+    private readonly Dictionary<string, RequestDelegate> _posts = [];
+
+    public EtcdRoutes(
+        CallPipeline pipeline, EtcdStore store, EtcdAuthenticator authenticator, MemberDirectory members,
+        MaintenanceService maintenance)
+    {
+        (_pipeline, _maintenance) = (pipeline, maintenance);
+        KvService kv = new(store);
+        Unary<RangeRequest, RangeResponse>("KV/Range", ["kv/range"], kv.RangeAsync);
+        Unary<PutRequest, PutResponse>("KV/Put", ["kv/put"], kv.PutAsync);
+        Unary<DeleteRangeRequest, DeleteRangeResponse>("KV/DeleteRange", ["kv/deleterange"], kv.DeleteRangeAsync);
+        Unary<TxnRequest, TxnResponse>("KV/Txn", ["kv/txn"], kv.TxnAsync);
+        Unary<CompactionRequest, CompactionResponse>("KV/Compact", ["kv/compaction"], kv.CompactAsync);
+        Duplex<WatchRequest, WatchResponse>(
+            "Watch/Watch", "watch", (stream, call) => new WatchSession(store, stream, call).RunAsync());
+
+        LeaseService leases = new(store);
+        Unary<LeaseGrantRequest, LeaseGrantResponse>("Lease/LeaseGrant", ["lease/grant"], leases.GrantAsync);
+        Unary<LeaseRevokeRequest, LeaseRevokeResponse>(
+            "Lease/LeaseRevoke", ["lease/revoke", "kv/lease/revoke"], leases.RevokeAsync);
+        Unary<LeaseTimeToLiveRequest, LeaseTimeToLiveResponse>(
+            "Lease/LeaseTimeToLive", ["lease/timetolive", "kv/lease/timetolive"], leases.TimeToLiveAsync);
+        Unary<LeaseLeasesRequest, LeaseLeasesResponse>(
+            "Lease/LeaseLeases", ["lease/leases", "kv/lease/leases"], leases.LeasesAsync);
+        Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            "Lease/LeaseKeepAlive", "lease/keepalive", new KeepAliveStream(store, leases).RunAsync);
+
+        Unary<StatusRequest, StatusResponse>(
+            "Maintenance/Status", ["maintenance/status"], (_, _) => new(maintenance.Status()));
+        Unary<AlarmRequest, AlarmResponse>(
+            "Maintenance/Alarm", ["maintenance/alarm"], (request, _) => new(maintenance.Alarm(request)));
+        Unary<DefragmentRequest, DefragmentResponse>(
+            "Maintenance/Defragment", ["maintenance/defragment"], (_, call) => new(maintenance.Defragment(call)));
+        Unary<AuthenticateRequest, AuthenticateResponse>(
+            "Auth/Authenticate", ["auth/authenticate"], authenticator.AuthenticateAsync, isPublic: true);
+
+        // Patroni lists the members before it logs in.
+        Unary<MemberListRequest, MemberListResponse>(
+            "Cluster/MemberList", ["cluster/member/list"], members.ListAsync, authenticator.AcceptsPasswords);
+        foreach ((string path, RequestDelegate handler) in _grpc.Build())
+        {
+            _posts.Add(path, handler);
+        }
+    }
+
+    public Task ServeAsync(HttpContext http) =>
+        HttpMethods.IsPost(http.Request.Method) && _posts.TryGetValue(http.Request.Path.Value ?? "", out var handler)
+            ? handler(http)
+            : ServeOtherAsync(http, http.Request.Path.Value ?? "");
+
+    private Task ServeOtherAsync(HttpContext http, string path)
+    {
+        const string Unsupported = "Replication does not support this call of the etcd API";
+        switch (path)
+        {
+            case "/version":
+                const string Version = MaintenanceService.Version;
+                return JsonGateway.SendAsync(http, 200, new() { ["etcdserver"] = Version, ["etcdcluster"] = Version });
+            case "/health" or "/readyz":
+                return ServeHealthAsync(http, needsSpace: path == "/health");
+            case "/livez":
+                return http.Response.WriteAsync("ok\n");
+            case var _ when _posts.ContainsKey(path):
+                (http.Response.StatusCode, http.Response.Headers.Allow) = (405, HttpMethods.Post);
+                break;
+            case var _ when http.Request.ContentType?.StartsWith("application/grpc", StringComparison.Ordinal) == true:
+                GrpcMethods.Refuse(http, EtcdErrors.Unsupported(Unsupported).Status);
+                break;
+            case var _ when path.StartsWith("/v3", StringComparison.Ordinal):
+                return JsonGateway.FailAsync(http, EtcdErrors.Unsupported(Unsupported).Status);
+            default:
+                http.Response.StatusCode = 404;
+                break;
+        }
+
+        return Task.CompletedTask;
+    }
+
+    private async Task ServeHealthAsync(HttpContext http, bool needsSpace)
+    {
+        IQueryCollection query = http.Request.Query;
+        string? problem = await _maintenance.FindProblemAsync(
+            query["serializable"] != "true", needsSpace && !query["exclude"].Contains("NOSPACE"), http.RequestAborted)
+            .ConfigureAwait(false);
+        JsonObject body = new() { ["health"] = problem is null ? "true" : "false", ["reason"] = problem ?? "" };
+        await JsonGateway.SendAsync(http, problem is null ? 200 : 503, body).ConfigureAwait(false);
+    }
+
+    private void Unary<TRequest, TResponse>(
+        string method, string[] paths, Func<TRequest, EtcdCall, ValueTask<TResponse>> handler, bool isPublic = false)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new()
+    {
+        UnaryRoute<TRequest, TResponse> route = new(Package + method, handler, isPublic);
+        _grpc.AddUnary<TRequest, TResponse>(
+            route.Operation, (request, http, deadline) => _pipeline.UnaryAsync(route, request, http, deadline));
+        MapJson(paths, http => JsonGateway.UnaryAsync<TRequest, TResponse>(
+            http, request => _pipeline.UnaryAsync(route, request, http, DateTime.MaxValue)));
+    }
+
+    private void Duplex<TRequest, TResponse>(
+        string method, string path, Func<EtcdStream<TRequest, TResponse>, EtcdCall, Task> handler)
+        where TRequest : class, IMessage, new()
+        where TResponse : class, IMessage, new()
+    {
+        string operation = Package + method;
+        _grpc.AddDuplex<TRequest, TResponse>(
+            operation, (stream, http, aborted) => _pipeline.StreamAsync(operation, handler, stream, http, aborted));
+        MapJson([path], http => JsonGateway.StreamAsync<TRequest, TResponse>(
+            http, stream => _pipeline.StreamAsync(operation, handler, stream, http, http.RequestAborted)));
+    }
+
+    // Some clients still default to the prefixes of older etcd releases.
+    private void MapJson(string[] paths, RequestDelegate handler)
+    {
+        foreach (string path in paths)
+        {
+            _posts["/v3/" + path] = _posts["/v3beta/" + path] = _posts["/v3alpha/" + path] = handler;
+        }
+    }
+}

@@ -1,0 +1,94 @@
+using Grpc.Core;
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Access;
+using Replication.Etcd.Authentication;
+using Replication.Etcd.Protocol;
+using Replication.Kv;
+using static Replication.Grpc.Tests.Etcd.EtcdCluster;
+
+namespace Replication.Grpc.Tests.Etcd;
+
+public sealed class EtcdLoginTests
+{
+    private const string Failed = "authentication failed, invalid user ID or password";
+
+    [Fact]
+    public async Task A_token_lasts_until_the_password_is_set_again()
+    {
+        await using EtcdCluster cluster = await StartAsync(policy: Allowing("a"), time: new FastTimers());
+        (Metadata alice, Metadata bob) = (await cluster.LoginAsync("alice"), await cluster.LoginAsync("bob"));
+        await cluster.PutAsync("a", headers: new() { { "authorization", alice[0].Value } });
+        using WatchProbe stream = new(cluster.Watches(), alice);
+        await stream.CreateAsync("a");
+
+        await FailsAsync(StatusCode.InvalidArgument, "user name is empty", () => cluster.PutAsync("a"));
+        await FailsAsync(StatusCode.PermissionDenied, "permission denied", () => cluster.PutAsync("a", headers: bob));
+        await FailsAsync(StatusCode.InvalidArgument, Failed, () => cluster.LoginAsync("alice", "wrong"));
+        await FailsAsync(StatusCode.InvalidArgument, Failed, () => cluster.LoginAsync("nobody"));
+        Assert.Single((await new Cluster.ClusterClient(cluster.Channel()).MemberListAsync(new())).Members);
+
+        // Another node has only the file.
+        Assert.Equal("alice", new PasswordFile(cluster.Passwords, NullLogger.Instance).Verify(alice[0].Value)?.User);
+        cluster.SetPassword("alice");
+
+        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", stream.NextAsync);
+        await FailsAsync(StatusCode.Unauthenticated, "invalid auth token", () => cluster.PutAsync("a", headers: alice));
+        await cluster.PutAsync("a", headers: await cluster.LoginAsync("alice"));
+    }
+
+    [Fact]
+    public async Task A_watch_needs_its_whole_range_for_as_long_as_it_runs()
+    {
+        await using EtcdCluster cluster = await StartAsync(
+            policy: Allowing("a"), define: node => node.ReplicatedLogs.Add("audit"),
+            configure: node => node.Access.AuditLog = "audit");
+        using WatchProbe stream = new(cluster.Watches(), await cluster.LoginAsync("alice"));
+        WatchResponse partly = await stream.CreateAsync("a", new() { RangeEnd = Bytes("c") });
+        Assert.False((await stream.CreateAsync("a")).Canceled);
+
+        cluster.Nodes.Transports[1].Access!.Update(AccessPolicy.Parse(Allowing("b"), "policy"));
+        await cluster.Store().PutAsync("a"u8.ToArray(), "secret"u8.ToArray());
+
+        Assert.Equal("rpc error: code = PermissionDenied desc = etcdserver: permission denied", partly.CancelReason);
+        Assert.True(await stream.NextAsync() is { Canceled: true, Events.Count: 0 });
+        await LoopbackCluster.UntilAsync(() => cluster.Nodes[1].ReplicatedLog("audit")
+            .ReadAsync(1, ReadConsistency.ConsistentPrefix).Select(record => AuditEvent.FromJson(record.Value.Span))
+            .AnyAsync(entry => entry is { Kind: AuditKind.Denied, Operation: "etcdserverpb.Watch/Watch" }).AsTask());
+    }
+
+    [Fact]
+    public async Task An_invalid_password_file_changes_nothing()
+    {
+        await using EtcdCluster cluster = await StartAsync(policy: Allowing("a"));
+        PasswordFile users = new(cluster.Passwords, NullLogger.Instance);
+        await File.WriteAllTextAsync(cluster.Passwords, "# users\r\ncarol:hunter2\r\n");
+
+        users.Reload();
+        ArgumentException error = Assert.Throws<ArgumentException>(() => cluster.SetPassword("dave"));
+
+        Assert.NotNull(await users.LoginAsync("bob", "secret", default));
+        Assert.StartsWith("Line 2 ", error.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("hunter2", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Entries_round_trip_and_damaged_ones_accept_no_other_password()
+    {
+        Random random = new(1);
+        for (int i = 0; i < 500; i++)
+        {
+            PasswordEntry entry = PasswordEntry.Create($"u{random.GetString("a:# é.", i % 6)}r", "right", 1);
+            char[] line = entry.ToLine().ToCharArray();
+            Assert.Equal(entry, PasswordEntry.Parse(new(line)));
+
+            line[random.Next(line.Length)] = ":= 0B%é"[random.Next(7)];
+            Assert.False(PasswordEntry.Parse(new(line)) is { } damaged && damaged.Accepts(damaged.DeriveKey("wrong")));
+        }
+    }
+
+    private static string Allowing(string prefix) => $$"""
+        version: 1
+        principals: {alice: [{subject: alice, issuer: etcd}]}
+        rules: [{principals: [alice], stores: [kv], prefixes: [{{prefix}}], allow: [read, write]}]
+        """;
+}

@@ -1,0 +1,122 @@
+using System.Net;
+using Grpc.Core;
+using Replication.Diagnostics;
+using Replication.Etcd;
+using Replication.Etcd.Protocol;
+using Replication.Grpc.Tests.Telemetry;
+using Replication.Hosting;
+using static Replication.Grpc.Tests.Etcd.EtcdCluster;
+
+namespace Replication.Grpc.Tests.Etcd;
+
+public sealed class EtcdPortTests
+{
+    [Fact]
+    public async Task Members_are_listed_and_only_streams_that_require_a_leader_end_without_one()
+    {
+        await using EtcdCluster cluster = await StartAsync(nodes: 2);
+        await LoopbackCluster.UntilAsync(async () => (await UrlsAsync()).Length == 2);
+        using WatchProbe patient = new(cluster.Watches());
+        await patient.CreateAsync("k");
+        using WatchProbe strict = new(cluster.Watches(), new() { { "hasleader", "true" } });
+        await strict.CreateAsync("k");
+
+        await cluster.Nodes[2].DisposeAsync();
+
+        await FailsAsync(StatusCode.Unavailable, "no leader", strict.NextAsync);
+        await patient.RequestProgressAsync();
+        Assert.Equal(-1, (await patient.NextAsync()).WatchId);
+        Assert.Equal([cluster.Address(1), cluster.Address(2)], await UrlsAsync());
+        using HttpResponseMessage health = await cluster.Http.GetAsync(new Uri(cluster.Address(), "health"));
+        Assert.Equal(HttpStatusCode.ServiceUnavailable, health.StatusCode);
+
+        async Task<Uri[]> UrlsAsync() =>
+        [
+            .. (await new Cluster.ClusterClient(cluster.Channel()).MemberListAsync(new())).Members
+                .SelectMany(member => member.ClientURLs).Select(url => new Uri(url)),
+        ];
+    }
+
+    [Fact]
+    public async Task A_write_that_is_rejected_for_want_of_a_leader_is_retried()
+    {
+        await using EtcdCluster cluster = await StartAsync(nodes: 2, time: new SlowStopwatch(), define: node =>
+        {
+            LoopbackCluster.PreferFirstNode(node);
+            node.Options.ForwardWrites = false;
+        });
+
+        Task<PutResponse> put = cluster.Kv(2).PutAsync(new() { Key = Bytes("k") }).ResponseAsync;
+        await Task.WhenAny(put, Task.Delay(300));
+        await LoopbackCluster.UntilAsync(async () =>
+        {
+            await Record.ExceptionAsync(() => cluster.Nodes[1].TransferLeadershipAsync("kv", new(2)));
+            return put.IsCompleted;
+        });
+
+        Assert.Equal(2, (await put).Header.Revision);
+    }
+
+    [Fact]
+    public async Task A_stopping_server_tells_streams_to_resume()
+    {
+        await using EtcdCluster cluster = await StartAsync(configure: node => node.StopGrace = new(0, 0, 10));
+        using WatchProbe stream = new(cluster.Watches());
+        await stream.CreateAsync("k");
+
+        Task stopping = cluster.Servers[0].DisposeAsync().AsTask();
+
+        await FailsAsync(StatusCode.Unavailable, "server stopped", stream.NextAsync);
+        cluster.Channel().Dispose();
+        await stopping;
+    }
+
+    [Fact]
+    public async Task Calls_are_measured_limited_or_reported_as_unimplemented()
+    {
+        await using EtcdCluster cluster = await StartAsync();
+        using Measurements measurements = new(cluster.Nodes.ClusterId);
+        Marshaller<byte[]> raw = new(bytes => bytes, bytes => bytes);
+        Method<byte[], byte[]> hash = new(MethodType.Unary, "etcdserverpb.Maintenance", "Hash", raw, raw);
+
+        StatusResponse status = await new Maintenance.MaintenanceClient(cluster.Channel()).StatusAsync(new());
+        await FailsAsync(
+            StatusCode.InvalidArgument, "request is too large", () => cluster.PutAsync("k", new('v', 1536 << 10)));
+        RpcException unknown = await Assert.ThrowsAsync<RpcException>(
+            async () => await cluster.Channel().CreateCallInvoker().AsyncUnaryCall(hash, null, default, []));
+
+        Assert.True(status is { Version: "3.6.0", Leader: 1, Header: { MemberId: 1, RaftTerm: > 0, ClusterId: > 0 } });
+        Assert.Equal(StatusCode.Unimplemented, unknown.StatusCode);
+        Assert.Equal(
+            ["kv etcdserverpb.KV/Put InvalidArgument: 1", "kv etcdserverpb.Maintenance/Status OK: 1"],
+            measurements.Counts(MetricNames.EtcdRequestDuration));
+        await FailsAsync(StatusCode.FailedPrecondition, "authentication is not enabled", () => cluster.LoginAsync("a"));
+    }
+
+    [Fact]
+    public async Task Unusable_settings_are_refused()
+    {
+        await using EtcdCluster cluster = await StartAsync();
+        (ReplicaHost host, IPEndPoint endpoint) = (cluster.Nodes[1], AnyPort);
+
+        // snippet: start
+        await using EtcdServer server = await EtcdServer.StartAsync(host, new() { Listen = endpoint, Store = "kv" });
+        // end
+
+        await Assert.ThrowsAsync<IOException>(
+            () => EtcdServer.StartAsync(host, new() { Listen = new(IPAddress.Loopback, server.Address.Port) }));
+        await RefusedAsync("loopback", new() { Listen = new(IPAddress.Any, 0) });
+        await RefusedAsync("missing", new() { Listen = endpoint, Store = "missing" });
+        await RefusedAsync("policy", new() { Listen = endpoint, PasswordFile = cluster.Passwords });
+
+        async Task RefusedAsync(string text, EtcdServerOptions options) => Assert.Contains(
+            text, (await Assert.ThrowsAsync<ArgumentException>(() => EtcdServer.StartAsync(host, options))).Message,
+            StringComparison.Ordinal);
+    }
+
+    // Keeps a busy machine within the time for retries.
+    private sealed class SlowStopwatch : TimeProvider
+    {
+        public override long GetTimestamp() => base.GetTimestamp() / 10;
+    }
+}
