@@ -94,6 +94,7 @@ internal sealed class EtcdListener : IAsyncDisposable
     {
         CancellationToken stopping = _stopping.Token;
         options.AddServerHeader = false;
+        options.RequestHeaderEncodingSelector = AuthorityEncoding.Select;
 
         // A proxy that ends TLS may pass on its own scheme.
         options.AllowAlternateSchemes = true;

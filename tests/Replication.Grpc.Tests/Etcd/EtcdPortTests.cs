@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Grpc.Core;
 using Replication.Diagnostics;
 using Replication.Etcd;
@@ -91,6 +92,32 @@ public sealed class EtcdPortTests
             ["kv etcdserverpb.KV/Put InvalidArgument: 1", "kv etcdserverpb.Maintenance/Status OK: 1"],
             measurements.Counts(MetricNames.EtcdRequestDuration));
         await FailsAsync(StatusCode.FailedPrecondition, "authentication is not enabled", () => cluster.LoginAsync("a"));
+    }
+
+    [Fact]
+    public async Task A_whole_URL_is_accepted_as_the_authority()
+    {
+        const byte Headers = 1, Reset = 3, Settings = 4;
+        await using EtcdCluster cluster = await StartAsync();
+        using TcpClient client = new();
+        await client.ConnectAsync(IPAddress.Loopback, cluster.Address().Port);
+
+        // HttpClient cannot send this. In HPACK: GET, http, the path and the authority.
+        byte[] fields = [0x82, 0x86, 4, 8, .. "/version"u8, 1, 16, .. "http://node:2379"u8];
+        byte[] request =
+        [
+            .. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, Settings, 0, 0, 0, 0, 0,
+            0, 0, (byte)fields.Length, Headers, 5, 0, 0, 0, 1, .. fields,
+        ];
+        await client.GetStream().WriteAsync(request);
+        byte[] frame = new byte[9];
+        while (frame[3] is not (Headers or Reset))
+        {
+            await client.GetStream().ReadExactlyAsync(frame);
+            await client.GetStream().ReadExactlyAsync(new byte[frame[2]]);
+        }
+
+        Assert.Equal(Headers, frame[3]);
     }
 
     [Fact]
