@@ -35,6 +35,14 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             HistoryId = request.HistoryId,
             AfterRevision = request.AfterRevision,
             IncludeFloors = request.IncludesFloors,
+            AllowEncryptedSource = request.AllowsEncryptedSource,
+            PreviousLog = request.PreviousLog is not { } log ? null : new()
+            {
+                HistoryId = log.HistoryId,
+                First = log.First,
+                Last = log.Last,
+                LastTimestamp = log.LastTimestamp,
+            },
         };
         List<(Uri Node, Status Status)> failures = [];
         bool hasData = false;
@@ -63,6 +71,10 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             catch (RpcException error) when (Denials.Find(error) is { } denial)
             {
                 throw denial;
+            }
+            catch (RpcException error) when (error.StatusCode == StatusCode.FailedPrecondition)
+            {
+                throw new BackupException(BackupError.EncryptionRequired, error.Status.Detail);
             }
             catch (RpcException error)
             {

@@ -5,6 +5,7 @@ using Replication.Backup;
 using Replication.Backup.S3;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Encryption;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Parsing;
@@ -23,7 +24,15 @@ internal static class BackupCommands
     private static readonly Option<string> To = CommandLine.Option("--to", "LOCATION", Where, ParseLocation);
 
     private static readonly Option<bool> Incremental =
-        CommandLine.Flag("--incremental", "copy only the changes of stores since the location's newest backup");
+        CommandLine.Flag("--incremental", "copy only the changes of stores and logs since the newest backup");
+
+    private static readonly Option<bool> Compress = CommandLine.Flag("--compress", "compress the backup");
+
+    private static readonly Option<bool> AllowPlainText =
+        CommandLine.Flag("--allow-plain-text", "back up an encrypted cluster without --encryption-key");
+
+    private static readonly Option<bool> PlainDirectory =
+        CommandLine.Flag("--plain-directory", "use --encryption-key only to open the backup");
 
     private static readonly Option<TimeSpan?> Hold = CommandLine.Option<TimeSpan?>(
         "--hold", "DURATION", "keep history this long for the next incremental backup, from 0s to 30d (8d)",
@@ -54,6 +63,9 @@ internal static class BackupCommands
         Command restore = new Command("restore", "Restore a backup as the first node of a new cluster.") { Location }
             .WithSettings("DataDirectory", "ClusterId", "NodeId", "Member").With(Number, Revision, Timestamp, Epoch);
         restore.Options.Single(option => option.Name == "--member").Description = "this node's id and address";
+        AddKey(create.With(Compress, AllowPlainText), "encrypt the backup with this key file");
+        AddKey(verify.WithConfig(), "also authenticate and decrypt the backups with this key file");
+        AddKey(restore.With(PlainDirectory), "open the backup and encrypt the data directory with this key file");
         foreach (Command command in new[] { create, restore })
         {
             Option groups = command.WithSettings("Groups").Options[^1];
@@ -70,12 +82,17 @@ internal static class BackupCommands
         };
     }
 
+    private static void AddKey(Command command, string description) =>
+        command.WithSettings("EncryptionKey").Options[^1].Description = description;
+
     private static async Task CreateAsync(ClientContext context)
     {
         ParseResult parsed = context.Arguments;
         RequiredSettings.Need(parsed.GetValue(To) is null, To.Name);
         BackupOptions options = new() { Groups = GroupsOf(parsed), Incremental = parsed.GetValue(Incremental) };
         options.HoldDuration = parsed.GetValue(Hold) ?? options.HoldDuration;
+        (options.Compress, options.AllowPlainText) = (parsed.GetValue(Compress), parsed.GetValue(AllowPlainText));
+        options.KeyWrapper = context.Settings.Host.Keys;
         await context.GetGroupsAsync();
         BackupInfo backup = await RunAsync(parsed, parsed.GetValue(To)!, "Backing up", (storage, stop) =>
             context.Client.BackupAsync(storage, options, stop));
@@ -84,10 +101,27 @@ internal static class BackupCommands
 
     private static async Task<ExitCode> VerifyAsync(ParseResult parsed)
     {
-        Print(parsed, await RunAsync(parsed, parsed.GetValue(Location)!, "Verifying", (storage, stop) =>
-            BackupArchive.VerifyAsync(storage, parsed.GetValue(Number), stop)));
+        IKeyWrapper? keys = SettingSources.ReadForClient(parsed).Host.Keys;
+        IReadOnlyList<BackupInfo> backups = await RunAsync(
+            parsed, parsed.GetValue(Location)!, "Verifying",
+            (storage, stop) => BackupArchive.VerifyWithKeysAsync(storage, keys, parsed.GetValue(Number), stop));
+        Print(parsed, backups);
+        foreach (IGrouping<string, int> same in backups.GroupBy(DescribeCheck, backup => backup.Number))
+        {
+            string noun = same.Count() == 1 ? "Backup" : "Backups";
+            await Console.Error.WriteLineAsync($"{noun} {string.Join(", ", same)}: {same.Key}");
+        }
+
         return ExitCode.Stopped;
     }
+
+    private static string DescribeCheck(BackupInfo backup) => backup switch
+    {
+        { Verification: BackupVerification.Authenticated } =>
+            "all checksums match, and the key authenticated and decrypted every file.",
+        { KeyId: null } => "all checksums match. The data is not encrypted.",
+        _ => "all checksums match, but nothing was decrypted or authenticated. Add --encryption-key FILE for that.",
+    };
 
     private static async Task<ExitCode> RestoreAsync(ParseResult parsed)
     {
@@ -103,6 +137,8 @@ internal static class BackupCommands
         RestoreOptions options = new()
         {
             Backup = parsed.GetValue(Number),
+            KeyWrapper = settings.Host.Keys,
+            PlainDirectory = parsed.GetValue(PlainDirectory),
             Groups = GroupsOf(parsed),
             Revision = parsed.GetValue(Revision),
             Timestamp = parsed.GetValue(Timestamp),
@@ -116,7 +152,8 @@ internal static class BackupCommands
         EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
             $"Restored backup {groups[0].Backup}. Start the node, then add members: replication run --node-id "
-            + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}");
+            + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}"
+            + (settings.Host.EncryptionKey is { } key && !options.PlainDirectory ? $" --encryption-key {key}" : ""));
         if (groups.Where(group => !group.IsInCatalog).Select(group => group.Name).ToArray() is [_, ..] names)
         {
             await Console.Error.WriteLineAsync(DataText.Printable(
@@ -172,7 +209,7 @@ internal static class BackupCommands
         {
             throw new NodeException(ExitCode.NotDone, $"{activity} was interrupted by {signals.Name}.", e);
         }
-        catch (ReplicationException e) when (e is BackupException or NewerFormatException)
+        catch (ReplicationException e) when (e is BackupException or NewerFormatException or EncryptionKeyException)
         {
             ExitCode code = (e as BackupException)?.Error switch
             {
@@ -204,6 +241,12 @@ internal static class BackupCommands
         JsonObject row = RowOf(group.Name, group.Kind, group.Position);
         row.Insert(0, "backup", backup.Number);
         (row["type"], row["bytes"]) = (group.IsIncremental ? "incremental" : "full", group.Bytes);
+        (row["compressed"], row["key"]) = (backup.IsCompressed, backup.KeyId);
+        if (backup.Verification != BackupVerification.None)
+        {
+            row["verified"] = backup.Verification == BackupVerification.Authenticated ? "authenticated" : "checksums";
+        }
+
         return row;
     }
 

@@ -42,6 +42,10 @@ internal sealed class BackupService(
                 new(request.Group, request.HoldId, hold, request.HistoryId, request.AfterRevision)
                 {
                     IncludesFloors = request.IncludeFloors,
+                    AllowsEncryptedSource = request.AllowEncryptedSource,
+                    PreviousLog = request.PreviousLog is { } log
+                        ? new(log.HistoryId, log.First, log.Last, log.LastTimestamp)
+                        : null,
                 },
                 chunk => SendAsync(new() { Data = ApiConversions.Wrap(chunk) }),
                 end.Token).ConfigureAwait(false);
@@ -55,6 +59,7 @@ internal sealed class BackupService(
             {
                 BackupError.Invalid => StatusCode.NotFound,
                 BackupError.FullBackupRequired => StatusCode.OutOfRange,
+                BackupError.EncryptionRequired => StatusCode.FailedPrecondition,
                 _ => StatusCode.Unavailable,
             };
             throw new RpcException(new Status(code, error.Message));

@@ -1,5 +1,6 @@
 using Replication.Backup.Format;
 using Replication.Backup.Restoring;
+using Replication.Encryption;
 using Replication.Errors;
 using Replication.Storage.Encrypting;
 using Replication.Storage.Files;
@@ -11,16 +12,29 @@ namespace Replication.Backup;
 /// </summary>
 public static class BackupArchive
 {
-    /// <summary>Reads every file of a location's backups and compares it with its checksum.</summary>
+    /// <summary>Reads every file of a location's backups and compares it with its checksum. It needs no key.</summary>
     /// <param name="storage">The location.</param>
     /// <param name="backup">Limits the check to this backup and those that it builds on.</param>
     /// <param name="cancellationToken">Cancels the check.</param>
     /// <returns>The verified backups, oldest first.</returns>
     /// <exception cref="BackupException">There is no such backup, or a file is damaged or missing.</exception>
-    public static async Task<IReadOnlyList<BackupInfo>> VerifyAsync(
-        IBackupStorage storage, int? backup = null, CancellationToken cancellationToken = default)
+    public static Task<IReadOnlyList<BackupInfo>> VerifyAsync(
+        IBackupStorage storage, int? backup = null, CancellationToken cancellationToken = default) =>
+        VerifyWithKeysAsync(storage, null, backup, cancellationToken);
+
+    /// <summary>Compares every file with its checksum, and also authenticates and decrypts encrypted backups.</summary>
+    /// <param name="storage">The location.</param>
+    /// <param name="keys">The master keys; null to check only the checksums.</param>
+    /// <param name="backup">Limits the check to this backup and those that it builds on.</param>
+    /// <param name="cancellationToken">Cancels the check.</param>
+    /// <returns>The verified backups, oldest first. See <see cref="BackupInfo.Verification"/>.</returns>
+    /// <exception cref="BackupException">There is no such backup, or a file is changed or missing.</exception>
+    /// <exception cref="EncryptionKeyException">The keys do not open one of the backups.</exception>
+    public static async Task<IReadOnlyList<BackupInfo>> VerifyWithKeysAsync(
+        IBackupStorage storage, IKeyWrapper? keys, int? backup = null, CancellationToken cancellationToken = default)
     {
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        location.Keys = keys;
         SortedDictionary<int, BackupInfo> verified = [];
         BackupRanking ranking = new(location, []);
         int[] wanted = backup is { } one ? [one] : [location.LastNumber, .. location.Complete.OrderDescending()];
@@ -28,17 +42,16 @@ public static class BackupArchive
         {
             foreach (Manifest manifest in await location.ReadChainAsync(number).ConfigureAwait(false))
             {
-                foreach (DataFile file in manifest.Groups.SelectMany(group => group.Files))
-                {
-                    await location.ReadAsync(file).ConfigureAwait(false);
-                }
-
+                BackupVerification depth = await location.VerifyAsync(manifest).ConfigureAwait(false);
                 List<string> warnings = await ranking.WarningsForAsync(manifest).ConfigureAwait(false);
                 warnings.AddRange(await UnrelatedCopies.ForBackupAsync(location, manifest)
                     .ToListAsync(cancellationToken).ConfigureAwait(false));
                 string? better = await ranking.FindBetterAsync(manifest).ConfigureAwait(false);
-                verified[manifest.Number] =
-                    manifest.ToInfo() with { Warnings = better is null ? warnings : [.. warnings, better] };
+                verified[manifest.Number] = manifest.ToInfo() with
+                {
+                    Warnings = better is null ? warnings : [.. warnings, better],
+                    Verification = depth,
+                };
             }
         }
 
@@ -55,6 +68,7 @@ public static class BackupArchive
     /// <param name="cancellationToken">Cancels the restore and removes what it wrote.</param>
     /// <returns>The restored groups.</returns>
     /// <exception cref="BackupException">A file is damaged or missing, or the options do not fit.</exception>
+    /// <exception cref="EncryptionKeyException">A master key is missing or wrong. Nothing was written.</exception>
     /// <exception cref="DataDirectoryException">The directory is not empty, or the node is invalid.</exception>
     /// <exception cref="StorageFailedException">The directory cannot be written.</exception>
     public static async Task<IReadOnlyList<RestoredGroup>> RestoreAsync(
@@ -65,12 +79,13 @@ public static class BackupArchive
         ArgumentNullException.ThrowIfNull(node);
         options ??= new();
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        location.Keys = options.KeyWrapper;
         RestoreChoice choice = await RestoreChoice.MakeAsync(location, options).ConfigureAwait(false);
         RestorePlan[] plans = choice.Plans;
         List<OtherHistory> others = await OtherHistory.FindAsync(location, choice, options).ConfigureAwait(false);
         EpochFloors floors = await RestoreEpochs.FindAsync(location, options).ConfigureAwait(false);
         Func<EncryptedFileSystem>? encrypt = null;
-        if (options.KeyWrapper is { } keys)
+        if (options is { KeyWrapper: { } keys, PlainDirectory: false })
         {
             EncryptedDirectory.RequireBuiltIn(options.Engines, options.Records);
             encrypt = await EncryptedDirectory.PrepareAsync(directory, keys, cancellationToken).ConfigureAwait(false);

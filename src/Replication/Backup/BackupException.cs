@@ -28,6 +28,11 @@ public enum BackupError
     /// <summary>A file is damaged or missing.</summary>
     Damaged = 2,
 
-    /// <summary>A store does not have the changes since the previous backup. Take a full backup.</summary>
+    /// <summary>An incremental backup is impossible: a store does not have the changes since the previous backup, or
+    /// the encryption of that backup does not fit. Take a full backup.</summary>
     FullBackupRequired = 3,
+
+    /// <summary>The node encrypts its data, but the backup would not be encrypted. Set
+    /// <see cref="BackupOptions.KeyWrapper"/> or <see cref="BackupOptions.AllowPlainText"/>.</summary>
+    EncryptionRequired = 4,
 }

@@ -12,6 +12,32 @@ public sealed record BackupInfo(int Number, DateTimeOffset CreatedAt, IReadOnlyL
     /// <summary>Gets why the backup may not be current or complete, or why the next may have to be a full one.
     /// </summary>
     public IReadOnlyList<string> Warnings { get; init; } = [];
+
+    /// <summary>Gets the number of the backup that this one builds on; null for a full backup.</summary>
+    public int? Parent { get; init; }
+
+    /// <summary>Gets the id of its master key; null if it is not encrypted. A restore also needs the keys of the
+    /// backups that it builds on.</summary>
+    public string? KeyId { get; init; }
+
+    /// <summary>Gets whether it was taken with compression.</summary>
+    public bool IsCompressed { get; init; }
+
+    /// <summary>Gets what the call that returned this object verified.</summary>
+    public BackupVerification Verification { get; init; }
+}
+
+/// <summary>How thoroughly a backup was checked.</summary>
+public enum BackupVerification
+{
+    /// <summary>Its data files were not read.</summary>
+    None = 0,
+
+    /// <summary>Every file matches its checksum. That rules out damage, but not a deliberate change.</summary>
+    Checksums = 1,
+
+    /// <summary>In addition, the key authenticated the manifest and decrypted every file.</summary>
+    Authenticated = 2,
 }
 
 /// <summary>A group in a backup.</summary>

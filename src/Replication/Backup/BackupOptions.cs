@@ -1,3 +1,5 @@
+using Replication.Encryption;
+
 namespace Replication.Backup;
 
 /// <summary>What to back up.</summary>
@@ -7,11 +9,22 @@ public sealed class BackupOptions
     /// of the catalog.</summary>
     public IReadOnlyList<string> Groups { get; set; } = [];
 
-    /// <summary>Gets or sets whether to copy only the changes of stores that are in the location's newest backup.
-    /// Everything else is copied in full. The default is false.</summary>
+    /// <summary>Gets or sets whether to copy only the changes of stores and logs that are in the location's newest
+    /// backup. Everything else is copied in full. The default is false.</summary>
     public bool Incremental { get; set; }
 
     /// <summary>Gets or sets how long stores hold their history for the next incremental backup, from zero to 30
     /// days. The default is 8 days. A store holds it for at most a day until it is upgraded to release 0.3.</summary>
     public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(8);
+
+    /// <summary>Gets or sets whether to compress the data files. The default is false.</summary>
+    public bool Compress { get; set; }
+
+    /// <summary>Gets or sets the master keys that encrypt the backup; null, the default, for no encryption. They may
+    /// differ from the nodes' keys.</summary>
+    public IKeyWrapper? KeyWrapper { get; set; }
+
+    /// <summary>Gets or sets whether an encrypted node may be backed up without <see cref="KeyWrapper"/>. The default
+    /// is false.</summary>
+    public bool AllowPlainText { get; set; }
 }

@@ -35,4 +35,8 @@ public sealed class RestoreOptions
     /// <summary>Gets or sets the master keys that open encrypted backups. The current one also encrypts the restored
     /// directory, even if the backup is not encrypted. Null, the default, means no encryption.</summary>
     public IKeyWrapper? KeyWrapper { get; set; }
+
+    /// <summary>Gets or sets whether <see cref="KeyWrapper"/> only opens the backup, and the directory is plain text.
+    /// A custom engine or record log needs this. The default is false.</summary>
+    public bool PlainDirectory { get; set; }
 }

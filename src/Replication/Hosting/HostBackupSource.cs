@@ -49,6 +49,14 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
         HostedGroup group = groups.Find(request.Group) ?? throw new BackupException(
             BackupError.Invalid,
             $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
+        if (directory.IsEncrypted && !request.AllowsEncryptedSource)
+        {
+            throw new BackupException(
+                BackupError.EncryptionRequired,
+                "The node encrypts its data, but the backup would be plain text. Encrypt it with --encryption-key FILE "
+                + "(BackupOptions.KeyWrapper), or allow that with --allow-plain-text (BackupOptions.AllowPlainText).");
+        }
+
         try
         {
             if (Interlocked.Increment(ref _exports) > MaxExports)
@@ -124,8 +132,18 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
             Origin = head is null ? null : CopyOrigin.Of(head) with { IsCurrent = head.Geo.Role == confirmed },
         };
         KeyValueStateKind kind = group.Store is null ? KeyValueStateKind.Log : KeyValueStateKind.Store;
-        await WriteAsync(output, request, snapshot, () => KeyValueStateForm.Write(output, kind, snapshot))
-            .ConfigureAwait(false);
+        await WriteAsync(output, request, snapshot, () =>
+        {
+            state = state with { Log = LogExport.Plan(snapshot, request.PreviousLog) };
+            if (state.Log is { After: > 0 and long after })
+            {
+                LogExport.WriteAfter(output, (EngineSnapshot)snapshot, after);
+            }
+            else
+            {
+                KeyValueStateForm.Write(output, kind, snapshot);
+            }
+        }).ConfigureAwait(false);
         return head is StoreHead
             ? state with { HistoryId = head.HistoryId, Revision = head.Revision, IsHeld = isHeld }
             : state;

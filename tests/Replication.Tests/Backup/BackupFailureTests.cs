@@ -28,7 +28,7 @@ public sealed class BackupFailureTests : BackupTestBase
                 Assert.Contains(name, error.Message, StringComparison.Ordinal);
             }
 
-            // A restore does not read the first backup's copies of the log and the machine.
+            // A restore does not read the first backup's copy of the machine.
             InMemoryFileSystem disk = new();
             await File.WriteAllBytesAsync(path, new byte[intact.Length]);
             int number = name.StartsWith("backup-000001", StringComparison.Ordinal) ? 1 : 2;

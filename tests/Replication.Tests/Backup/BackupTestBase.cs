@@ -1,4 +1,5 @@
 using Replication.Backup;
+using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Storage.Files;
@@ -60,7 +61,7 @@ public abstract class BackupTestBase : IAsyncLifetime
     {
         InMemoryFileSystem disk = new();
         await RestoreToAsync(disk, options);
-        return await StartAsync(disk);
+        return await StartAsync(disk, keys: options?.KeyWrapper);
     }
 
     /// <summary>Takes a full and an incremental backup of every kind of data.</summary>
@@ -76,10 +77,12 @@ public abstract class BackupTestBase : IAsyncLifetime
         }
     }
 
-    protected async Task<ReplicaHost> StartAsync(IFileSystem disk, Action<KeyValueStoreOptions>? configure = null)
+    protected async Task<ReplicaHost> StartAsync(
+        IFileSystem disk, Action<KeyValueStoreOptions>? configure = null, IKeyWrapper? keys = null)
     {
         ReplicaHostOptions options = new() { ReadTimeout = HostCluster.Patience, WriteTimeout = HostCluster.Patience };
         SingleNode.Configure(options);
+        options.KeyWrapper = keys;
         configure?.Invoke(options.StoreDefaults);
         _hosts.Add(await ReplicaHost.StartAsync(new()
         {

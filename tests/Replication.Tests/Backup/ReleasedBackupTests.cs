@@ -1,5 +1,6 @@
 using System.IO.Compression;
 using Replication.Backup;
+using Replication.Encryption;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Tests.Hosting;
@@ -18,11 +19,12 @@ public sealed class ReleasedBackupTests : BackupTestBase
     public async Task Each_backup_of_a_chain_is_restored_whole(string fixture)
     {
         await ZipFile.ExtractToDirectoryAsync(Path.Combine(Fixtures, fixture), Folder);
-        IReadOnlyList<BackupInfo> backups = await BackupArchive.VerifyAsync(Location);
+        KeyFile? keys = Directory.GetFiles(Folder, "*.key") is [string path] ? new(path) : null;
+        IReadOnlyList<BackupInfo> backups = await BackupArchive.VerifyWithKeysAsync(Location, keys);
         Assert.Equal([false, true, true], backups.Select(backup => backup.Groups.Any(group => group.IsIncremental)));
         for (int last = 1; last <= backups.Count; last++)
         {
-            ReplicaHost host = await RestoreAsync(new() { Backup = last });
+            ReplicaHost host = await RestoreAsync(new() { Backup = last, KeyWrapper = keys });
             KeyValueStore store = host.KeyValueStore("kv");
             string[] rounds = [.. Enumerable.Range(1, last).Select(round => $"{round}")];
 

@@ -1,19 +1,20 @@
 using System.Buffers;
 using Replication.Backup.Format;
+using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 
 namespace Replication.Backup.Creating;
 
 /// <summary>Creates one backup: the data of each group, and then the manifest.</summary>
-internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage, BackupLocation location)
+internal sealed class BackupWriter(
+    IBackupSource source, IBackupStorage storage, BackupLocation location, DataFileCodec codec)
 {
-    private const int FileBytes = 8 << 20;
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
     private readonly long _id = Random.Shared.NextInt64(1, long.MaxValue);
     private readonly int _number = location.LastNumber + 1;
-    private readonly ArrayBufferWriter<byte> _buffer = new(FileBytes);
+    private readonly ArrayBufferWriter<byte> _buffer = new(codec.ContentBytes);
     private readonly List<DataFile> _files = [];
     private readonly BackupRanking _ranking = new(location, []);
 
@@ -26,7 +27,11 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
         }
 
         BackupLocation location = await BackupLocation.OpenAsync(storage, token).ConfigureAwait(false);
-        return await new BackupWriter(source, storage, location).RunAsync(options, time, token).ConfigureAwait(false);
+        location.Keys = options.KeyWrapper;
+        BackupCipher? cipher =
+            location.Keys is { } keys ? await BackupCipher.CreateAsync(keys, token).ConfigureAwait(false) : null;
+        BackupWriter writer = new(source, storage, location, new(options.Compress, cipher));
+        return await writer.RunAsync(options, time, token).ConfigureAwait(false);
     }
 
     // A hold expires, and files without a manifest are never restored, so the outcome does not depend on this.
@@ -67,7 +72,7 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
 
         // Only an increment needs an intact chain, because a full backup is the remedy for a damaged one.
         Manifest? basis = options.Incremental && previous is not null
-            ? (await location.ReadChainAsync(previous.Number).ConfigureAwait(false))[^1]
+            ? await ReadBasisAsync(previous).ConfigureAwait(false)
             : null;
         GroupSelection selection = await GroupSelection.ReadAsync(source, options.Groups, token).ConfigureAwait(false);
         List<string> started = [];
@@ -80,8 +85,7 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
             foreach (string name in selection.Names)
             {
                 started.Add(name);
-                if (await CopyAsync(name, selection, basis, options.HoldDuration, token).ConfigureAwait(false)
-                    is { } copy)
+                if (await CopyAsync(name, selection, basis, options, token).ConfigureAwait(false) is { } copy)
                 {
                     groups.Add(copy);
                 }
@@ -92,6 +96,8 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
             manifest = new(_number, _id, time.GetUtcNow(), parent, [.. groups])
             {
                 Omissions = [.. selection.FindOmissions(groups.ConvertAll(group => group.State.Name), previous)],
+                Encryption = codec.Cipher?.Header,
+                IsCompressed = options.Compress,
             };
             better = await _ranking.FindBetterAsync(manifest).ConfigureAwait(false);
             warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
@@ -112,7 +118,40 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
+        if (newest?.Encryption is not null && codec.Cipher is null && !options.AllowPlainText)
+        {
+            warnings.Add($"This backup is not encrypted, although backup {newest.Number} is.");
+        }
+
         return manifest.ToInfo() with { Warnings = warnings };
+    }
+
+    // The keys that write an increment must be able to restore it, and must protect all of its chain.
+    private async Task<Manifest> ReadBasisAsync(Manifest previous)
+    {
+        if ((previous.Encryption is null) != (codec.Cipher is null))
+        {
+            throw new BackupException(BackupError.FullBackupRequired, previous.Encryption is { KeyId: var id }
+                ? $"Backup {previous.Number} is encrypted with the master key '{id}', so a plain backup cannot build "
+                    + "on it. Give the key, or take a full backup."
+                : $"Backup {previous.Number} is not encrypted, so an encrypted backup cannot build on it. Take a full "
+                    + "backup.");
+        }
+
+        try
+        {
+            foreach (Manifest link in await location.ReadChainAsync(previous.Number).ConfigureAwait(false))
+            {
+                await location.UnlockAsync(link.Number).ConfigureAwait(false);
+            }
+
+            return previous;
+        }
+        catch (EncryptionKeyException error)
+        {
+            throw new BackupException(
+                BackupError.FullBackupRequired, $"{error.Message} Without that key, take a full backup.", error);
+        }
     }
 
     // The first file goes last, because it keeps another writer from using this number. With it, the file after the
@@ -148,12 +187,16 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
 
     // Returns null for a group of the catalog that no contacted node hosts.
     private async Task<GroupCopy?> CopyAsync(
-        string name, GroupSelection selection, Manifest? basis, TimeSpan hold, CancellationToken token)
+        string name, GroupSelection selection, Manifest? basis, BackupOptions options, CancellationToken token)
     {
         int first = _files.Count;
         GroupState? after = basis?.Find(name)?.State;
-        ExportRequest request =
-            new(name, _id, hold, after?.HistoryId ?? 0, after?.Revision ?? 0) { IncludesFloors = first == 0 };
+        ExportRequest request = new(name, _id, options.HoldDuration, after?.HistoryId ?? 0, after?.Revision ?? 0)
+        {
+            IncludesFloors = first == 0,
+            PreviousLog = after?.Log,
+            AllowsEncryptedSource = codec.Cipher is not null || options.AllowPlainText,
+        };
         GroupState state;
         try
         {
@@ -178,12 +221,12 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
 
         await FlushAsync().ConfigureAwait(false);
         state = state with { IsInCatalog = selection.Listed?.Contains(name) ?? state.IsInCatalog };
-        return new GroupCopy(state, IsIncremental: request.HistoryId != 0, [.. _files.Skip(first)]);
+        return new GroupCopy(state, request.HistoryId != 0 || state.Log?.After > 0, [.. _files.Skip(first)]);
     }
 
     private async Task AppendAsync(ReadOnlyMemory<byte> chunk)
     {
-        if (_buffer.WrittenCount + chunk.Length > FileBytes)
+        if (_buffer.WrittenCount + chunk.Length > codec.ContentBytes)
         {
             await FlushAsync().ConfigureAwait(false);
         }
@@ -193,7 +236,8 @@ internal sealed class BackupWriter(IBackupSource source, IBackupStorage storage,
 
     private async Task FlushAsync()
     {
-        _files.Add(await location.WriteAsync(_number, _files.Count + 1, _buffer.WrittenMemory).ConfigureAwait(false));
+        _files.Add(
+            await location.WriteAsync(_number, _files.Count + 1, _buffer.WrittenMemory, codec).ConfigureAwait(false));
         _buffer.ResetWrittenCount();
     }
 }

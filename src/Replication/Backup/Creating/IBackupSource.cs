@@ -22,4 +22,10 @@ internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, l
 {
     /// <summary>Gets whether it also asks for <see cref="GroupState.Floors"/>.</summary>
     public bool IncludesFloors { get; init; }
+
+    /// <summary>Gets what the previous backup has of a log. The source leaves those records out if it can.</summary>
+    public LogExtent? PreviousLog { get; init; }
+
+    /// <summary>Gets whether the caller encrypts the backup, or was told to store plain text.</summary>
+    public bool AllowsEncryptedSource { get; init; }
 }

@@ -4,6 +4,8 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Replication.Encryption;
+using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Storage.Engine.States;
 
@@ -15,6 +17,14 @@ internal sealed partial class BackupLocation(
 {
     private readonly Dictionary<int, Manifest> _manifests = [];
     private readonly Dictionary<string, CopyOrigin> _origins = [];
+    private readonly Dictionary<int, (byte[] BodyHash, byte[] Hmac)> _signatures = [];
+    private readonly Dictionary<int, BackupCipher?> _ciphers = [];
+
+    // A file belongs to the manifest that lists it, whatever its name says.
+    private readonly Dictionary<DataFile, int> _owners = new(ReferenceEqualityComparer.Instance);
+
+    /// <summary>Gets or sets the master keys. Manifests and checksums can be read without them.</summary>
+    public IKeyWrapper? Keys { get; set; }
 
     /// <summary>Gets the highest number in use, also by an incomplete backup; 0 if there is none.</summary>
     public int LastNumber => Numbers.DefaultIfEmpty().Max();
@@ -41,22 +51,38 @@ internal sealed partial class BackupLocation(
 
     public static string DataName(int backup, int part) => $"backup-{backup:D6}.{part:D6}.data";
 
-    public async Task<DataFile> WriteAsync(int backup, int part, ReadOnlyMemory<byte> content)
+    public async Task<DataFile> WriteAsync(int backup, int part, ReadOnlyMemory<byte> content, DataFileCodec codec)
     {
-        DataFile file = new(DataName(backup, part), content.Length, HashOf(content.Span));
-        await storage.CreateAsync(file.Name, content, cancellationToken).ConfigureAwait(false);
+        string name = DataName(backup, part);
+        (ReadOnlyMemory<byte> stored, bool isCompressed) = codec.Encode(name, content);
+        DataFile file =
+            new(name, stored.Length, HashOf(stored.Span)) { UncompressedBytes = isCompressed ? content.Length : 0 };
+        await storage.CreateAsync(name, stored, cancellationToken).ConfigureAwait(false);
+        (_owners[file], _ciphers[backup]) = (backup, codec.Cipher);
         return file;
     }
 
-    /// <summary>Completes a backup. The checksum covers the exact text of the property "backup".</summary>
+    /// <summary>Completes a backup. The checksum covers the exact text of the property "backup", followed by the HMAC
+    /// that an encrypted backup has over the hash of that text.</summary>
     public Task WriteAsync(Manifest manifest)
     {
+        BackupCipher? cipher = manifest.Encryption is null ? null : _ciphers[manifest.Number];
+        manifest = cipher is null ? manifest : manifest with
+        {
+            Groups = Array.ConvertAll(
+                manifest.Groups,
+                copy => copy with { State = copy.State with { Origin = copy.State.Origin?.HidePrefix() } }),
+        };
         byte[] body = JsonSerializer.SerializeToUtf8Bytes(manifest, ManifestJson.Default.Manifest);
-        string head = $$"""{"format":{{manifest.Format}},"sha256":"{{HashOf(body)}}","backup":""";
+        byte[] hmac = cipher?.Sign(SHA256.HashData(body)) ?? [];
+        string signature = cipher is null ? "" : $"\"hmac\":\"{Convert.ToBase64String(hmac)}\",";
+        string checksum = HashOf([.. body, .. hmac]);
+        string head = $$"""{"format":{{manifest.Format}},"sha256":"{{checksum}}",{{signature}}"backup":""";
         byte[] content = [.. Encoding.UTF8.GetBytes(head), .. body, .. "}"u8];
         return storage.CreateAsync(ManifestName(manifest.Number), content, cancellationToken);
     }
 
+    /// <summary>Reads the stored bytes of a file.</summary>
     public async Task<byte[]> ReadAsync(DataFile file)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -65,6 +91,48 @@ internal sealed partial class BackupLocation(
         return content.Length != file.Bytes ? throw Damaged(file.Name, $"has {content.Length} of {file.Bytes} bytes")
             : HashOf(content) != file.Sha256 ? throw Damaged(file.Name, "does not match its checksum")
             : content;
+    }
+
+    /// <summary>Reads, decrypts and decompresses a file of a manifest that this object returned.</summary>
+    public async Task<byte[]> ReadContentAsync(DataFile file)
+    {
+        BackupCipher? cipher = await UnlockAsync(BackupOf(file)).ConfigureAwait(false);
+        byte[] content = await ReadAsync(file).ConfigureAwait(false);
+        content = cipher is null ? content
+            : cipher.Decrypt(file.Name, content) ?? throw Damaged(file.Name, "fails authentication");
+        return file.UncompressedBytes == 0 ? content : DataFileCodec.Decompress(content, file.UncompressedBytes)
+            ?? throw Damaged(file.Name, "cannot be decompressed");
+    }
+
+    public int BackupOf(DataFile file) => _owners[file];
+
+    /// <summary>Unwraps a backup's data key and authenticates its manifest. Returns null for a plain backup.</summary>
+    /// <exception cref="EncryptionKeyException">The master key is missing or wrong.</exception>
+    public async Task<BackupCipher?> UnlockAsync(int number)
+    {
+        if (_ciphers.TryGetValue(number, out BackupCipher? cipher)
+            || await ReadManifestAsync(number).ConfigureAwait(false) is not { Encryption: not null } manifest)
+        {
+            return cipher;
+        }
+
+        cipher = await BackupCipher.OpenAsync(Keys, manifest, cancellationToken).ConfigureAwait(false);
+        (byte[] bodyHash, byte[] hmac) = _signatures[number];
+        return _ciphers[number] = CryptographicOperations.FixedTimeEquals(cipher.Sign(bodyHash), hmac) ? cipher
+            : throw Damaged(ManifestName(number), "fails authentication, so it was changed after it was written");
+    }
+
+    /// <summary>Checks a backup's own files, and decodes them unless that needs keys and none were given.</summary>
+    public async Task<BackupVerification> VerifyAsync(Manifest backup)
+    {
+        bool isUnlocked = Keys is not null && await UnlockAsync(backup.Number).ConfigureAwait(false) is not null;
+        bool canDecode = isUnlocked || backup.Encryption is null;
+        foreach (DataFile file in backup.Groups.SelectMany(group => group.Files))
+        {
+            await (canDecode ? ReadContentAsync(file) : ReadAsync(file)).ConfigureAwait(false);
+        }
+
+        return isUnlocked ? BackupVerification.Authenticated : BackupVerification.Checksums;
     }
 
     /// <summary>Reads the manifests of a backup and those that it builds on, oldest first. Their files exist.</summary>
@@ -81,7 +149,10 @@ internal sealed partial class BackupLocation(
         while (chain[0].Parent is { } parent)
         {
             chain.Insert(0, await ReadManifestAsync(parent.Number).ConfigureAwait(false));
-            if (chain[0].Id != parent.Id || parent.Number >= chain[1].Number)
+
+            // Anyone can write a plain backup, so one must not pass for the parent of an encrypted one.
+            if (chain[0].Id != parent.Id || parent.Number >= chain[1].Number
+                || (chain[0].Encryption is null) != (chain[1].Encryption is null))
             {
                 throw Damaged(ManifestName(parent.Number), $"is not the one that backup {chain[1].Number} builds on");
             }
@@ -118,12 +189,12 @@ internal sealed partial class BackupLocation(
         }
     }
 
-    /// <summary>Gets the origin of a group; null if unknown. Release 0.2 recorded none, so for its stores this reads
-    /// the head of their last full copy.</summary>
+    /// <summary>Gets the origin of a group; null if unknown. Release 0.2 recorded none, and encrypted manifests hide
+    /// the prefix. For such stores this reads the head of their last full copy.</summary>
     public async Task<CopyOrigin?> ReadOriginAsync(Manifest backup, string group)
     {
         GroupState state = backup.Find(group)!.State;
-        if (state.Origin is not null || state.HistoryId == 0)
+        if (state.Origin is { IsPrefixHidden: false } || state.HistoryId == 0)
         {
             return state.Origin;
         }
@@ -137,27 +208,27 @@ internal sealed partial class BackupLocation(
 
             if (backup.Find(group) is not { IsIncremental: false, Files: [var file, ..] })
             {
-                return null;
+                return state.Origin;
             }
 
             if (!_origins.TryGetValue(file.Name, out CopyOrigin? origin))
             {
-                using MemoryStream data = new(await ReadAsync(file).ConfigureAwait(false));
+                using MemoryStream data = new(await ReadContentAsync(file).ConfigureAwait(false));
                 KeyValueStateReader reader = new(data, file.Name, KeyValueStateKind.Store, default);
                 _origins[file.Name] = origin = CopyOrigin.Of(StoreHead.Decode(reader.Metadata));
             }
 
-            return origin;
+            return state.Origin is null ? origin : state.Origin with { Prefix = origin.Prefix, IsPrefixHidden = false };
         }
-        catch (BackupException error) when (error.Error == BackupError.Damaged)
+        catch (Exception error) when (error is EncryptionKeyException or BackupException { Error: BackupError.Damaged })
         {
-            // Restoring this copy reports the damage.
-            return null;
+            // Restoring this copy reports the error.
+            return state.Origin;
         }
         catch (BackupException error) when (error.Error == BackupError.Unavailable)
         {
             NoteUnreadable(error);
-            return null;
+            return state.Origin;
         }
     }
 
@@ -183,12 +254,7 @@ internal sealed partial class BackupLocation(
                     + $"{Manifest.NewestFormat}. Use the release that wrote it, or a later one.");
             }
 
-            JsonElement body = document.RootElement.GetProperty("backup");
-            return !document.RootElement.GetProperty("sha256").ValueEquals(HashOf(JsonMarshal.GetRawUtf8Value(body)))
-                ? throw Damaged(name, "does not match its checksum")
-                : body.Deserialize(ManifestJson.Default.Manifest) is { } manifest && manifest.Number == number
-                    ? _manifests[number] = manifest
-                    : throw Damaged(name, "belongs to another backup");
+            return Accept(number, document.RootElement);
         }
         catch (Exception e)
             when (e is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
@@ -204,7 +270,7 @@ internal sealed partial class BackupLocation(
         return new(BackupError.Damaged, message) { File = name };
     }
 
-    public void NoteUnreadable(BackupException error) =>
+    public void NoteUnreadable(ReplicationException error) =>
         ReadWarning ??= "The backup could not be compared with all others in its location, which may have later data "
             + $"or epochs. {error.Message}";
 
@@ -214,4 +280,28 @@ internal sealed partial class BackupLocation(
 
     [GeneratedRegex(@"^backup-([0-9]{6,9})\.(manifest\.json|[0-9]{6,}\.data)(\.tmp)?$")]
     private static partial Regex NumberedName();
+
+    private Manifest Accept(int number, JsonElement root)
+    {
+        JsonElement body = root.GetProperty("backup");
+        ReadOnlySpan<byte> text = JsonMarshal.GetRawUtf8Value(body);
+        byte[] hmac = root.TryGetProperty("hmac", out JsonElement signature) ? signature.GetBytesFromBase64() : [];
+        if (!root.GetProperty("sha256").ValueEquals(HashOf([.. text, .. hmac])))
+        {
+            throw Damaged(ManifestName(number), "does not match its checksum");
+        }
+
+        if (body.Deserialize(ManifestJson.Default.Manifest) is not { } manifest || manifest.Number != number)
+        {
+            throw Damaged(ManifestName(number), "belongs to another backup");
+        }
+
+        foreach (DataFile file in manifest.Groups.SelectMany(group => group.Files))
+        {
+            _owners[file] = number;
+        }
+
+        _signatures[number] = (SHA256.HashData(text), hmac);
+        return _manifests[number] = manifest;
+    }
 }

@@ -90,7 +90,7 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
         bool isFormerEdge = now is { IsFormerEdge: true };
         if ((lead is null && prefix.Length == 0 && !isFormerEdge)
             || await location.ReadOriginAsync(older, state.Name).ConfigureAwait(false) is not { } before
-            || !prefix.AsSpan().StartsWith(before.Prefix)
+            || !before.Covers(now)
             || (before.IsFormerEdge && !isFormerEdge && prefix.Length == 0))
         {
             return null;

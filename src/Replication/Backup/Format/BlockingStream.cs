@@ -45,7 +45,7 @@ internal static class BlockingStream
         {
             while (_rest.IsEmpty && _next < files.Length)
             {
-                _rest = location.ReadAsync(files[_next++]).GetAwaiter().GetResult();
+                _rest = location.ReadContentAsync(files[_next++]).GetAwaiter().GetResult();
             }
         }
     }

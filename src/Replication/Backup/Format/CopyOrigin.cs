@@ -26,6 +26,11 @@ internal sealed record CopyOrigin(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsFormerEdge { get; init; }
 
+    /// <summary>Gets whether zeros replace the prefix. It is part of users' keys, so an encrypted backup has it only in
+    /// its data.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsPrefixHidden { get; init; }
+
     /// <summary>Describes a state without asking other clusters, so only a primary counts as current.</summary>
     public static CopyOrigin Of(GroupHead head)
     {
@@ -42,8 +47,17 @@ internal sealed record CopyOrigin(
         };
     }
 
-    public string DescribeKeys() =>
-        Prefix.Length == 0 ? "all keys" : $"only the prefix '{Encoding.UTF8.GetString(Prefix)}'";
+    public CopyOrigin HidePrefix() =>
+        Prefix.Length == 0 ? this : this with { Prefix = new byte[Prefix.Length], IsPrefixHidden = true };
+
+    /// <summary>Tells whether it has all keys of another copy. Of a hidden prefix, only the length is known.</summary>
+    public bool Covers(CopyOrigin? other) => other is null ? Prefix.Length == 0
+        : IsPrefixHidden || other.IsPrefixHidden ? Prefix.Length <= other.Prefix.Length
+        : other.Prefix.AsSpan().StartsWith(Prefix);
+
+    public string DescribeKeys() => Prefix.Length == 0 ? "all keys"
+        : IsPrefixHidden ? "only one prefix"
+        : $"only the prefix '{Encoding.UTF8.GetString(Prefix)}'";
 
     public IEnumerable<string> WarningsFor(string group)
     {

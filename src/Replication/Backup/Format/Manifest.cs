@@ -21,23 +21,50 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     /// <summary>Gets the warnings about groups that it lacks.</summary>
     public string[]? Omissions { get; init; }
 
+    /// <summary>Gets its wrapped data key; null if it is not encrypted.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public BackupEncryption? Encryption { get; init; }
+
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsCompressed { get; init; }
+
     /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, and ignores unknown properties.</summary>
     [JsonIgnore]
-    public int Format => Array.Exists(Groups, group => group.State.IsUpgraded) ? NewestFormat : 1;
+    public int Format =>
+        Encryption is not null || IsCompressed || Array.Exists(Groups, group => group.State.IsUpgraded)
+            ? NewestFormat
+            : 1;
 
     public GroupCopy? Find(string name) => Array.Find(Groups, group => group.State.Name == name);
 
     public BackupInfo ToInfo() => new(Number, CreatedAt, Array.ConvertAll(Groups, group => new GroupBackupInfo(
         group.State.Name, group.State.Kind, group.State.Position, group.IsIncremental, group.State.IsHeld,
-        group.Files.Sum(file => (long)file.Bytes))));
+        group.Files.Sum(file => (long)file.Bytes))))
+    {
+        Parent = Parent?.Number,
+        KeyId = Encryption?.KeyId,
+        IsCompressed = IsCompressed,
+    };
 }
+
+/// <summary>A backup's data key. None of this is secret.</summary>
+/// <param name="KeyId">The master key.</param>
+/// <param name="WrappedKey">The data key, encrypted with the master key.</param>
+/// <param name="KeyCheck">A value derived from the data key, which tells a wrong key from damage.</param>
+internal sealed record BackupEncryption(string KeyId, byte[] WrappedKey, byte[] KeyCheck);
 
 internal sealed record ParentBackup(int Number, long Id);
 
 /// <summary>A group's data. Joined, the files are a snapshot's state, or <see cref="ChangeFrames"/>.</summary>
 internal sealed record GroupCopy(GroupState State, bool IsIncremental, DataFile[] Files);
 
-internal sealed record DataFile(string Name, int Bytes, string Sha256);
+/// <summary>A data file, with the size and the checksum of its stored bytes.</summary>
+internal sealed record DataFile(string Name, int Bytes, string Sha256)
+{
+    /// <summary>Gets the size of its content; 0 if it is not compressed.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public int UncompressedBytes { get; init; }
+}
 
 /// <summary>Which state a node exported. The history id and the revision are 0 without revisions.</summary>
 internal sealed record GroupState(
@@ -53,6 +80,10 @@ internal sealed record GroupState(
 
     /// <summary>Gets the source of a group that has a history; null otherwise, and from release 0.2.</summary>
     public CopyOrigin? Origin { get; init; }
+
+    /// <summary>Gets the records of a log in format 4; null for other groups.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public LogExtent? Log { get; init; }
 
     /// <summary>Gets the lowest epochs of stores by name, after the cluster's deletions, restores and recoveries. Only
     /// the first group of a backup has them.</summary>

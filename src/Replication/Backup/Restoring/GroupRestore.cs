@@ -33,11 +33,13 @@ internal sealed class GroupRestore(
 
     public StorePosition Run(RestorePlan plan, out LogId last)
     {
-        GroupState state = plan.Full.State;
+        // A store replays its increments. A log starts from its newest copy, and takes older records from the others.
+        GroupCopy copy = plan.Last.Kind == GroupKind.ReplicatedLog ? plan.Copies.Last() : plan.Full;
+        GroupState state = copy.State;
         string folder = DirectoryLayout.StateOf(GroupId.FromName(state.Name));
-        long index = Math.Max(state.Index, plan.Last.Index) + IndexGap;
+        long index = plan.Copies.Max(each => each.State.Index) + IndexGap;
         last = new LogId(new Term(plan.Last.Term + 1), new LogIndex(index));
-        using BlockingStream.Reader data = new(location, plan.Full.Files);
+        using BlockingStream.Reader data = new(location, copy.Files);
         if (state.Kind == GroupKind.StateMachine)
         {
             FilePath.CreateDurableDirectory(files, folder);
@@ -49,7 +51,7 @@ internal sealed class GroupRestore(
 
         using IKeyValueEngine engine = (options.Engines ?? new LsmEngineFactory())
             .Open(files, new SegmentRecordLogFactory(), folder, new() { ValueCacheBytesMax = 16 << 20 });
-        if (Install(engine, plan.Full, data, last, out bool isEdge) is not { } head)
+        if (Install(engine, plan, copy, data, last, out bool isEdge) is not { } head)
         {
             return state.Position;
         }
@@ -86,7 +88,8 @@ internal sealed class GroupRestore(
     private static NewerFormatException NeedsBuiltInEngine(GroupCopy copy) =>
         new($"Log '{copy.State.Name}' has headers, consumers or retention. Restore it with the built-in engine.");
 
-    private StoreHead? Install(IKeyValueEngine engine, GroupCopy copy, Stream data, LogId id, out bool isEdge)
+    private StoreHead? Install(
+        IKeyValueEngine engine, RestorePlan plan, GroupCopy copy, Stream data, LogId id, out bool isEdge)
     {
         bool isStore = copy.State.Kind == GroupKind.KeyValueStore;
         KeyValueStateReader reader =
@@ -108,10 +111,12 @@ internal sealed class GroupRestore(
         head?.LearnEpoch(saved!.Geo.Epoch);
         RestoreEpochs.Prepare(head, copy.State.Name, _floors);
         bool keepsNumbers = isStore;
+        LogChain? chain = copy.IsIncremental ? new(location, plan, reader, id) : null;
         if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)
         {
             log.IsLog = true;
-            log.Metadata = RestoreEpochs.BranchLog(reader.Metadata, copy.State.Name, incarnation, _floors);
+            log.Metadata =
+                RestoreEpochs.BranchLog(chain?.EncodeHead() ?? reader.Metadata, copy.State.Name, incarnation, _floors);
             keepsNumbers = log.Metadata is not null;
         }
         else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])
@@ -127,7 +132,8 @@ internal sealed class GroupRestore(
 
         installation.Run(
             id, reader.Timestamp, AttachmentAt(reader.Timestamp),
-            reader.Records().Where(record => record.Space == KeySpace.User || (isStore && IsStoreRow(record)))
+            (chain?.Records() ?? reader.Records())
+                .Where(record => record.Space == KeySpace.User || (isStore && IsStoreRow(record)))
                 .Select(record => keepsNumbers ? record
                     : LogKeys.HeaderBytesOf(record.Revisions) > 0 ? throw NeedsBuiltInEngine(copy)
                     : LogKeys.WithoutLinkState(record)));

@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Errors;
 using Replication.Geo.State;
 using Replication.Kv.History;
 using Replication.Storage.Engine.States;
@@ -76,7 +77,7 @@ internal sealed record OtherHistory(string Store, long FromRevision, string Warn
             HistoryEpoch[] other = await ReadEpochsAsync(location, full.Find(end.Name)!).ConfigureAwait(false);
             return own.Except(other).Concat(other.Except(own)).Min(epoch => (long?)epoch.AfterRevision);
         }
-        catch (BackupException error)
+        catch (ReplicationException error) when (error is BackupException or EncryptionKeyException)
         {
             // Another backup's fault must not block this restore.
             location.NoteUnreadable(error);
@@ -86,7 +87,7 @@ internal sealed record OtherHistory(string Store, long FromRevision, string Warn
 
     private static async Task<HistoryEpoch[]> ReadEpochsAsync(BackupLocation location, GroupCopy full)
     {
-        using MemoryStream data = new(await location.ReadAsync(full.Files[0]).ConfigureAwait(false));
+        using MemoryStream data = new(await location.ReadContentAsync(full.Files[0]).ConfigureAwait(false));
         KeyValueStateReader reader = new(data, full.Files[0].Name, KeyValueStateKind.Store, default);
         return StoreHead.Decode(reader.Metadata).Epochs;
     }

@@ -21,6 +21,7 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
         warnings.AddRange(await UnrelatedCopies
             .ForRestoreAsync(location, choice.Backup.Number, choice.Plans.Select(plan => plan.Last))
             .ToListAsync().ConfigureAwait(false));
+        warnings.AddRange(await choice.AuthenticateAsync(location).ConfigureAwait(false));
         if (options is { Timestamp: { } time, Groups.Count: 0 }
             && await FindDeletedAsync(location, choice.Backup, time).ConfigureAwait(false) is { } deleted)
         {
@@ -102,10 +103,41 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             }
         }
 
+        foreach (GroupState log in backup.Groups.Select(copy => copy.State)
+            .Where(state => options.Groups.Count == 0 || options.Groups.Contains(state.Name))
+            .Where(state => state.Kind == GroupKind.ReplicatedLog))
+        {
+            // That copy may be an increment of an earlier chain.
+            if (options.Timestamp is { Value: long time } && RestorePlan.FindAt(chain, log, time) is { } found
+                && found.Find(log.Name)!.IsIncremental)
+            {
+                List<Manifest> earlier = await location.ReadChainAsync(found.Number).ConfigureAwait(false);
+                chain = [.. chain.UnionBy(earlier, link => link.Number).OrderBy(link => link.Number)];
+            }
+        }
+
         return new(backup, RestorePlan.Create(chain, options));
 
         bool NeedsOlderCopy(GroupCopy copy) => copy.State.HistoryId == 0 && options.Timestamp is { Value: long time }
             && !chain.Exists(link => link.Find(copy.State.Name)?.State.Timestamp <= time);
+    }
+
+    // Opens every backup that the restore reads, so that a wrong key fails before anything is written.
+    private async Task<string[]> AuthenticateAsync(BackupLocation location)
+    {
+        IEnumerable<int> used = Plans.SelectMany(plan => plan.Copies).SelectMany(copy => copy.Files)
+            .Select(location.BackupOf).Append(Backup.Number).Distinct().OrderDescending();
+        int? plain = null;
+        foreach (int number in used)
+        {
+            if (await location.UnlockAsync(number).ConfigureAwait(false) is null)
+            {
+                plain ??= number;
+            }
+        }
+
+        return plain is null || location.Keys is null ? []
+            : [$"Backup {plain} is not encrypted, so the key cannot show that nobody changed or replaced it."];
     }
 
     // A restore or failover after the wanted time may have dropped writes from before it. A backup of the history that

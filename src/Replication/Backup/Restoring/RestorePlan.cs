@@ -10,6 +10,8 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
 {
     public GroupState Last => Increments.LastOrDefault(Full).State;
 
+    public IEnumerable<GroupCopy> Copies => Increments.Prepend(Full);
+
     /// <summary>Checks the options against a chain of backups, before anything is written.</summary>
     public static RestorePlan[] Create(List<Manifest> chain, RestoreOptions options)
     {
@@ -28,7 +30,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
         [
             .. from name in all
                where options.Groups.Count == 0 || options.Groups.Contains(name)
-               select Of([.. chain.Select(manifest => manifest.Find(name)).OfType<GroupCopy>()], options.Timestamp),
+               select Of(name, chain.FindAll(manifest => manifest.Find(name) is not null), options.Timestamp),
         ];
         RestorePlan[] stores = Array.FindAll(plans, plan => plan.Last.HistoryId != 0);
         if (options.Revision is not null && stores.Length != 1)
@@ -46,21 +48,33 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
     public static bool IsAfterTarget(GroupState copy, RestoreOptions options) =>
         options.Revision < copy.Revision || options.Timestamp?.Value < copy.Timestamp;
 
-    private static RestorePlan Of(GroupCopy[] copies, HybridTimestamp? time)
+    /// <summary>Finds the last backup whose copy of a group without revisions has no change after a time.</summary>
+    public static Manifest? FindAt(List<Manifest> backups, GroupState group, long time) => backups.FindLast(backup =>
+        backup.Find(group.Name) is { } copy && copy.State.Timestamp <= time && copy.State.Kind == group.Kind
+        && (!copy.IsIncremental || copy.State.Log is not null));
+
+    private static RestorePlan Of(string name, List<Manifest> backups, HybridTimestamp? time)
     {
-        if (copies[^1].State.HistoryId == 0 && time is { Value: long limit })
+        Manifest backup = backups[^1];
+        GroupState newest = backup.Find(name)!.State;
+        if (newest.HistoryId == 0 && time is { Value: long limit })
         {
-            GroupState newest = copies[^1].State;
-            GroupCopy found = Array.FindLast(
-                copies, copy => copy.State.Timestamp <= limit && copy.State.Kind == newest.Kind && !copy.IsIncremental)
-                ?? throw OutOfRange(
-                    $"The oldest copy of '{copies[0].State.Name}' is from {Format(copies[0].State.Timestamp)}, after "
-                    + $"{Format(limit)}. Leave the group out.");
-            return new(found with { State = found.State with { IsInCatalog = newest.IsInCatalog } }, []);
+            backup = FindAt(backups, newest, limit) ?? throw OutOfRange(
+                $"The oldest copy of '{name}' is from {Format(backups[0].Find(name)!.State.Timestamp)}, after "
+                + $"{Format(limit)}. Leave the group out.");
         }
 
-        int full = Array.FindLastIndex(copies, copy => !copy.IsIncremental);
-        return new(copies[full], copies[(full + 1)..]);
+        GroupCopy last = backup.Find(name)!;
+        List<GroupCopy> copies = [last with { State = last.State with { IsInCatalog = newest.IsInCatalog } }];
+        while (copies[0].IsIncremental)
+        {
+            backup = backups.Find(older => older.Number == backup.Parent?.Number) ?? throw new BackupException(
+                BackupError.Damaged,
+                $"Backup {backup.Number} has changes of '{name}', but builds on no copy of it. Select another backup.");
+            copies.Insert(0, backup.Find(name)!);
+        }
+
+        return new(copies[0], [.. copies.Skip(1)]);
     }
 
     private static string Format(long timestamp) => new HybridTimestamp(timestamp).ToUtcText();

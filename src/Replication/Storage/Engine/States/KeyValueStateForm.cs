@@ -39,7 +39,10 @@ internal static class KeyValueStateForm
     /// <param name="destination">Where to.</param>
     /// <param name="kind">Whose it is.</param>
     /// <param name="state">The state; read front to back.</param>
-    public static void Write(Stream destination, KeyValueStateKind kind, IKeyValueSnapshot state)
+    /// <param name="rows">Selects the rows of a state with metadata; null for all.</param>
+    public static void Write(
+        Stream destination, KeyValueStateKind kind, IKeyValueSnapshot state,
+        Func<KeySpace, IEnumerable<Row>>? rows = null)
     {
         Span<byte> head = stackalloc byte[HeaderBytes];
         byte[]? metadata = (state as EngineSnapshot)?.Metadata?.Encode();
@@ -61,7 +64,8 @@ internal static class KeyValueStateForm
         var spaces = (EngineSnapshot)state;
         foreach (KeySpace space in SpacesOf(version))
         {
-            WriteRecords(destination, spaces.Rows(space, default, default).Select(spaces.RecordOf), true);
+            IEnumerable<Row> selected = rows?.Invoke(space) ?? spaces.Rows(space, default, default);
+            WriteRecords(destination, selected.Select(spaces.RecordOf), true);
         }
     }
 

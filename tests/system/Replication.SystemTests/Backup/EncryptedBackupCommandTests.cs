@@ -1,0 +1,32 @@
+using Replication.Encryption;
+using Replication.Grpc;
+
+namespace Replication.SystemTests.Backup;
+
+public sealed class EncryptedBackupCommandTests : BackupToolTest
+{
+    [Fact]
+    public async Task An_encrypted_node_is_backed_up_verified_and_restored()
+    {
+        const string Key = "--encryption-key master.key";
+        string id = KeyFile.Create(PathOf("master.key")).CurrentKeyId;
+        string create = $"backup create --to backups --endpoints {Address(2)} --timeout 1min --incremental";
+        await RunAsync($"init {Node(2)}");
+        await RunNodeAsync(2, $"--logs audit {Key}");
+        using ReplicationClient source = Connect(2);
+        await source.KeyValueStore("kv").PutAsync("k", "v");
+        await source.ReplicatedLog("audit").AppendAsync("a"u8.ToArray());
+
+        Assert.Matches("--allow-plain-text", await RunAsync(create, 2));
+        await RunAsync($"{create} {Key} --compress");
+        await source.ReplicatedLog("audit").AppendAsync("b"u8.ToArray());
+        Assert.Matches("2 +audit +log .* incremental", await RunAsync($"{create} {Key}"));
+        Assert.Matches($"true +{id} +authenticated", await RunAsync($"backup verify backups {Key}"));
+        Assert.Matches(id, await RunAsync($"backup restore backups {Node(1)}", 2));
+        await RunAsync($"backup restore backups {Node(1)} {Key}");
+
+        await RunNodeAsync(1, Key);
+        using ReplicationClient restored = Connect(1);
+        Assert.Equal(2, await restored.ReplicatedLog("audit").ReadAsync(1).CountAsync());
+    }
+}
