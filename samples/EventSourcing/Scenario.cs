@@ -32,6 +32,13 @@ internal static class Scenario
         Uri[] at = processes.Addresses;
         using ReplicationClient client = new(new() { Endpoints = { at[0], at[1], at[2] }, CallTimeout = Limit });
         await client.BootstrapAsync();
+
+        // A new log accepts producers and consumers once its leader has heard from every member.
+        while ((await client.ReplicatedLog("orders").GetInfoAsync()).HistoryId == 0)
+        {
+            await Task.Delay(100);
+        }
+
         RemoteKeyValueStore store = client.KeyValueStore("kv");
         await using LogProducer producer = client.ReplicatedLog("orders").CreateProducer();
         Process worker = processes.StartWorker();
