@@ -5,7 +5,8 @@ namespace Replication.Groups.Shell;
 /// <summary>Lets a call wait briefly for a group that is about to move to a newer format. Thread-safe.</summary>
 internal sealed class FormatWait(GroupClient group, FormatGate? gate)
 {
-    private const int Waits = 20;
+    // The gate needs every member. One that has just started may take a second to connect, and is then polled.
+    private const int Waits = 50;
 
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(50);
 
