@@ -25,6 +25,9 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
 
         RequireUnused(replica.State);
         await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
+
+        // A group that has just been created gets its format only during that wait.
+        link = link with { IsPeerUpgraded = link.IsPeerUpgraded && replica.IsUpgraded };
         LinkMessage request = new(LinkCall.Register, link.Name) { End = link.Reversed() };
         LinkMessage reply =
             await contacts.CallAsync(link.Peer, Group, request, cancellationToken).ConfigureAwait(false);
@@ -196,7 +199,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
             definition.Source with { ClusterId = source.ClusterId }, definition.Prefix.ToArray())
         {
             Arbiter = third,
-            IsPeerUpgraded = own.IsUpgraded && source.IsUpgraded,
+            IsPeerUpgraded = source.IsUpgraded,
         };
     }
 
