@@ -40,6 +40,8 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
     /// <summary>Gets the name of the group.</summary>
     public string Name { get; }
 
+    internal RemoteImport Import => new(Name, _calls);
+
     /// <summary>Gets this store with another moment at which its writes are acknowledged; as
     /// <see cref="KeyValueStore.WithAcknowledgement"/>.</summary>
     /// <param name="rule">Where an entry must be, besides on a majority.</param>

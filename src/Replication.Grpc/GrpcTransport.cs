@@ -246,6 +246,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
             .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new CatalogService(() => _host?.Catalog, _errors, AuthorizeChange, _membership.Placement))
+            .Add(new ImportService(_keyValue.Calls, _judge.Hello.Identity.ClusterId, needsOperator))
             .Add(new LeaseService(_keyValue))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))

@@ -87,7 +87,7 @@ public sealed class DefaultMixTests
         [
             nameof(SimulationConfig.SafetyMilliseconds), nameof(SimulationConfig.OperationsMax),
             nameof(SimulationConfig.HasFinalReads), nameof(SimulationConfig.ListLengthMax),
-            nameof(SimulationConfig.ClientTimeoutMilliseconds),
+            nameof(SimulationConfig.ClientTimeoutMilliseconds), nameof(SimulationConfig.HasEtcdClients),
         ];
 
         Assert.All(SimulationSettings.Names.Except(constant), name =>

@@ -44,11 +44,13 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Mesh { get; } = new("mesh", GeoProfile.DrawMesh);
 
+    /// <summary>Gets the variant of <see cref="Geo"/> in etcd mode. The default mix does not draw it.</summary>
+    public static Profile Etcd { get; } = new("etcd", seed => GeoProfile.WithEtcd(GeoProfile.Draw(seed)));
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
-    /// <summary>Gets the profiles of the default mix, each with its share of the seeds. A profile can be named on
-    /// the command line only if it is listed here, so a new one cannot be left out.</summary>
+    /// <summary>Gets the profiles of the default mix, each with its share of the seeds.</summary>
     public static IReadOnlyList<(Profile Profile, int Weight)> Mix { get; } =
     [
         (Swarm, 4), (Standard, 1), (Disks, 3), (Sparse, 3), (Members, 2), (Witnesses, 2), (Leases, 2), (Drift, 1),
@@ -71,7 +73,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     public static string Names => string.Join(", ", All.Select(profile => profile.Name))
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
-    private static IEnumerable<Profile> All => Mix.Select(part => part.Profile).Prepend(Default);
+    private static IEnumerable<Profile> All => Mix.Select(part => part.Profile).Prepend(Default).Append(Etcd);
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm

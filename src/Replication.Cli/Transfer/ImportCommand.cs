@@ -14,8 +14,8 @@ internal static class ImportCommand
 {
     private const int SampleBytes = 1 << 20;
 
-    private static readonly Argument<string> Input =
-        CommandLine.Argument("FILE", "JSON Lines, a JSON array or CSV; - for standard input", SettingText.Path);
+    private static readonly Argument<string> Input = CommandLine.Argument(
+        "FILE", "JSON Lines, a JSON array or CSV; - for standard input", SettingText.Path, isOptional: true);
 
     private static readonly Option<string> Key =
         CommandLine.Option("--key", "COLUMN", "the column or JSON field that holds the key", TransferCommand.Name);
@@ -62,12 +62,12 @@ internal static class ImportCommand
         CommandLine.Flag("--keep-case", "keep the letter case of CSV column names (default: lower case)");
 
     public static Command Create() => TransferCommand.Define(
-        new("import", "Check a JSON or CSV file, and load it into a store or a log. Safe to repeat.")
+        new Command("import", "Load a JSON or CSV file into a store or a log, or copy an etcd cluster. Safe to repeat.")
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
             Durability, Format, CodePage, Separator, HeaderLine, KeepCase,
-        },
-        RunAsync);
+        }.With([.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]),
+        ChooseAsync);
 
     /// <summary>Adds all records of the input to an import. The format is detected if it is null.</summary>
     public static async Task ReadAsync(
@@ -90,6 +90,35 @@ internal static class ImportCommand
         {
             new CsvInput(sample, import, csv, warn).Read(text);
         }
+    }
+
+    private static Task ChooseAsync(ClientContext context, IReplicatedLog? log)
+    {
+        ParseResult parsed = context.Arguments;
+        bool hasFile = parsed.GetValue(Input) is not null;
+        bool abandons = parsed.GetValue(EtcdImportCommand.Abandon);
+        if (!hasFile && !abandons && parsed.GetValue(EtcdSourceOptions.Endpoint) is null)
+        {
+            throw new NodeException(ExitCode.BadSetting, "Give a FILE, or --from-etcd ENDPOINT; see --help.");
+        }
+
+        Option[] forFiles =
+        [
+            Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
+            CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log,
+        ];
+        Option[] unfit = hasFile ? [.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]
+            : abandons ? [.. forFiles, .. EtcdSourceOptions.All, DryRun]
+            : forFiles;
+        if (Array.Find(unfit, option => parsed.GetResult(option) is { Implicit: false }) is { } given)
+        {
+            string form = hasFile ? "a FILE" : abandons ? "--abandon" : "--from-etcd";
+            throw new NodeException(ExitCode.BadSetting, $"{given.Name} cannot be combined with {form}.");
+        }
+
+        return hasFile ? RunAsync(context, log)
+            : abandons ? EtcdImportCommand.AbandonAsync(context)
+            : EtcdImportCommand.RunAsync(context, parsed.GetValue(DryRun));
     }
 
     private static async Task RunAsync(ClientContext context, IReplicatedLog? log)

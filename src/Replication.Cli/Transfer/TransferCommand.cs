@@ -7,7 +7,7 @@ namespace Replication.Cli.Transfer;
 /// <summary>What <c>import</c> and <c>export</c> share.</summary>
 internal static class TransferCommand
 {
-    private static readonly Option<string> Log =
+    public static readonly Option<string> Log =
         CommandLine.Option("--log", "NAME", "a log, instead of a store", Name);
 
     // The library's messages name its own options.

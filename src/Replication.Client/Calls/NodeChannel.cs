@@ -48,6 +48,8 @@ internal sealed class NodeChannel : IDisposable
 
     public Api.V1.Leases.LeasesClient Leases { get; }
 
+    public Api.V1.Imports.ImportsClient Imports => new(_channel);
+
     public LogClient Log { get; }
 
     public Api.V1.GeoLinks.GeoLinksClient Links => field ??= new(_channel);

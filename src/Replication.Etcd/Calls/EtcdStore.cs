@@ -2,6 +2,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Etcd.Protocol;
 using Replication.Kv;
+using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
 
@@ -19,7 +20,8 @@ internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger 
     public ILogger Logger => logger;
 
     /// <summary>Gets whether the store still waits for an entry that it needs before it can be served.</summary>
-    public bool IsStarting => Replica.Head is not { } head || (head.IsPrimary && !IsPrepared(head));
+    public bool IsStarting => Replica.Head is not { } head
+        || (head is { IsPrimary: true, IsImporting: false } && !EtcdServing.MayServe(Replica, head));
 
     public ResponseHeader Header() => Header(Replica.Head!.Revision);
 
@@ -42,10 +44,9 @@ internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger 
             Replica.Links?.RequirePrimary(head);
         }
 
-        return head is not null && IsPrepared(head) ? head : throw EtcdErrors.Of(
+        string? obstacle = head is null ? "it has no revisions yet" : EtcdServing.FindObstacle(Replica, head);
+        return obstacle is null ? head! : throw EtcdErrors.Of(
             StatusCode.Unavailable,
-            $"store '{store.Name}' is not ready for etcd clients. If this lasts, see the node's log.");
+            $"store '{store.Name}' is not ready for etcd clients: {obstacle}. If this lasts, see the node's log.");
     }
-
-    private bool IsPrepared(StoreHead head) => head.IsEtcd && head.Incarnation >= Replica.Environment.Incarnation();
 }

@@ -66,6 +66,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets the length of a prefix that all register keys share.</summary>
     public int KeyPaddingBytes { get; init; }
 
+    /// <summary>Gets whether linked stores run in etcd mode, with clients that use it.</summary>
+    public bool HasEtcdClients { get; init; }
+
     /// <summary>Gets what the nodes replicate.</summary>
     public SubjectKind Subject { get; init; }
 

@@ -13,6 +13,8 @@ public sealed class GeoScenarios
     [InlineData("geo", 1)]
     [InlineData("geo", 2)]
     [InlineData("geo", 7)]
+    [InlineData("etcd", 1)]
+    [InlineData("etcd", 7)]
     [InlineData("mesh", 1)]
     [InlineData("streams", 1)]
     public void A_seed_passes_and_repeats_exactly(string name, ulong seed)

@@ -17,12 +17,14 @@ internal sealed class GeoRun
     private readonly GeoWorld _world;
     private readonly GeoClients _clients;
     private readonly GeoOperator _operator;
+    private readonly EtcdClients? _etcd;
 
     private GeoRun(GeoWorld world)
     {
         _world = world;
         _clients = new GeoClients(world);
         _operator = new GeoOperator(world, _clients);
+        _etcd = world.East.Cluster.Config.HasEtcdClients ? new EtcdClients(world) : null;
     }
 
     private Timeline Timeline => _world.Timeline;
@@ -44,6 +46,7 @@ internal sealed class GeoRun
     {
         _world.BeginFaults();
         _clients.RunUntil(end);
+        _etcd?.RunUntil(end);
 
         // The first snapshot should have something to copy.
         _world.RunFor(_world.Random.Between(500, 2_500));
@@ -111,6 +114,6 @@ internal sealed class GeoRun
             _world.East.Cluster.Violate(rule, detail);
         }
 
-        return _world.ResultOf(run, verdict, _clients.Records);
+        return _world.ResultOf(run, _etcd?.Qualify(verdict) ?? verdict, _clients.Records);
     }
 }

@@ -19,8 +19,9 @@ internal sealed class RollingUpgrade : SimulationActor
     public bool HasEnabled(int node) => _cluster.Config.Revisions == RevisionMode.On || _upgraded.Contains(node);
 
     /// <summary>Tells whether a node holds the upgrade to format 4. On a quarter of the seeds, each node does so until
-    /// its first restart, so that the upgrade happens during the faults or never.</summary>
-    public bool Holds(SimulatedNode node) => _cluster.Config.Seed % 4 == 3 && node.Boots == 0;
+    /// its first restart, so that the upgrade happens during the faults or never. etcd mode needs it.</summary>
+    public bool Holds(SimulatedNode node) =>
+        _cluster.Config.Seed % 4 == 3 && node.Boots == 0 && !_cluster.Config.HasEtcdClients;
 
     public void Begin()
     {

@@ -1,6 +1,7 @@
 using Replication.Backup.Format;
 using Replication.Geo.State;
 using Replication.Kv;
+using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
@@ -111,11 +112,13 @@ internal sealed class StoreReplay
     /// <param name="isEdge">Whether they hold only a prefix.</param>
     public StorePosition Finish(bool mayLackRenewals, bool isEdge)
     {
-        BeginEntry(default);
+        ApplyContext context = BeginEntry(default);
+        long restored = _head.Revision;
 
         // A backup has only committed changes, so revisions alone tell which old positions it includes.
         _head.BeginEpoch(Random.Shared.NextInt64(), isEdge ? HistoryEpoch.AfterPrefix : new(long.MaxValue));
         _leases.BeginEpoch();
+        RevisionJump.AfterLoss(context, _head, _history);
         foreach (LeaseRow lease in _leases.Scan())
         {
             bool keepsTime = lease.IsUnrenewed && lease.RenewedBy > _balancesAfter && !mayLackRenewals;
@@ -140,7 +143,7 @@ internal sealed class StoreReplay
 
         LeaseIndex.MarkComplete(_engine);
         Publish(withCheckpoint: true);
-        return new StorePosition(0, _head.HistoryId, _head.Revision, _engine.AppliedTimestamp);
+        return new StorePosition(0, _head.HistoryId, restored, _engine.AppliedTimestamp);
     }
 
     private void UndoAfter(HistoryMark mark)

@@ -158,6 +158,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
         long? lag = head.Geo.Role == GeoRole.Standby
             ? (isSource && head.HasData ? last?.Peer.Position.Revision - head.Revision : null)
             : head.Revision - last?.Peer.Needs;
+        lag = head.WritesIn(lag);
         return new LinkStatus(link.Name, link.Peer)
         {
             PeerRole = last?.Peer.Role,

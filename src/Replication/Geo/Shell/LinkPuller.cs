@@ -12,7 +12,7 @@ internal sealed class LinkPuller(LinkedReplica replica, LinkContacts contacts, A
 
     private bool HasStaged => replica.Read((state, _) => state.Rows(KeySpace.Staging, default, default).Any());
 
-    private bool HasLeftovers => replica.Head!.Progress.Seed is null && HasStaged;
+    private bool HasLeftovers => replica.Head is { Progress.Seed: null, IsImporting: false } && HasStaged;
 
     public async Task RunRoundAsync(CancellationToken cancellationToken)
     {

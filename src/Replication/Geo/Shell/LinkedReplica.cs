@@ -109,6 +109,13 @@ internal sealed class LinkedReplica(
                 + $"upgrade these nodes: {string.Join(", ", missing)}.");
         }
 
+        if (Head is { IsImporting: true })
+        {
+            throw new LinkException(
+                LinkError.WrongState,
+                $"'{group.Name}' has an unfinished import from etcd. Finish it, or run 'import --abandon'.");
+        }
+
         await data.PrepareAsync(cancellationToken).ConfigureAwait(false);
     }
 
@@ -160,7 +167,7 @@ internal sealed class LinkedReplica(
     /// </summary>
     public async ValueTask<bool> TrySetAsync(
         GeoState next, CancellationToken cancellationToken, LinkStep step = LinkStep.SetState, long number = 0,
-        bool keepsLeases = false)
+        bool keepsLeases = false, bool isSwitchover = false)
     {
         // A former primary's own clock says nothing about what its successor has closed.
         bool becomesStandby = next.Role == GeoRole.Standby && State.Role != GeoRole.Standby;
@@ -169,6 +176,7 @@ internal sealed class LinkedReplica(
             State = next,
             Number = number,
             KeepsLeases = keepsLeases,
+            IsSwitchover = isSwitchover && Head is { IsEtcd: true },
             Progress = becomesStandby ? new CopyProgress(0, 0, IsSeeded: step != LinkStep.Attach) : null,
         };
         bool isSet = TookEffect(await ProposeAsync(command).ConfigureAwait(false));

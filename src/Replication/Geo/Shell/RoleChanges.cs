@@ -103,8 +103,8 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
         }
 
         await replica.TrySetAsync(
-            LinkRules.Promote(state, epoch), cancellationToken, LinkStep.Promote, replica.NextRandom(), keepsLeases)
-            .ConfigureAwait(false);
+            LinkRules.Promote(state, epoch), cancellationToken, LinkStep.Promote, replica.NextRandom(), keepsLeases,
+            isSwitchover: step == ArbiterStep.Inherit).ConfigureAwait(false);
         return true;
     }
 

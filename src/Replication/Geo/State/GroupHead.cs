@@ -65,6 +65,9 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets whether this is a group that only a standby in format 4 can copy.</summary>
     public virtual bool NeedsUpgradedStandby => IsEtcd;
 
+    /// <summary>Gets whether an import from etcd has the staging key space, which excludes links.</summary>
+    public virtual bool IsImporting => false;
+
     public int Format =>
         IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
 
@@ -76,6 +79,9 @@ internal abstract record GroupHead : IEngineMetadata
 
     /// <summary>Gets the timestamp through which the group has every change of its history.</summary>
     public HybridTimestamp ClockAt(HybridTimestamp logTime) => IsPrimary ? logTime : new(Progress.Closed);
+
+    /// <summary>Gets how many writes a distance between two revisions stands for.</summary>
+    public virtual long? WritesIn(long? distance) => distance;
 
     /// <summary>Makes later histories exceed an epoch.</summary>
     public void LearnEpoch(long epoch) => KnownEpoch = (int)Math.Clamp(epoch, KnownEpoch, HistoryIds.LastEpoch);

@@ -86,6 +86,11 @@ internal sealed record LinkCommand(
     [JsonPropertyName("KeepsLeases")]
     public bool KeepsLeases { get; init; }
 
+    /// <summary>Gets whether a promotion in etcd mode has every write of its source, and so does not jump.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    [JsonPropertyName("IsSwitchover")]
+    public bool IsSwitchover { get; init; }
+
     /// <summary>Gets an epoch that later histories must exceed. Needs format 4.</summary>
     [JsonPropertyName("KnownEpoch")]
     public int? KnownEpoch { get; init; }

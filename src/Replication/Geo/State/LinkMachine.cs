@@ -57,6 +57,11 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     protected abstract void Promoted(in ApplyContext context, bool keepsLeases);
 
+    /// <summary>Follows the start of an epoch whose predecessor may have gone on elsewhere.</summary>
+    protected virtual void Branched(in ApplyContext context)
+    {
+    }
+
     protected virtual void EpochRaised()
     {
     }
@@ -77,10 +82,16 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     private bool Execute(in ApplyContext context, LinkCommand command)
     {
+        if (head.IsImporting && !command.RaisesEpoch)
+        {
+            return false;
+        }
+
         EpochRules.Learn(head, command);
         if (EpochRules.TryRaise(head, command))
         {
             EpochRaised();
+            Branched(context);
         }
 
         switch (command)
@@ -92,6 +103,11 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
                 bool isEdge = head is { IsUpgraded: true, Geo.Source.IsWhole: false };
                 head.BeginEpoch(command.Number, isEdge ? HistoryEpoch.AfterPrefix : new HybridTimestamp(long.MaxValue));
                 Promoted(context, command.KeepsLeases);
+                if (!command.IsSwitchover)
+                {
+                    Branched(context);
+                }
+
                 return true;
             case { Step: LinkStep.SetMesh or LinkStep.Merge or LinkStep.Collect }:
                 return Merge(context, command);

@@ -3,6 +3,8 @@ using System.Buffers.Binary;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Kv.EtcdMode;
+using Replication.Kv.Importing;
 using Replication.Kv.Leases;
 
 namespace Replication.Kv.History;
@@ -16,6 +18,8 @@ internal sealed record StoreHead : GroupHead
 
     private const long LeaseStepTag = 10;
     private const long EtcdTag = 50;
+    private const long JumpEpochTag = 55;
+    private const long ImportTag = 56;
 
     /// <summary>Gets or sets the oldest revision that can be read.</summary>
     public long OldestRevision { get; set; }
@@ -59,6 +63,13 @@ internal sealed record StoreHead : GroupHead
 
     /// <summary>Gets or sets the last log index whose tentative outcome may have been discarded.</summary>
     public long TentativeFloor { get; set; }
+
+    /// <summary>Gets or sets the epoch of the last <see cref="RevisionJump"/>; 1 before the first.</summary>
+    public int JumpEpoch { get; set; } = 1;
+
+    public ImportState Import { get; set; }
+
+    public override bool IsImporting => Import.IsActive;
 
     /// <summary>Gets the oldest revision from which a new reader may read changes.</summary>
     public long OldestChange => Math.Max(OldestRevision, Start.Revision + 1);
@@ -127,10 +138,13 @@ internal sealed record StoreHead : GroupHead
             return null;
         }
 
-        byte[] settings = new byte[sizeof(long)];
+        byte[] settings = new byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(settings, Math.Min(CompactedRevision, revision));
+        BinaryPrimitives.WriteInt64LittleEndian(settings.AsSpan(sizeof(long)), JumpEpoch);
         return settings;
     }
+
+    public override long? WritesIn(long? distance) => IsEtcd ? RevisionJump.WritesIn(distance) : distance;
 
     /// <summary>Gets the id of the history in which a revision was written.</summary>
     public long OriginOf(long revision)
@@ -152,6 +166,16 @@ internal sealed record StoreHead : GroupHead
         {
             NumberList.Write(ref writer, EtcdTag, CompactedRevision);
         }
+
+        if (JumpEpoch > 1)
+        {
+            NumberList.Write(ref writer, JumpEpochTag, JumpEpoch);
+        }
+
+        if (Import is (not ImportPhase.None and var phase, long id, long source, long revision))
+        {
+            NumberList.Write(ref writer, ImportTag, (long)phase, id, source, revision);
+        }
     }
 
     protected override void ReadUpgradedField(long[] field)
@@ -163,6 +187,14 @@ internal sealed record StoreHead : GroupHead
         else if (field is [EtcdTag, long compacted])
         {
             (IsEtcd, CompactedRevision) = (true, compacted);
+        }
+        else if (field is [JumpEpochTag, long epoch])
+        {
+            JumpEpoch = (int)epoch;
+        }
+        else if (field is [ImportTag, long phase, long id, long source, long revision])
+        {
+            Import = new((ImportPhase)phase, id, source, revision);
         }
         else
         {

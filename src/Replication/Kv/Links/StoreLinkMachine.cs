@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Replication.Codecs;
 using Replication.Geo.State;
+using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
@@ -78,6 +79,7 @@ internal sealed class StoreLinkMachine(
     {
         history.Restart(context with { Timestamp = new(position.Closed) });
         _head.CompactedRevision = -1;
+        (_head.JumpEpoch, _head.Import) = (1, default);
         CopyEtcdMode(position);
         LogIndex index = context.Id.Index;
         leases.RewriteAll(index, lease => leases.Remove(lease.Id), then: () => AttachStagedKeys(index));
@@ -101,6 +103,8 @@ internal sealed class StoreLinkMachine(
         });
     }
 
+    protected override void Branched(in ApplyContext context) => RevisionJump.AfterLoss(context, _head, history);
+
     protected override void EpochRaised() => leases.BeginEpoch();
 
     protected override bool Merge(in ApplyContext context, LinkCommand command) =>
@@ -108,9 +112,10 @@ internal sealed class StoreLinkMachine(
 
     private void CopyEtcdMode(LinkPosition source)
     {
-        if (_head.IsUpgraded && source.Settings is { Length: sizeof(long) } settings)
+        if (_head.IsUpgraded && source.Settings is { Length: 2 * sizeof(long) } settings)
         {
             _head.IsEtcd = true;
+            _head.JumpEpoch = (int)LittleEndian.At(settings, 1);
             _head.CompactedRevision = Math.Min(LittleEndian.At(settings, 0), source.Revision);
             history.FollowCompaction();
         }

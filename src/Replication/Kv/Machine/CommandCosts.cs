@@ -4,6 +4,7 @@ using Replication.Geo.Merging;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
+using Replication.Kv.Importing;
 using Replication.Kv.Transactions;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -125,6 +126,7 @@ internal static class CommandCosts
         LinkCommand.IsOne(command.Span) ? LinkCommand.AddsData(command.Span) :
         StoreCommand.TryRead(command, out StoreCommand header) && (header.Kind == StoreCommandKind.Grant
             || header.Kind == StoreCommandKind.GrantChosen
+            || (header.Kind == StoreCommandKind.Import && ImportRequest.TryRead(header.Body)?.Step == ImportStep.Stage)
             || (header.Kind == StoreCommandKind.EtcdTransaction && EtcdCosts.AddsData(header.Body))
             || (header.Kind == StoreCommandKind.Transaction && TransactionCodec.TryRead(header.Body) is { } transaction
                 && transaction.Operations.Any(operation => operation.HasExpiry || operation.NeedsUpgrade

@@ -3,6 +3,7 @@ using Replication.Geo;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.History;
+using Replication.Kv.Importing;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
 using Replication.Kv.Transactions;
@@ -124,6 +125,11 @@ internal sealed class RevisionMachine
         {
             (_etcd ??= new(_engine, Head, _leases)).Run(context, operation, Writer, result);
         }
+        else if (command.Kind == StoreCommandKind.Import)
+        {
+            ImportMachine import = new(_engine, Head, _history, _leases);
+            StoreResult.Write(result, StoreError.None, import.Execute(context, command.Body));
+        }
         else if (Execute(context, command.Kind, command.ReadNumbers()) is var (error, number))
         {
             StoreResult.Write(result, error, number);
@@ -158,7 +164,12 @@ internal sealed class RevisionMachine
             case (StoreCommandKind.EnableEtcd, []) when Head.Geo.Mesh is not null:
                 return (StoreError.NotMergeable, (long)MergeRefusal.EtcdMode);
             case (StoreCommandKind.EnableEtcd, []):
-                Head.IsEtcd |= Head.AreLinksUpgraded;
+                if (Head is { IsEtcd: false, AreLinksUpgraded: true })
+                {
+                    Head.IsEtcd = true;
+                    RevisionJump.AfterEnabling(context, Head, _history);
+                }
+
                 return (Head.IsEtcd ? StoreError.None : StoreError.UpgradePending, 0);
             case (StoreCommandKind.EtcdCompact, [long revision]) when Head.IsEtcd:
                 return WithAvailableRevision(_history.CompactForEtcd(revision));
@@ -254,6 +265,7 @@ internal sealed class RevisionMachine
         {
             Head.BeginEpoch(random, _previousTimestamp);
             _leases.BeginEpoch();
+            RevisionJump.AfterLoss(context, Head, _history);
 
             // The lost majority may have acknowledged keep-alives.
             if (Head.IsUpgraded)

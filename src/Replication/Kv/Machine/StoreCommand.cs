@@ -68,6 +68,9 @@ internal enum StoreCommandKind : byte
 
     /// <summary>Like <see cref="Begin"/>, and moves the store to format 4.</summary>
     Upgrade = 28,
+
+    /// <summary>See <see cref="Importing.ImportRequest"/>.</summary>
+    Import = 35,
 }
 
 /// <summary>A command of format 2, in MessagePack: format, kind, flags, the position that it follows (timestamp,

@@ -34,6 +34,7 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
             or StoreCommandKind.EtcdCompact => new(IsWrite: true, MayTakeLong: false, NeedsUpgrade: true),
         StoreCommandKind.AdoptLeases => new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: true),
         StoreCommandKind.Upgrade => new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true),
+        StoreCommandKind.Import => new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true),
     };
 #pragma warning restore CS8524
 }

@@ -68,9 +68,14 @@ public abstract class ToolTestBase : IDisposable
         try
         {
             Task<string> errors = process.StandardError.ReadToEndAsync();
-            string ready = await process.StandardOutput.ReadLineAsync().WaitAsync(TestCluster.Patience)
-                ?? throw new InvalidOperationException(await errors);
-            string path = (string)JsonNode.Parse(ready)!["path"]!;
+            string? path = null;
+            while (path is null)
+            {
+                string line = await process.StandardOutput.ReadLineAsync().WaitAsync(TestCluster.Patience)
+                    ?? throw new InvalidOperationException(await errors);
+                path = (string?)JsonNode.Parse(line)!["path"];
+            }
+
             Assert.True(Directory.Exists(path));
             Connection = ["--endpoints", $"127.0.0.1:{port}"];
             await test();
