@@ -12,7 +12,7 @@ internal interface ILinkedData
     /// <summary>Makes sure that the group can apply link commands on this node.</summary>
     ValueTask PrepareAsync(CancellationToken cancellationToken);
 
-    /// <summary>Waits briefly for format 4, so that a new group is not taken for one of an older release.</summary>
+    /// <summary>Waits briefly for format 4, so that a new log is not taken for one of an older release.</summary>
     ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) => ValueTask.CompletedTask;
 
     bool IsEmpty(EngineSnapshot state);

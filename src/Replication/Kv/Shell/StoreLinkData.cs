@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Geo.State;
-using Replication.Groups.Formats;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Machine;
@@ -31,9 +30,6 @@ internal sealed class StoreLinkData(KeyValueStore store, LocalReplica replica, S
             throw new LinkException(LinkError.Incompatible, error.Message);
         }
     }
-
-    public async ValueTask WaitForUpgradeAsync(CancellationToken cancellationToken) =>
-        await replica.Formats.ReachAsync(GroupFormat.Upgraded, cancellationToken).ConfigureAwait(false);
 
     public bool IsEmpty(EngineSnapshot state) => !state.Rows(KeySpace.User, default, default).Any();
 
