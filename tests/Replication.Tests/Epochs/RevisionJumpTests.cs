@@ -93,7 +93,7 @@ public sealed class RevisionJumpTests : BackupTestBase
         string[] state = await DumpAsync(Store);
         await PutAsync(Store, "b");
         await BackUpAsync(incremental: true);
-        IKeyValueStore again = (await RestoreAsync(new() { Revision = point })).KeyValueStore("kv");
+        KeyValueStore again = (await RestoreAsync(new() { Revision = point })).KeyValueStore("kv");
         Assert.Equal(state, await DumpAsync(again));
         Assert.Equal((cut + Step + 1, point + Step + 1), (point, await PutAsync(again, "c")));
         await Assert.ThrowsAsync<BackupException>(

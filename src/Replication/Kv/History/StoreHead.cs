@@ -130,7 +130,7 @@ internal sealed record StoreHead : GroupHead
         return buffer.WrittenSpan.ToArray();
     }
 
-    /// <summary>Encodes etcd mode for a standby, as the compacted revision. Null for other stores.</summary>
+    /// <summary>Encodes etcd mode for a standby, as the compacted revision and the jump epoch; otherwise null.</summary>
     public override byte[]? SettingsAt(long revision)
     {
         if (!IsEtcd)
