@@ -130,7 +130,7 @@ internal sealed record StoreHead : GroupHead
         return buffer.WrittenSpan.ToArray();
     }
 
-    /// <summary>Encodes etcd mode for a standby, as the compacted revision and the jump epoch; otherwise null.</summary>
+    /// <summary>Encodes etcd mode for a standby: the compacted revision and the jump epoch. Null if off.</summary>
     public override byte[]? SettingsAt(long revision)
     {
         if (!IsEtcd)
