@@ -47,6 +47,9 @@ public sealed class DefaultMixTests
         // Only permits converting the directory of an earlier release.
         nameof(ReplicaHostOptions.ConvertStorage),
 
+        // The profile "encryption" gives each node its own keys.
+        nameof(ReplicaHostOptions.EncryptionKey), nameof(ReplicaHostOptions.KeyWrapper),
+
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
 
@@ -90,7 +93,8 @@ public sealed class DefaultMixTests
             nameof(SimulationConfig.ClientTimeoutMilliseconds), nameof(SimulationConfig.HasEtcdClients),
         ];
 
-        Assert.All(SimulationSettings.Names.Except(constant), name =>
+        // The profile "encryption" has no share of the mix. EncryptionSeedTests runs it.
+        Assert.All(SimulationSettings.Names.Except([.. constant, nameof(SimulationConfig.HasEncryption)]), name =>
         {
             PropertyInfo setting = typeof(SimulationConfig).GetProperty(name)!;
             int wanted = setting.PropertyType.IsEnum ? Enum.GetNames(setting.PropertyType).Length : 2;
@@ -108,7 +112,7 @@ public sealed class DefaultMixTests
                 && method.GetParameters() is [{ Name: "seed" }])];
 
         Assert.InRange(profiles.Length, Profile.Mix.Count, int.MaxValue);
-        Assert.All(profiles, profile => Assert.True(
+        Assert.All(profiles.Except([Profile.Named("encryption").Draw.Method]), profile => Assert.True(
             Configs.Count(config => profile.Invoke(null, [config.Seed]) is SimulationConfig drawn
                 && (config == drawn || config == RevisionProfiles.WithRevisions(drawn))) >= Configs.Length / 100,
             $"Add {profile.Name} to Profile.Mix, or raise its weight."));

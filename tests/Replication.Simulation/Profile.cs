@@ -1,4 +1,5 @@
 using Replication.Testing.Simulation;
+using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Links;
@@ -64,6 +65,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("healing", HealingProfile.Draw), 2),
         (new("repair", TableFaults.Draw), 2),
         (new("streams", StreamRun.Draw), 1),
+        (new("encryption", SimulatedEncryption.Draw), 0),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

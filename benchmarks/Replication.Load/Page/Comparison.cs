@@ -25,6 +25,12 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         new("The portable build, once warm", "variant/portable", "variant/plain"),
     ];
 
+    public static Comparison[] Encryption { get; } =
+    [
+        new("Encrypted puts/s", "encryption/put", "encryption/plain-put", 0.9),
+        new("Encrypted gets/s", "encryption/get", "encryption/plain-get", 0.9),
+    ];
+
     public static Comparison[] Streams { get; } =
     [
         new("256-byte appends/s, against JetStream", "append/replication", "append/jetstream", 1.5),

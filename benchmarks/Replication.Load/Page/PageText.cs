@@ -12,6 +12,7 @@ internal static partial class PageText
 
     public static string Targets(PageResults results) => Table("Figure | Ratio | Target | Result",
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
+            .Concat(Comparison.Encryption)
         let ratio = PageResults.Median(row.Ratios(results))
         where row.Target > 0 && !double.IsNaN(ratio)
         select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
@@ -22,6 +23,7 @@ internal static partial class PageText
         "etcd" => Compare("Workload | Replication | etcd", Comparison.Etcd, results)
             + Chart(results, "puts", "Throughput against p99 latency", Charts.LatencyFile),
         "variants" => Compare("Puts/s, 256 clients | With | Without", Comparison.Variants, results),
+        "encryption" => Compare("256 clients | With | Without", Comparison.Encryption, results),
         "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),
         "embedded" => Compare("Workload | Replication | dotNext", Comparison.Embedded, results),
         "size" => Sizes(results) + Chart(results, "size", "Cost against data size", Charts.SizeFile),

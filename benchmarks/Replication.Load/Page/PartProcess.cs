@@ -25,6 +25,7 @@ internal static class PartProcess
         ["import"] = ImportPart.RunAsync,
         ["embedded"] = EmbeddedPart.RunAsync,
         ["variants"] = StoreParts.VariantsAsync,
+        ["encryption"] = StoreParts.EncryptionAsync,
         ["size"] = SizePart.RunAsync,
     };
 

@@ -1,3 +1,4 @@
+using Replication.Encryption;
 using Replication.Load.Measuring;
 using Replication.Load.Scenarios;
 using Replication.Load.Systems;
@@ -43,6 +44,22 @@ internal static class StoreParts
         Subject[] watches = both("watch", Puts with { Operation = StoreCall.Watch, Clients = new(1, 0) });
         await run.WarmUpAsync(10, watches);
         await run.CompareAsync(passes: 5, seconds: 1.5, watches);
+    }
+
+    /// <summary>Compares nodes that encrypt their files with plain ones.</summary>
+    public static async Task EncryptionAsync(PartRun run)
+    {
+        string key = Path.Combine(Directory.CreateDirectory(run.Folder).FullName, $"{Guid.NewGuid()}.key");
+        ReplicationSystem encrypted = await run.StartReplicationAsync("--encryption-key", KeyFile.Create(key).Path);
+        ReplicationSystem plain = await run.StartReplicationAsync();
+        await Scenario.FillAsync(encrypted, "key", run.Options.PutKeys, Puts.ValueBytes, batchSize: 64);
+        await Scenario.FillAsync(plain, "key", run.Options.PutKeys, Puts.ValueBytes, batchSize: 64);
+        foreach ((string name, Workload load) in new[] { ("put", Puts), ("get", Gets) })
+        {
+            Subject[] both = [new($"encryption/{name}", encrypted, load), new($"encryption/plain-{name}", plain, load)];
+            await run.WarmUpAsync(3, both);
+            await run.CompareAsync(passes: 5, seconds: 2, both);
+        }
     }
 
     /// <summary>Compares TLS, idle watchers and the portable build with a plain native cluster.</summary>

@@ -16,9 +16,6 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
                 view.Status.CommitIndex))!),
     ];
 
-    /// <summary>Gets whether any node that responded encrypts its files.</summary>
-    public bool IsEncrypted => Nodes.Any(node => node.Report?.Encryption is not null);
-
     /// <summary>Lists a group's members, including those that a change is removing.</summary>
     public static IEnumerable<Member> MembersOf(GroupReport group) =>
         group.Members.Members.UnionBy(group.Members.Outgoing, member => member.NodeId);

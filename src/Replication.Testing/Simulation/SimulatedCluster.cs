@@ -1,6 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
@@ -62,6 +63,8 @@ internal sealed class SimulatedCluster
         Region: config.RegionOf(node));
 
     public SimulationConfig Config { get; }
+
+    public SimulatedEncryption Encryption => field ??= new(this);
 
     /// <summary>Gets whether the plan changes members; the settings of a shrunk run need not tell.</summary>
     public bool ChangesMembers { get; }

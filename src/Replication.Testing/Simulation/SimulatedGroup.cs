@@ -21,7 +21,9 @@ internal sealed class SimulatedGroup
         Index = index;
         Name = index == 0 ? "simulated" : string.Create(CultureInfo.InvariantCulture, $"simulated-{index + 1}");
         Id = GroupId.FromName(Name);
-        Directory = $"groups/{Name}";
+
+        // An encrypted file is bound to its folder's name, which must equal that of the snapshot folder.
+        Directory = cluster.Config.HasEncryption ? $"groups/{Id}" : $"groups/{Name}";
         Oracle = new ClusterOracle(cluster, this);
         Scenarios = new ScenarioProbes(cluster, this);
     }

@@ -209,6 +209,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets the mean time between two damaged files of an engine, in milliseconds; 0 for none.</summary>
     public long TableDamageMilliseconds { get; init; }
 
+    /// <summary>Gets whether most nodes encrypt their files.</summary>
+    public bool HasEncryption { get; init; }
+
     /// <summary>Gets how long a pass of the scrub takes, in milliseconds.</summary>
     public long ScrubIntervalMilliseconds { get; init; } = 60_000;
 

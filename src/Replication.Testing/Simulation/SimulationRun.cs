@@ -100,6 +100,7 @@ internal static class SimulationRun
         cluster.Workload.Stop();
         cluster.Healing.AwaitRest();
         cluster.Repairs.AwaitRepairs();
+        cluster.Encryption.AwaitSweeps();
         if (!CatchUp(cluster))
         {
             cluster.Violate("catch-up", "replicas did not catch up while nobody wrote: " + Rows(cluster));

@@ -21,10 +21,10 @@ internal sealed class Sites : IAsyncDisposable
 
     public async Task<Site> AddAsync(
         string name, int nodes = 1, Action<ReplicaHostOptions>? configure = null, TimeProvider? time = null,
-        Func<ITransport, ITransport>? wrap = null)
+        Func<ITransport, ITransport>? wrap = null, Action<ReplicaHostDefinition>? define = null)
     {
         HostCluster cluster = await HostCluster.StartAsync(
-            configure, definition => definition.LinkTransport = new Network(this, name), time,
+            configure, define + (definition => definition.LinkTransport = new Network(this, name)), time,
             founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid(), wrap);
         await cluster.LeaderAsync();
         return _sites[name] = new Site(name, cluster);

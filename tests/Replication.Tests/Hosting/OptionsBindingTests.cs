@@ -115,6 +115,7 @@ public sealed class OptionsBindingTests
             ? stores.SelectMany(store => Flatten(store.Value, $"{prefix}{store.Key}:"))
             : options.GetType().GetProperties(BindingFlags.Public | BindingFlags.Instance)
                 .Where(property => property.PropertyType != typeof(IConfigurationSection))
+                .Where(property => property.Name != nameof(ReplicaHostOptions.KeyWrapper))
                 .SelectMany(property => property.CanWrite
                     ? [(prefix + property.Name, property.PropertyType, property.GetValue(options))]
                     : Flatten(property.GetValue(options)!, $"{prefix}{property.Name}:"));

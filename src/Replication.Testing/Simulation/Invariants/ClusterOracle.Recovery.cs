@@ -101,7 +101,8 @@ internal sealed partial class ClusterOracle
     {
         if (node.Disk.FailedCalls > 0 && !node.Disk.IsLying && replica.Recovered.Entries.Count > 0
             && !NodeProcess.Holds(
-                node.Disk.DurableImage(), _cluster.Config, _group.Id, replica.Recovered.Entries[^1].Id))
+                _cluster.Encryption.Unlock(node.Disk.DurableImage()), _cluster.Config, _group.Id,
+                replica.Recovered.Entries[^1].Id))
         {
             Violate("recovered-durable", $"node {node.Number} recovered entry {replica.Recovered.Entries[^1].Id}, "
                 + "which a power loss at this moment would take from it");

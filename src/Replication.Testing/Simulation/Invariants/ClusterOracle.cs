@@ -337,7 +337,7 @@ internal sealed partial class ClusterOracle
     // What a disk that lies, rots or is lost confirmed before counts as there: no algorithm stands on less.
     private bool IsCopyOf(SimulatedNode node, LogId id) => node.IsLost || node.Disk.IsLying || node.Disk.HasLost
         ? _nodes[node.Number].Log.Durable(id.Index.Value).Term == id.Term.Value
-        : NodeProcess.Holds(node.Disk.DurableImage(), _cluster.Config, _group.Id, id);
+        : NodeProcess.Holds(_cluster.Encryption.Unlock(node.Disk.DurableImage()), _cluster.Config, _group.Id, id);
 
     private void Appended(int node, NodeView view, in LogEntry entry)
     {

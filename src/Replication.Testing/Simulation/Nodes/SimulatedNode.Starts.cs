@@ -13,7 +13,7 @@ internal sealed partial class SimulatedNode
         NodeProcess process;
         try
         {
-            process = new NodeProcess(this, Cluster.Config, Disk.Files, Boots);
+            process = new NodeProcess(this, Cluster.Config, Cluster.Encryption.Open(this), Boots);
         }
         catch (Exception error)
         {
@@ -37,6 +37,7 @@ internal sealed partial class SimulatedNode
         _vouchedUntil = process.Log.TailAddress;
         Process = process;
         NoteStart(process);
+        Cluster.Encryption.Started(process);
         if (Directory.TryBegin(process.Log.Report.BootCount))
         {
             MeetPeers();

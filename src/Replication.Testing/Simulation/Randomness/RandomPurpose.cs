@@ -67,6 +67,9 @@ internal enum RandomPurpose
     /// <summary>A node's limit of open tables.</summary>
     OpenFiles = 26,
 
+    /// <summary>Keys, salts and nonces, and when nodes turn encryption on.</summary>
+    Encryption = 28,
+
     /// <summary>The settings and the long faults of runs with self-healing.</summary>
     Healing = 30,
 

@@ -97,11 +97,11 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
     {
         try
         {
-            using IFile file = node.Disk.Files.Open(table.Path, FileOpenMode.Existing);
+            using IFile file = node.Cluster.Encryption.FilesOf(node).Open(table.Path, FileOpenMode.Existing);
             byte[] bytes = new byte[file.Length];
             return XxHash3.HashToUInt64(bytes.AsSpan(0, file.Read(0, bytes))) == table.Info.Hash;
         }
-        catch (StorageFailedException)
+        catch (ReplicationException error) when (error is StorageFailedException or StorageCorruptedException)
         {
             return false;
         }

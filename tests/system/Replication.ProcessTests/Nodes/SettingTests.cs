@@ -203,6 +203,7 @@ public sealed class SettingTests
                     typeof(Storage.Engine.KeyValueEngineOptions), typeof(Grpc.GrpcTransportOptions),
             }
             .SelectMany(t => t.GetProperties())
+            .Where(p => p.Name != nameof(Hosting.ReplicaHostOptions.KeyWrapper))
             .Where(p => !Attribute.IsDefined(p, typeof(System.ComponentModel.EditorBrowsableAttribute)))
             .Select(p => p.Name)
             .Except(["CertificateFiles", "IntermediateCertificates", "Access"])
