@@ -1,5 +1,4 @@
 using System.Buffers.Text;
-using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Logging;
@@ -17,14 +16,15 @@ internal sealed class PasswordFile(string path, ILogger logger)
 {
     private const string TokenPrefix = "etcd1";
     private const int MaxWaitingLogins = 256;
+    private const int MaxRememberedLogins = 4096;
 
     // Logins take one processor at most, however many clients try.
     private static readonly SemaphoreSlim Hashing = new(1);
 
     private readonly byte[] _cacheKey = RandomNumberGenerator.GetBytes(32);
 
-    // Go's client logs in for every stream, so each user's last correct login is remembered.
-    private readonly ConcurrentDictionary<string, (byte[] Digest, byte[] Key)> _logins = new();
+    // Go's client logs in for every stream, and clients repeat an outdated password. Guarded by Hashing.
+    private readonly Dictionary<(PasswordEntry?, string Digest), byte[]> _keys = [];
     private volatile Dictionary<string, PasswordEntry> _users = Parse(ReadLines(path), path);
     private string? _problem;
     private int _waiting;
@@ -87,7 +87,8 @@ internal sealed class PasswordFile(string path, ILogger logger)
     /// <returns>A token; null if the user or the password is wrong.</returns>
     public async Task<string?> LoginAsync(string user, string password, CancellationToken cancellationToken)
     {
-        byte[] digest = HMACSHA256.HashData(_cacheKey, Encoding.UTF8.GetBytes(password));
+        string digest = Convert.ToBase64String(
+            HMACSHA256.HashData(_cacheKey, Encoding.UTF8.GetBytes($"{user.Length}:{user}{password}")));
         try
         {
             if (Interlocked.Increment(ref _waiting) > MaxWaitingLogins)
@@ -107,19 +108,21 @@ internal sealed class PasswordFile(string path, ILogger logger)
         {
             Dictionary<string, PasswordEntry> users = _users;
             PasswordEntry? entry = users.GetValueOrDefault(user);
-            bool isRemembered = _logins.TryGetValue(user, out var last) && entry?.Accepts(last.Key) == true
-                && CryptographicOperations.FixedTimeEquals(last.Digest, digest);
+            if (_keys.Count >= MaxRememberedLogins)
+            {
+                _keys.Clear();
+            }
 
             // An unknown user takes as long as a known one. The pool's threads are needed for heartbeats.
-            byte[] key = isRemembered ? last.Key : await Task.Factory.StartNew(
+            byte[] key = _keys.GetValueOrDefault((entry, digest)) ?? await Task.Factory.StartNew(
                 () => (entry ?? users.Values.FirstOrDefault())?.DeriveKey(password) ?? [],
                 CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default).ConfigureAwait(false);
+            _keys[(entry, digest)] = key;
             if (entry?.Accepts(key) != true)
             {
                 return null;
             }
 
-            _logins[user] = (digest, key);
             string name = Base64Url.EncodeToString(Encoding.UTF8.GetBytes(user));
             return $"{TokenPrefix}.{name}.{Base64Url.EncodeToString(key)}";
         }

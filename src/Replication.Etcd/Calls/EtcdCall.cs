@@ -7,7 +7,7 @@ namespace Replication.Etcd.Calls;
 /// <param name="Store">The name of the served store.</param>
 /// <param name="Operation">The name in audit events.</param>
 /// <param name="Caller">Who calls; null if the node has no access policy.</param>
-/// <param name="Token">Fires when the connection or the stream has ended.</param>
+/// <param name="Token">Fires when the call is canceled; for writes and gets, only when the connection ends.</param>
 internal readonly record struct EtcdCall(string Store, string Operation, Caller? Caller, CancellationToken Token)
 {
     /// <summary>Gets the checks of the current policy, which audit and throw a denial; null without a policy.</summary>

@@ -15,7 +15,8 @@ internal static class JsonGateway
 {
     private const string ContentType = "application/json";
 
-    public static async Task UnaryAsync<TRequest, TResponse>(HttpContext http, Func<TRequest, Task<TResponse>> run)
+    public static async Task UnaryAsync<TRequest, TResponse>(
+        HttpContext http, long maxResponseBytes, Func<TRequest, Task<TResponse>> run)
         where TRequest : class, IMessage, new()
         where TResponse : IMessage
     {
@@ -25,6 +26,13 @@ internal static class JsonGateway
             TRequest? request = await JsonRequests.ReadAsync<TRequest>(http.Request.BodyReader, http.RequestAborted)
                 .ConfigureAwait(false);
             TResponse response = await run(request ?? new()).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            if (response.CalculateSize() > maxResponseBytes)
+            {
+                throw EtcdErrors.Of(
+                    StatusCode.ResourceExhausted,
+                    $"the response exceeds the JSON limit of {maxResponseBytes} bytes. Read in pages, or use gRPC.");
+            }
+
             await WriteAsync(http, 200, isStream: false, json => ProtoJson.Write(json, response)).ConfigureAwait(false);
         }
         catch (RpcException e)

@@ -8,6 +8,7 @@ using Replication.Diagnostics;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Members;
+using Replication.Etcd.Protocol;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 
@@ -25,13 +26,15 @@ internal sealed class CallPipeline(
 
     private static readonly TimeSpan RetryLimit = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan DrainLimit = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan StreamCheckInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly Histogram<double> _duration =
         meter.CreateDuration(MetricNames.EtcdRequestDuration, "Duration of the unary calls of etcd clients.");
 
+    /// <summary>Runs a unary call. One from the JSON gateway has no gRPC context.</summary>
     public async Task<TResponse> UnaryAsync<TRequest, TResponse>(
-        UnaryRoute<TRequest, TResponse> route, TRequest request, HttpContext http, DateTime deadline)
+        UnaryRoute<TRequest, TResponse> route, TRequest request, HttpContext http, ServerCallContext? grpc)
         where TRequest : IMessage
     {
         long startedAt = store.Time.GetTimestamp();
@@ -51,9 +54,14 @@ internal sealed class CallPipeline(
                 throw EtcdErrors.RequestTooLarge();
             }
 
-            // The store's own timeouts bound the work, so the connection's token is enough, and costs less.
-            EtcdCall call = new(
-                store.Store.Name, route.Operation, caller, http.Features.GetRequiredFeature<GatheredOutput>().Ended);
+            // The store's timeouts bound writes and gets, so the connection's token is enough, and costs less.
+            bool writes = Writes(request);
+            CancellationToken token = (writes || request is RangeRequest { RangeEnd.IsEmpty: true })
+                && http.Features.Get<GatheredOutput>() is { } connection
+                ? connection.Ended
+                : grpc?.CancellationToken ?? http.RequestAborted;
+            EtcdCall call = new(store.Store.Name, route.Operation, caller, token);
+            DateTime? deadline = grpc?.Deadline;
             while (true)
             {
                 RequireAvailable(leader.IsLeaderless && NeedsLeader(http));
@@ -63,6 +71,12 @@ internal sealed class CallPipeline(
                     try
                     {
                         TResponse response = await route.Handler(request, call).ConfigureAwait(false);
+                        if (writes)
+                        {
+                            // A committed write must not look refused, even if a switchover has begun since.
+                            return store.Replica.Head!.HistoryId == history ? response : throw EtcdErrors.TimedOut();
+                        }
+
                         RequireHistory(history);
                         return response;
                     }
@@ -133,7 +147,7 @@ internal sealed class CallPipeline(
         finally
         {
             await ended.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await DrainAsync(Task.WhenAll(running), http).ConfigureAwait(false);
         }
 
         void Check()
@@ -169,6 +183,25 @@ internal sealed class CallPipeline(
     private static bool NeedsLeader(HttpContext http) =>
         http.Request.Headers["hasleader"] == "true" || http.Request.Headers["grpc-metadata-hasleader"] == "true";
 
+    private static bool Writes(IMessage? request) => request switch
+    {
+        TxnRequest txn => txn.Success.Any(Writes) || txn.Failure.Any(Writes),
+        RequestOp part => Writes(part.RequestPut) || Writes(part.RequestDeleteRange) || Writes(part.RequestTxn),
+        _ => request is PutRequest or DeleteRangeRequest or CompactionRequest or LeaseGrantRequest
+            or LeaseRevokeRequest,
+    };
+
+    // Only an abort ends a write to a client that has stopped reading.
+    private async Task DrainAsync(Task running, HttpContext http)
+    {
+        await running.WaitAsync(DrainLimit, store.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!running.IsCompleted)
+        {
+            http.Abort();
+            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
     private bool MayRetry(long startedAt, DateTime? deadline = null) =>
         store.Time.GetElapsedTime(startedAt) < RetryLimit && !(deadline <= DateTime.UtcNow + RetryDelay);
 
@@ -189,19 +222,11 @@ internal sealed class CallPipeline(
         }
     }
 
-    // The call may have had an effect by now, so this must never throw an exception that is retried.
     private void RequireHistory(long history)
     {
-        try
+        if (store.RequireServing().HistoryId != history)
         {
-            if (store.RequireServing().HistoryId != history)
-            {
-                throw EtcdErrors.Of(StatusCode.Unavailable, "leader changed");
-            }
-        }
-        catch (Exception e) when (EtcdErrors.IsElection(e))
-        {
-            throw EtcdErrors.Of(StatusCode.Unavailable, e.Message);
+            throw EtcdErrors.Of(StatusCode.Unavailable, "leader changed");
         }
     }
 

@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -13,6 +14,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Replication.Etcd.Authentication;
 using Replication.Grpc;
+using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 
@@ -90,6 +92,20 @@ internal sealed class EtcdListener : IAsyncDisposable
         limits.KeepAliveTimeout = TimeSpan.FromHours(2);
     }
 
+    // HTTP/1.1 has no pings, so the watch of a client that has vanished would otherwise never end.
+    private static void EnableKeepAlive(ConnectionContext connection)
+    {
+        try
+        {
+            Socket socket = connection.Features.Get<IConnectionSocketFeature>()!.Socket;
+            PeerKeepAlive.Set(socket, TimeSpan.FromMinutes(1), TimeSpan.FromMinutes(1));
+        }
+        catch (Exception e) when (e is SocketException or ObjectDisposedException)
+        {
+            // The connection is already closed.
+        }
+    }
+
     private void Configure(KestrelServerOptions options, IPEndPoint endpoint)
     {
         CancellationToken stopping = _stopping.Token;
@@ -115,6 +131,7 @@ internal sealed class EtcdListener : IAsyncDisposable
                 LingeringClose.RunAsync(connection, next, _shared.Options.StopGrace / 2, stopping));
             listen.Use(next => connection =>
             {
+                EnableKeepAlive(connection);
                 connection.Features.Set(new EtcdAuthenticator.ConnectionCache());
 
                 // Calls that have begun may finish during the grace period.

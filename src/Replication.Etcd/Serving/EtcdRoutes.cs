@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using Google.Protobuf;
+using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Replication.Etcd.Authentication;
 using Replication.Etcd.Calls;
@@ -21,12 +22,16 @@ internal sealed class EtcdRoutes
     private readonly MaintenanceService _maintenance;
     private readonly GrpcMethods _grpc = new();
     private readonly Dictionary<string, RequestDelegate> _posts = [];
+    private readonly long _maxJsonBytes;
 
     public EtcdRoutes(
         CallPipeline pipeline, EtcdStore store, EtcdAuthenticator authenticator, MemberDirectory members,
         MaintenanceService maintenance)
     {
         (_pipeline, _maintenance) = (pipeline, maintenance);
+
+        // Encoding takes several copies. The minimum exceeds the result of any write.
+        _maxJsonBytes = Math.Clamp(store.Replica.Environment.MemoryLimitBytes / 32, 8 << 20, 256 << 20);
         KvService kv = new(store);
         Unary<RangeRequest, RangeResponse>("KV/Range", ["kv/range"], kv.RangeAsync);
         Unary<PutRequest, PutResponse>("KV/Put", ["kv/put"], kv.PutAsync);
@@ -115,9 +120,9 @@ internal sealed class EtcdRoutes
     {
         UnaryRoute<TRequest, TResponse> route = new(Package + method, handler, isPublic);
         _grpc.AddUnary<TRequest, TResponse>(
-            route.Operation, (request, http, deadline) => _pipeline.UnaryAsync(route, request, http, deadline));
+            route.Operation, (request, call) => _pipeline.UnaryAsync(route, request, call.GetHttpContext(), call));
         MapJson(paths, http => JsonGateway.UnaryAsync<TRequest, TResponse>(
-            http, request => _pipeline.UnaryAsync(route, request, http, DateTime.MaxValue)));
+            http, _maxJsonBytes, request => _pipeline.UnaryAsync(route, request, http, grpc: null)));
     }
 
     private void Duplex<TRequest, TResponse>(

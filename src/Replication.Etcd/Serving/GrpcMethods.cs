@@ -41,12 +41,11 @@ internal sealed class GrpcMethods
         http.Response.Headers.GrpcMessage = status.Detail;
     }
 
-    public void AddUnary<TRequest, TResponse>(string name, Func<TRequest, HttpContext, DateTime, Task<TResponse>> run)
+    public void AddUnary<TRequest, TResponse>(string name, Func<TRequest, ServerCallContext, Task<TResponse>> run)
         where TRequest : class, IMessage, new()
         where TResponse : class, IMessage, new() =>
         _methods.Add(methods => methods.AddUnaryMethod(
-            Describe<TRequest, TResponse>(MethodType.Unary, name), [],
-            (_, request, call) => run(request, call.GetHttpContext(), call.Deadline)));
+            Describe<TRequest, TResponse>(MethodType.Unary, name), [], (_, request, call) => run(request, call)));
 
     public void AddDuplex<TRequest, TResponse>(
         string name, Func<EtcdStream<TRequest, TResponse>, HttpContext, CancellationToken, Task> run)

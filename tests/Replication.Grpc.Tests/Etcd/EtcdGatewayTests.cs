@@ -13,7 +13,8 @@ public sealed class EtcdGatewayTests
     [Fact]
     public async Task Calls_and_errors_have_the_format_of_etcd()
     {
-        await using EtcdCluster cluster = await EtcdCluster.StartAsync();
+        await using EtcdCluster cluster =
+            await EtcdCluster.StartAsync(define: node => node.Options.MemoryLimitBytes = 256 << 20);
 
         // A double would round this id.
         await PostAsync("lease/grant", """{"ID": 9007199254740993, "TTL": 600.0}""", 200, "\"9007199254740993\"");
@@ -31,6 +32,9 @@ public sealed class EtcdGatewayTests
         await PostAsync("kv/txn", """{"compare": [{"target": "MODE"}]}""", 400, "field 'target'");
         await PostAsync("kv/put", $$"""{"value": "{{new string('A', 4 << 20)}}"}""", 400, "request is too large");
         await PostAsync("watch", "{", 400, """{"error":{"grpc_code":3,"http_code":400,""");
+        await cluster.PutAsync("k", new('v', 1 << 20));
+        string reads = string.Join(',', Enumerable.Repeat("""{"request_range": {"key": "aw=="}}""", 9));
+        await PostAsync("kv/txn", $$"""{"success": [{{reads}}]}""", 429, "JSON limit");
         await PostAsync("lock/lock", "{}", 501, "\"code\":12");
         Assert.Equal(
             """{"etcdserver":"3.6.0","etcdcluster":"3.6.0"}""",

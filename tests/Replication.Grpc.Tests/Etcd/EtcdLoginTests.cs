@@ -15,7 +15,7 @@ public sealed class EtcdLoginTests
     [Fact]
     public async Task A_token_lasts_until_the_password_is_set_again()
     {
-        await using EtcdCluster cluster = await StartAsync(policy: Allowing("a"), time: new FastTimers());
+        await using EtcdCluster cluster = await StartAsync(policy: Allowing("a"));
         (Metadata alice, Metadata bob) = (await cluster.LoginAsync("alice"), await cluster.LoginAsync("bob"));
         await cluster.PutAsync("a", headers: new() { { "authorization", alice[0].Value } });
         using WatchProbe stream = new(cluster.Watches(), alice);
@@ -54,6 +54,21 @@ public sealed class EtcdLoginTests
         await LoopbackCluster.UntilAsync(() => cluster.Nodes[1].ReplicatedLog("audit")
             .ReadAsync(1, ReadConsistency.ConsistentPrefix).Select(record => AuditEvent.FromJson(record.Value.Span))
             .AnyAsync(entry => entry is { Kind: AuditKind.Denied, Operation: "etcdserverpb.Watch/Watch" }).AsTask());
+    }
+
+    [Fact]
+    public async Task A_revoked_stream_is_released_although_its_client_does_not_read()
+    {
+        await using EtcdCluster cluster = await StartAsync(policy: Allowing("a"), time: new FastTimers());
+        Metadata alice = await cluster.LoginAsync("alice");
+        using WatchProbe stream = new(cluster.Watches(), alice);
+        await stream.CreateAsync("a");
+        await cluster.PutAsync("a", new('v', 1 << 20), alice);
+        await cluster.PutAsync("a", new('v', 1 << 20), alice);
+
+        cluster.SetPassword("alice");
+
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster.Store().WatchCount == 0));
     }
 
     [Fact]

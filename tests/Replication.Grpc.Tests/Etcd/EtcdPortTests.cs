@@ -4,6 +4,7 @@ using Grpc.Core;
 using Replication.Diagnostics;
 using Replication.Etcd;
 using Replication.Etcd.Protocol;
+using Replication.Grpc.Tests.Stores;
 using Replication.Grpc.Tests.Telemetry;
 using Replication.Hosting;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
@@ -19,6 +20,7 @@ public sealed class EtcdPortTests
         await LoopbackCluster.UntilAsync(async () => (await UrlsAsync()).Length == 2);
         using WatchProbe patient = new(cluster.Watches());
         await patient.CreateAsync("k");
+        await cluster.Store().FillAsync("other");
         using WatchProbe strict = new(cluster.Watches(), new() { { "hasleader", "true" } });
         await strict.CreateAsync("k");
 
@@ -55,7 +57,9 @@ public sealed class EtcdPortTests
             return put.IsCompleted;
         });
 
-        Assert.Equal(2, (await put).Header.Revision);
+        // A further change of leader would leave the outcome unknown.
+        Exception? error = await Record.ExceptionAsync(() => put);
+        Assert.True(error is null or RpcException { Status.Detail: "etcdserver: request timed out" }, $"{error}");
     }
 
     [Fact]

@@ -1,10 +1,17 @@
+using System.Diagnostics.Metrics;
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Etcd;
+using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
+using Replication.Etcd.Serving;
 using Replication.Grpc.Tests.Linking;
+using Replication.Grpc.Tests.Stores;
 using static Replication.Grpc.Tests.Etcd.EtcdCluster;
 
 namespace Replication.Grpc.Tests.Etcd;
@@ -24,10 +31,14 @@ public sealed class EtcdSiteTests : TwoSiteTest
         await stream.CreateAsync("k");
         await UnavailableAsync(() => ReadAsync(toWest));
 
-        await Site.RetryAsync(() => West.Links.SwitchoverAsync("dr"));
+        // The switchover comes between a write's commit and its response.
+        Exception? write = await Record.ExceptionAsync(() => RunAsync(
+            new PutRequest(), _ => Site.RetryAsync(() => West.Links.SwitchoverAsync("dr")), CancellationToken.None));
 
+        Assert.True(write is null or RpcException { Status.Detail: "etcdserver: request timed out" }, $"{write}");
         await UnavailableAsync(stream.NextAsync);
         await UnavailableAsync(() => ReadAsync(toEast));
+        await West.Store.FillAsync("k");
         Assert.Single((await ReadAsync(toWest)).Kvs);
         using HttpResponseMessage health = await http.GetAsync(new Uri(east.Address, "health"));
         Assert.Equal((HttpStatusCode.ServiceUnavailable, HttpVersion.Version11), (health.StatusCode, health.Version));
@@ -63,12 +74,35 @@ public sealed class EtcdSiteTests : TwoSiteTest
         }
     }
 
+    [Fact]
+    public async Task A_scan_ends_with_its_call()
+    {
+        await using EtcdServer server = await ServeAsync(East);
+        TxnRequest scan = new() { Success = { new RequestOp { RequestRange = new() { RangeEnd = Bytes("z") } } } };
+
+        await FailsAsync(StatusCode.Cancelled, "request canceled", () => RunAsync(
+            scan, call => Task.Delay(LoopbackCluster.Patience, call.Token), new(canceled: true)));
+    }
+
     private static async Task<EtcdServer> ServeAsync(Site site)
     {
         EtcdServer server = await EtcdServer.StartAsync(site.Nodes[1], new() { Listen = AnyPort });
         await LoopbackCluster.UntilAsync(
             () => Task.FromResult(site.Nodes[1].KeyValueStore("kv").Replica.Head is { IsEtcd: true }));
         return server;
+    }
+
+    private async Task RunAsync(IMessage request, Func<EtcdCall, Task> handler, CancellationToken aborted)
+    {
+        using Meter meter = new("test");
+        EtcdStore store = new(East.Nodes[1].KeyValueStore("kv"), TimeProvider.System, NullLogger.Instance);
+        CallPipeline pipeline = new(store, new(store, null, null), new(store), meter, CancellationToken.None);
+        UnaryRoute<IMessage, bool> route = new("test", IsPublic: true, Handler: async (_, call) =>
+        {
+            await handler(call);
+            return true;
+        });
+        await pipeline.UnaryAsync(route, request, new DefaultHttpContext { RequestAborted = aborted }, grpc: null);
     }
 
     private HttpClient Connect(string? name) => new(new SocketsHttpHandler
