@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Http;
 using Replication.Access.Rules;
 using Replication.Grpc.Authorization;
 
@@ -10,6 +11,9 @@ namespace Replication.Etcd.Calls;
 /// <param name="Token">Fires when the call is canceled; for writes and gets, only when the connection ends.</param>
 internal readonly record struct EtcdCall(string Store, string Operation, Caller? Caller, CancellationToken Token)
 {
+    /// <summary>Gets the response of a unary call.</summary>
+    public HttpResponse? Response { get; init; }
+
     /// <summary>Gets the checks of the current policy, which audit and throw a denial; null without a policy.</summary>
     public AccessCheck? Access => Caller is null ? null : new(Caller.Access, Caller.Principal, Store, Operation);
 }

@@ -30,7 +30,7 @@ internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger 
         // Patroni rejects a lower term under the same id, and a new history may have one.
         ClusterId = (ulong)Replica.Head!.HistoryId,
         MemberId = (ulong)Replica.Node.Value,
-        RaftTerm = (ulong)Replica.Group.Status.Raft.CurrentTerm.Value,
+        RaftTerm = (ulong)Replica.Group.StatusTerm,
         Revision = revision,
     };
 

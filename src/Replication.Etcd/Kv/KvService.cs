@@ -4,7 +4,10 @@ using Replication.Access;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
 using Replication.Kv;
+using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode;
+using Replication.Kv.Machine;
+using Replication.Kv.Transactions;
 
 namespace Replication.Etcd.Kv;
 
@@ -13,6 +16,9 @@ internal sealed class KvService(EtcdStore store)
 {
     // The default of BatchOperationsMax gives etcd's default of 128.
     private int MaxOperations => Math.Clamp(store.Store.Limits.BatchOperationsMax / 8, 2, EtcdCodec.MaxParts);
+
+    // Nesting multiplies that limit, and every other write waits while one is applied.
+    private int MaxWriteParts => Math.Max(4096, 4 * MaxOperations);
 
     public ValueTask<RangeResponse> RangeAsync(RangeRequest request, EtcdCall call) =>
         RunAsync<EtcdRange, RangeResponse>(KvRequests.Of(request), call, KvResponses.Of);
@@ -26,6 +32,11 @@ internal sealed class KvService(EtcdStore store)
     public ValueTask<TxnResponse> TxnAsync(TxnRequest request, EtcdCall call)
     {
         EtcdTransaction transaction = KvRequests.Of(request, MaxOperations);
+        if (transaction.CountParts() > MaxWriteParts && !transaction.IsReadOnly)
+        {
+            throw EtcdErrors.TooManyOperations();
+        }
+
         return DuplicateKeys.AreIn(transaction)
             ? throw EtcdErrors.DuplicateKey()
             : RunAsync<EtcdTransaction, TxnResponse>(transaction, call, KvResponses.Of);
@@ -48,6 +59,13 @@ internal sealed class KvService(EtcdStore store)
             await KvAccess.DemandAsync(check, store.Store, operation, call.Token).ConfigureAwait(false);
         }
 
+        ResponseBudget.Share? memory = null;
+        if (operation is not EtcdRange { Keys.IsSingle: true } && operation.IsReadOnly)
+        {
+            memory = new(store.Replica.Environment.Responses);
+            call.Response!.RegisterForDispose(memory);
+        }
+
         // A call starts on a socket thread, which must not scan or wait for the disk.
         if (operation is not EtcdRange { Keys.IsSingle: true, Revision: <= 0, IsSerializable: false }
             && operation.IsReadOnly)
@@ -55,7 +73,7 @@ internal sealed class KvService(EtcdStore store)
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }
 
-        EtcdResult result = await store.Store.Etcd.ExecuteAsync(operation, call.Token).ConfigureAwait(false);
+        EtcdResult result = await store.Store.Etcd.ExecuteAsync(operation, memory, call.Token).ConfigureAwait(false);
         return result.Refusal == EtcdRefusal.None
             ? respond(operation, result, store.Header(result.Revision))
             : throw ErrorOf(result.Refusal, operation);
@@ -68,11 +86,16 @@ internal sealed class KvService(EtcdStore store)
         EtcdRefusal.LeaseNotFound => EtcdErrors.LeaseNotFound(),
         EtcdRefusal.KeyNotFound => EtcdErrors.KeyNotFound(),
         EtcdRefusal.RequestTooLarge => EtcdErrors.RequestTooLarge(),
+        EtcdRefusal.Busy => EtcdErrors.TooManyRequests(),
         EtcdRefusal.PastReadInWrite => EtcdErrors.Unsupported(
             "a transaction that writes cannot read a past revision. Send that range as a request of its own."),
         _ when operation.IsReadOnly => EtcdErrors.Of(
             StatusCode.ResourceExhausted,
             "the response would exceed 1 GiB or a quarter of the node's memory. Set a limit, and read in pages."),
-        _ => StoreErrors.Of(store.Store.Name, StoreError.TransactionTooLarge, store.Replica.Head!.Limits.EntryBytes),
+        _ => EtcdErrors.Of(
+            StatusCode.InvalidArgument,
+            $"the write is too large. It may visit {TransactionRunner.MaxRangeKeys} keys, read "
+            + $"{EtcdWriteRunner.MaxLoadedBytes} bytes of values, return {KeyValueFormat.ResultBytesMax} bytes and "
+            + $"change {store.Replica.Head!.Limits.EntryBytes} bytes, including old values. Use smaller ranges."),
     };
 }

@@ -60,7 +60,7 @@ internal sealed class CallPipeline(
                 && http.Features.Get<GatheredOutput>() is { } connection
                 ? connection.Ended
                 : grpc?.CancellationToken ?? http.RequestAborted;
-            EtcdCall call = new(store.Store.Name, route.Operation, caller, token);
+            EtcdCall call = new(store.Store.Name, route.Operation, caller, token) { Response = http.Response };
             DateTime? deadline = grpc?.Deadline;
             while (true)
             {

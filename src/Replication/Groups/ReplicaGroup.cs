@@ -131,6 +131,8 @@ internal sealed class ReplicaGroup : IDisposable
     /// <summary>Gets the status after the last turn. Thread-safe.</summary>
     public GroupStatus Status => _board.Read(Repair?.Damage?.Message);
 
+    public long StatusTerm => _board.CurrentTerm;
+
     /// <summary>Gets whether any call was in progress after the last turn. Thread-safe.</summary>
     public bool HasCalls => _hasCalls;
 

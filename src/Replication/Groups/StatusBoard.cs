@@ -14,6 +14,7 @@ internal sealed class StatusBoard
     private readonly string _name;
     private PeerStatus[] _peers = [];
     private long _version;
+    private long _term;
     private Fields _fields;
 
     public StatusBoard(string name)
@@ -23,12 +24,15 @@ internal sealed class StatusBoard
 
     public required CopyRule CommitRule { get; init; }
 
+    public long CurrentTerm => Volatile.Read(ref _term);
+
     /// <summary>Writes a status; called by the owner only.</summary>
     /// <param name="fields">What changed.</param>
     /// <param name="peers">What the leader knows of its peers.</param>
     public void Write(in Fields fields, IReadOnlyList<PeerStatus> peers)
     {
         Interlocked.Increment(ref _version);
+        Volatile.Write(ref _term, fields.Raft.CurrentTerm.Value);
         _fields = fields;
         _fields.PeerCount = peers.Count;
         if (_peers.Length < peers.Count)

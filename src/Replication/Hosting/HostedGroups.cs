@@ -19,6 +19,7 @@ internal sealed class HostedGroups : IDisposable
 {
     private readonly ReplicaHostDefinition _definition;
     private readonly MemoryBudget _memory;
+    private readonly ResponseBudget _responses;
     private readonly KeyValueEngineOptions _engineOptions;
     private readonly SegmentRecordLogFactory _values = new();
     private readonly ConcurrentDictionary<string, HostedGroup> _groups = new(StringComparer.Ordinal);
@@ -38,6 +39,7 @@ internal sealed class HostedGroups : IDisposable
         Floors = EpochFloors.Read(definition.Directory.Files);
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _memory = new MemoryBudget(definition.Options);
+        _responses = new ResponseBudget(_memory.LimitBytes);
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         GroupRecord[] records = RecordsOf(definition, catalog);
@@ -273,6 +275,7 @@ internal sealed class HostedGroups : IDisposable
             DiskReserveBytes = options.DiskReserveBytes,
             MemoryLimitBytes = _memory.LimitBytes,
             HistoryCaches = _memory.HistoryCaches,
+            Responses = _responses,
         };
         return new StoreDuties(
             store, options.StoreOverrides.TryGetValue(name, out var own) ? own : options.StoreDefaults, environment);

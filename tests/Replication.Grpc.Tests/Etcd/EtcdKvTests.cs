@@ -3,6 +3,7 @@ using Grpc.Core;
 using Replication.Etcd.Kv;
 using Replication.Etcd.Protocol;
 using Replication.Grpc.Tests.Peers;
+using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode;
 using static Replication.Etcd.Protocol.Compare.Types;
 using static Replication.Etcd.Protocol.RangeRequest.Types;
@@ -53,6 +54,7 @@ public sealed class EtcdKvTests
             new() { ResponseDeleteRange = new() { Header = after, Deleted = 1, PrevKvs = { z } } },
         ];
         Assert.Equal(expected, done.Responses);
+        Assert.InRange((long)done.Header.RaftTerm, 1, cluster.Store().Replica.Group.Status.Raft.CurrentTerm.Value);
         RangeResponse past = await kv.RangeAsync(Get("z", revision: 2).RequestRange);
         Assert.Equal((3, z), (past.Header.Revision, past.Kvs.Single()));
     }
@@ -109,6 +111,7 @@ public sealed class EtcdKvTests
             ("requested lease not found", Put("c", lease: -7)),
             ("duplicate key given in txn request", Nested(Delete("a", "c"))),
             ("too many operations in txn request", Nested([.. Enumerable.Repeat(Get("a"), 127)])),
+            ("too many operations in txn request", Twenty(Twenty(Twenty(Get("c"))))),
             ("request is too large", Put(new string('k', 4097))),
             ("mvcc: required revision has been compacted", Get("a", revision: 1)),
             ("a transaction that writes cannot read a past revision", Get("a", revision: 2)),
@@ -121,6 +124,33 @@ public sealed class EtcdKvTests
 
         await FailsAsync("mvcc: required revision has been compacted", kv.CompactAsync(new() { Revision = 2 }));
         Assert.Equal(3, (await kv.TxnAsync(Txn([.. Enumerable.Repeat(Get("b", revision: -1), 128)]))).Header.Revision);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_large_response_holds_shared_memory_until_it_is_read_or_abandoned(bool isRead)
+    {
+        await using EtcdCluster cluster =
+            await EtcdCluster.StartAsync(define: node => node.Options.MemoryLimitBytes = 64 << 20);
+        (KV.KVClient kv, ResponseBudget budget) = (cluster.Kv(), cluster.Store().Replica.Environment.Responses);
+        await cluster.PutAsync("a", new string('v', 1 << 20));
+        TxnRequest large = Txn([.. Enumerable.Repeat(Get("a", "b"), 12)]);
+
+        // As a stream, the response is not read until the test asks for it.
+        Marshaller<byte[]> raw = new(bytes => bytes, bytes => bytes);
+        Method<byte[], byte[]> method = new(MethodType.ServerStreaming, "etcdserverpb.KV", "Txn", raw, raw);
+        CallInvoker invoker = cluster.Channel().CreateCallInvoker();
+        using (var slow = invoker.AsyncServerStreamingCall(method, null, default, large.ToByteArray()))
+        {
+            await slow.ResponseHeadersAsync;
+            Assert.Single((await kv.RangeAsync(Get("a", "b").RequestRange)).Kvs);
+            await FailsAsync("too many requests", kv.TxnAsync(large));
+            Assert.True(!isRead || (await slow.ResponseStream.MoveNext() && !await slow.ResponseStream.MoveNext()));
+        }
+
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(budget.UsedBytes == 0));
+        Assert.Equal(12, (await kv.TxnAsync(large)).Responses.Count);
     }
 
     [Fact]
@@ -228,6 +258,8 @@ public sealed class EtcdKvTests
     private static TxnRequest Txn(params RequestOp[] operations) => new() { Success = { operations } };
 
     private static RequestOp Nested(params RequestOp[] operations) => new() { RequestTxn = Txn(operations) };
+
+    private static RequestOp Twenty(RequestOp operation) => Nested([.. Enumerable.Repeat(operation, 20)]);
 
     private static RequestOp If(Compare compare) => new() { RequestTxn = new() { Compare = { compare } } };
 

@@ -20,6 +20,9 @@ internal abstract class GroupClient
     /// <summary>Gets what the group is on this node, as of its last turn.</summary>
     public abstract GroupStatus Status { get; }
 
+    /// <summary>Gets the term of <see cref="Status"/>, which a host reads without copying the rest.</summary>
+    public virtual long StatusTerm => Status.Raft.CurrentTerm.Value;
+
     /// <summary>Gets whether this node holds none of the group's data.</summary>
     public abstract bool IsWitness { get; }
 

@@ -39,6 +39,8 @@ internal sealed class HostedGroupClient : GroupClient
 
     public override GroupStatus Status => _group.Status;
 
+    public override long StatusTerm => _group.StatusTerm;
+
     public override bool IsWitness => _group.IsWitness;
 
     public override GroupRepair? Repair => _group.Repair;

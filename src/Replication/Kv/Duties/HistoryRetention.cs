@@ -89,15 +89,17 @@ internal sealed class HistoryRetention(KeyValueStoreOptions options, StoreEnviro
 
     private static long RoundDown(long bytes) => 1L << BitOperations.Log2((ulong)bytes);
 
-    // etcd's clients expect history to stay until they compact it.
+    // etcd's clients expect history to stay until they compact it. Only a limit discards the record of the oldest
+    // revision: a compaction or a jump keeps it.
     private void WarnOfEtcdTrim(ReplicaGroup group, TurnContext turn, StoreHead head)
     {
         if (head.IsEtcd && turn.Now >= _warnAt && head.HistoryId == _checked?.HistoryId
             && head.OldestRevision > Math.Max(_checked.OldestRevision, head.CompactedRevision)
-            && head.EndOffset - _checked.Start.Offset > head.Limits.HistoryBytes)
+            && head.IsPrimary && head.Start.Revision == head.OldestRevision)
         {
             _warnAt = turn.Now + WarningInterval;
-            turn.Logger.EtcdHistoryTrimmed(group.Name, head.OldestRevision, head.Limits.HistoryBytes);
+            turn.Logger.EtcdHistoryTrimmed(
+                group.Name, head.OldestRevision, head.Limits.HistoryBytes, head.Limits.EntryBytes);
         }
     }
 

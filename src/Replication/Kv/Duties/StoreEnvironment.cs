@@ -33,4 +33,6 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     public long MemoryLimitBytes { get; init; } = long.MaxValue;
 
     public HistoryCacheBudget? HistoryCaches { get; init; }
+
+    public ResponseBudget Responses { get; init; } = new(long.MaxValue);
 }

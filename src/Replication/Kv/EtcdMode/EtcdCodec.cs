@@ -38,7 +38,7 @@ internal static class EtcdCodec
         _buffer = body.Capacity <= MaxKeptBufferBytes ? body : null;
         return new StoreCommand(StoreCommandKind.EtcdTransaction, body.WrittenMemory)
         {
-            HasRanges = EtcdCosts.HasRanges(operation),
+            HasRanges = EtcdCosts.MayTakeLong(operation),
         }.ToPayload();
     }
 

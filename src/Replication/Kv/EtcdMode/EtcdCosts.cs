@@ -8,8 +8,10 @@ namespace Replication.Kv.EtcdMode;
 /// <summary>The <see cref="CommandCosts"/> of an <see cref="EtcdOperation"/>, whichever branches it takes.</summary>
 internal static class EtcdCosts
 {
-    public static bool HasRanges(EtcdOperation operation) =>
-        operation.Any(0, static (part, _) => AnyKeys(part, 0, static (keys, _, _) => !keys.IsSingle));
+    private const int MaxShortParts = 512;
+
+    public static bool MayTakeLong(EtcdOperation operation) => operation.CountParts() > MaxShortParts
+        || operation.Any(0, static (part, _) => AnyKeys(part, 0, static (keys, _, _) => !keys.IsSingle));
 
     public static bool Exceeds(EtcdOperation operation, KeyValueLimits limits) =>
         operation.Any(limits, static (part, allowed) => part is EtcdPut put
@@ -24,8 +26,8 @@ internal static class EtcdCosts
             && state.TryFind(KeySpace.User, put.Key.Span, out Row row) is var lookup
             && (lookup == Lookup.Absent || (lookup == Lookup.Found && put.Lease != 0 && row.Revisions.Lease == 0)));
 
-    public static bool ReadsDisk(ReadOnlyMemory<byte> body, IRevisionEngine engine) =>
-        Any(body, engine, static (part, state) => part is EtcdPut { Lease: not 0 }
+    public static bool ReadsDisk(EtcdOperation operation, IRevisionEngine engine) =>
+        operation.Any(engine, static (part, state) => part is EtcdPut { Lease: not 0 }
             || AnyKeys(part, state, static (keys, usesValue, rows) =>
                 !keys.IsSingle || CommandCosts.KeyReadsDisk(rows, keys.Key, usesValue)));
 

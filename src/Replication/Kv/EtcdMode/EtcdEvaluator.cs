@@ -54,6 +54,9 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
     protected virtual long CountRest(KeyRange range, long passed, KeyRange rest, long revision) =>
         Count(rest, revision);
 
+    /// <summary>Asks to hold this many bytes in total. The state machine must always agree.</summary>
+    protected virtual bool TryReserve(long bytes) => true;
+
     /// <summary>Refuses the whole request. The first reason counts.</summary>
     protected EtcdResult Refuse(EtcdRefusal refusal)
     {
@@ -68,6 +71,10 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
         if (_resultBytes > maxResultBytes)
         {
             Refuse(EtcdRefusal.TooLarge);
+        }
+        else if (!TryReserve(_resultBytes))
+        {
+            Refuse(EtcdRefusal.Busy);
         }
 
         return !IsRefused;
@@ -92,7 +99,7 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
         bool holds = true;
         foreach (EtcdCondition condition in transaction.Conditions)
         {
-            holds = holds && Holds(condition);
+            holds = holds && !IsRefused && Holds(condition);
         }
 
         EtcdOperation[] branch = holds ? transaction.Then : transaction.Else;
@@ -154,7 +161,7 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
         {
             Limit = limit,
             Reverse = range.Order == EtcdSortOrder.Descending,
-            KeysOnly = range.KeysOnly,
+            KeysOnly = range.KeysOnly || range.HasFilter,
         };
         List<KeyValueItem> items = [];
         (long count, long passed) = (0, 0);
@@ -172,9 +179,9 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
                 return new() { Revision = Revision, Items = items, Count = passed + rest, HasMore = true };
             }
 
-            items.Add(item);
+            items.Add(query.KeysOnly == range.KeysOnly ? item : Get(item.Key, at, withValue: true)!.Value);
             passed = count;
-            if (!Charge(item))
+            if (!Charge(items[^1]))
             {
                 break;
             }
@@ -190,7 +197,7 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
         RangeQuery query = new(range.Keys.Range) { KeysOnly = range.SortBy != EtcdSortTarget.Value };
 
         // Without an order or a filter, etcd sorts only the keys up to one past the limit.
-        bool sortsAll = range.Order != EtcdSortOrder.None || range.Modified != default || range.Created != default;
+        bool sortsAll = range.Order != EtcdSortOrder.None || range.HasFilter;
         (long count, long bytes, bool hasMore) = (0, 0, false);
         foreach (KeyValueItem item in Scan(query, at))
         {
@@ -211,6 +218,11 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
             if (bytes > Math.Max(maxResultBytes, MinSortBytes))
             {
                 return Refuse(EtcdRefusal.TooLarge);
+            }
+
+            if (!TryReserve(_resultBytes + bytes))
+            {
+                return Refuse(EtcdRefusal.Busy);
             }
         }
 

@@ -21,6 +21,9 @@ internal abstract record EtcdOperation
     /// <summary>Gets whether no branch has a put or a delete.</summary>
     public bool IsReadOnly => !Any(0, static (part, _) => part is EtcdPut or EtcdDelete);
 
+    /// <summary>Counts this operation, and the conditions and operations in every branch below it.</summary>
+    public virtual int CountParts() => 1;
+
     /// <summary>Lists this operation and those in every branch below it.</summary>
     public virtual IEnumerable<EtcdOperation> Flatten() => [this];
 
@@ -68,6 +71,8 @@ internal sealed record EtcdRange(EtcdKeys Keys) : EtcdOperation
 
     public RevisionFilter Created { get; init; }
 
+    public bool HasFilter => Modified != default || Created != default;
+
     public bool Matches(in KeyValueItem item) =>
         Modified.Allows(item.ModRevision) && Created.Allows(item.CreateRevision);
 }
@@ -76,11 +81,24 @@ internal sealed record EtcdRange(EtcdKeys Keys) : EtcdOperation
 internal sealed record EtcdTransaction(EtcdCondition[] Conditions, EtcdOperation[] Then, EtcdOperation[] Else)
     : EtcdOperation
 {
+    public override int CountParts() => 1 + Conditions.Length + CountParts(Then) + CountParts(Else);
+
     public override IEnumerable<EtcdOperation> Flatten() =>
         Then.Concat(Else).SelectMany(operation => operation.Flatten()).Prepend(this);
 
     public override bool Any<TState>(TState state, Func<EtcdOperation, TState, bool> matches) =>
         matches(this, state) || AnyIn(Then, state, matches) || AnyIn(Else, state, matches);
+
+    private static int CountParts(EtcdOperation[] branch)
+    {
+        int count = 0;
+        foreach (EtcdOperation operation in branch)
+        {
+            count += operation.CountParts();
+        }
+
+        return count;
+    }
 
     private static bool AnyIn<TState>(EtcdOperation[] branch, TState state, Func<EtcdOperation, TState, bool> matches)
     {

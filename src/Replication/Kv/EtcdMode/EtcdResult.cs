@@ -22,6 +22,9 @@ internal enum EtcdRefusal : byte
 
     /// <summary>It exceeds this node's limits, and was not proposed.</summary>
     RequestTooLarge = 7,
+
+    /// <summary>Other reads hold this node's memory for responses.</summary>
+    Busy = 8,
 }
 
 /// <summary>What an <see cref="EtcdOperation"/> returns.</summary>

@@ -12,15 +12,19 @@ namespace Replication.Kv.EtcdMode;
 internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, LeaseTable leases)
     : EtcdEvaluator(head, KeyValueFormat.ResultBytesMax)
 {
+    /// <summary>The most value bytes that a request's conditions and ranges may load. Part of the format.</summary>
+    public const int MaxLoadedBytes = 64 << 20;
+
     private readonly TransactionState _before = new(engine, head);
     private readonly TransactionState _state = new(engine, head);
     private int _rangeKeys;
+    private long _loadedBytes;
 
     protected override long Revision => Head.Revision + (_state.HistoryBytes > 0 ? 1 : 0);
 
     public void Run(in ApplyContext context, EtcdOperation operation, RevisionWriter writer, IBufferWriter<byte> result)
     {
-        (_rangeKeys, _state.Index) = (0, context.Id.Index);
+        (_rangeKeys, _loadedBytes, _state.Index) = (0, 0, context.Id.Index);
         Evaluate(operation).Write(result);
         if (!IsRefused)
         {
@@ -43,8 +47,17 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         var refusal => refusal,
     };
 
-    protected override KeyValueItem? Get(ReadOnlyMemory<byte> key, long revision, bool withValue) =>
-        StateAt(revision).Get(key, withValue);
+    protected override KeyValueItem? Get(ReadOnlyMemory<byte> key, long revision, bool withValue)
+    {
+        KeyValueItem? item = StateAt(revision).Get(key, withValue);
+        _loadedBytes += item?.Value.Length ?? 0;
+        if (_loadedBytes > MaxLoadedBytes)
+        {
+            Refuse(EtcdRefusal.TooLarge);
+        }
+
+        return item;
+    }
 
     protected override IEnumerable<KeyValueItem> Scan(RangeQuery query, long revision)
     {

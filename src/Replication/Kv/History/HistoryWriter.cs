@@ -17,6 +17,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
 
     private HistoryMark _writing;
     private long _entryOffset = head.EndOffset;
+    private long _entryStartRevision;
     private int _tailBytes = head.TailBytes;
 
     /// <summary>Gets the history that the current log entry has added.</summary>
@@ -27,8 +28,21 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
     /// <summary>Trims before an entry rather than after it, so that watchers can see even a huge revision.</summary>
     public void BeginEntry()
     {
-        _entryOffset = head.EndOffset;
+        (_entryOffset, _entryStartRevision) = (head.EndOffset, head.Start.Revision);
         TrimToSize();
+    }
+
+    /// <summary>Adds an empty revision if the entry discarded the newest one, because etcd's clients watch from the
+    /// revision that they have just read. An empty record for the discarded revision would hide its changes.</summary>
+    public void EndEntry(in ApplyContext context)
+    {
+        if (head.IsEtcd && head.IsPrimary && head.Start.Revision == head.Revision
+            && _entryStartRevision < head.Revision)
+        {
+            _entryOffset = head.EndOffset;
+            head.Revision++;
+            Append(context, [], 0);
+        }
     }
 
     /// <summary>Appends the record of the head's revision, before its changes reach the engine.</summary>

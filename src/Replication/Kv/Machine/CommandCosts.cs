@@ -43,8 +43,8 @@ internal static class CommandCosts
     /// </remarks>
     /// <param name="command">The next command to apply.</param>
     /// <param name="engine">The built-in engine.</param>
-    /// <param name="head">The applied head; null without revisions.</param>
-    public static bool ReadsDisk(ReadOnlyMemory<byte> command, IRevisionEngine engine, StoreHead? head)
+    /// <param name="revisions">The applied state; null without revisions.</param>
+    public static bool ReadsDisk(ReadOnlyMemory<byte> command, IRevisionEngine engine, RevisionMachine? revisions)
     {
         if (LinkCommand.IsOne(command.Span))
         {
@@ -61,6 +61,7 @@ internal static class CommandCosts
             return header.MayTakeLong;
         }
 
+        StoreHead? head = revisions?.Head;
         if (head is not null && (head.Geo.Mesh is not null || TrimReadsDisk(engine, head)))
         {
             return true;
@@ -69,7 +70,8 @@ internal static class CommandCosts
         return header.Kind switch
         {
             StoreCommandKind.Tick => false,
-            StoreCommandKind.EtcdTransaction => EtcdCosts.ReadsDisk(header.Body, engine),
+            StoreCommandKind.EtcdTransaction =>
+                revisions?.DecodeEtcd(header.Body) is { } request && EtcdCosts.ReadsDisk(request, engine),
             StoreCommandKind.Transaction =>
                 header.IsTentative || TransactionCodec.TryRead(header.Body) is not { } read || ReadsDisk(read, engine),
             StoreCommandKind.Batch or StoreCommandKind.MergedPuts => AnyInBatch(

@@ -130,7 +130,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
     /// <inheritdoc/>
     public bool ReadsDisk(ReadOnlyMemory<byte> command) =>
-        RevisionEngine is null || CommandCosts.ReadsDisk(command, RevisionEngine, _revisions?.Head);
+        RevisionEngine is null || CommandCosts.ReadsDisk(command, RevisionEngine, _revisions);
 
     /// <inheritdoc/>
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result) =>
@@ -146,6 +146,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             _revisions.BeginEntry(context);
             ApplyWithRevisions(_revisions, context, command, result);
             StoreResult.WriteTrailer(result, _revisions.Head);
+            _revisions.EndEntry(context);
             return;
         }
 

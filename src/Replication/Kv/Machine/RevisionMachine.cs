@@ -26,6 +26,7 @@ internal sealed class RevisionMachine
     private readonly LeaseTable _leases;
     private readonly TransactionRunner _transactions;
     private EtcdWriteRunner? _etcd;
+    private (ReadOnlyMemory<byte> Body, EtcdOperation? Operation) _decoded;
     private HybridTimestamp _previousTimestamp;
 
     /// <summary>Takes over the state that an engine holds, and restarts the timers of its leases.</summary>
@@ -93,6 +94,24 @@ internal sealed class RevisionMachine
         _history.BeginEntry();
     }
 
+    /// <summary>Ends an entry whose result has been written, and so names the revision of its own changes.</summary>
+    public void EndEntry(in ApplyContext context)
+    {
+        _decoded = default;
+        _history.EndEntry(context);
+    }
+
+    /// <summary>Decodes the next entry's request once, for both its costs and its execution.</summary>
+    public EtcdOperation? DecodeEtcd(ReadOnlyMemory<byte> body)
+    {
+        if (!body.Equals(_decoded.Body))
+        {
+            _decoded = (body, EtcdCodec.TryRead(body));
+        }
+
+        return _decoded.Operation;
+    }
+
     /// <summary>Checks the position that a command must follow, and writes the refusal if it cannot.</summary>
     public bool Admit(in ApplyContext context, in StorePosition after, IBufferWriter<byte> result)
     {
@@ -121,7 +140,7 @@ internal sealed class RevisionMachine
             }
         }
         else if (command.Kind == StoreCommandKind.EtcdTransaction && Head.IsEtcd
-            && EtcdCodec.TryRead(command.Body) is { } operation)
+            && DecodeEtcd(command.Body) is { } operation)
         {
             (_etcd ??= new(_engine, Head, _leases)).Run(context, operation, Writer, result);
         }

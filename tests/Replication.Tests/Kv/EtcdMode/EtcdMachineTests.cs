@@ -161,6 +161,59 @@ public sealed class EtcdMachineTests : IDisposable
     }
 
     [Fact]
+    public void A_write_loads_a_bounded_amount_of_values_and_none_that_it_filters_out()
+    {
+        Start();
+        EtcdPut large = Put("a") with { Value = new byte[1_000_000] };
+        Apply(large);
+        EtcdCondition differs = new(Everything, TxnTarget.Value, TxnComparison.NotEqual, 0);
+        EtcdTransaction compare = new([differs], [], []);
+        EtcdOperation[] loading =
+        [
+            compare, compare with { Conditions = [differs with { Keys = new(large.Key) }] },
+            new EtcdRange(Everything) { SortBy = EtcdSortTarget.Value, KeysOnly = true },
+        ];
+
+        Assert.All(loading, part => Assert.Equal(EtcdRefusal.TooLarge, Repeat(part, 68)));
+        Assert.Equal(2, Head.Revision);
+        Assert.All(loading, part => Assert.Equal(EtcdRefusal.None, Repeat(part, 67)));
+        Assert.Equal(EtcdRefusal.None, Repeat(new EtcdRange(Everything) { Modified = new(3, 0) }, 100));
+
+        EtcdRefusal Repeat(EtcdOperation part, int count) =>
+            Apply(new EtcdTransaction([], [Put("b"), .. Enumerable.Repeat(part, count)], [])).Refusal;
+    }
+
+    [Fact]
+    public void A_transaction_with_many_parts_is_applied_by_the_worker()
+    {
+        Start();
+        EtcdTransaction few = new([], [.. Enumerable.Repeat(new EtcdDelete(new(new byte[1])), 30)], []);
+        EtcdTransaction many = new([], [], [.. Enumerable.Repeat(few, 30)]);
+
+        Assert.False(_replica.Machine.ReadsDisk(EtcdCodec.ToPayload(few)));
+        Assert.True(_replica.Machine.ReadsDisk(EtcdCodec.ToPayload(many)));
+    }
+
+    [Fact]
+    public void An_empty_revision_follows_one_that_is_too_large_to_keep()
+    {
+        Start();
+        Apply(GrantChosen, 7, 5000);
+        Array.ForEach(["a", "b"], key => Apply(Put(key) with { Value = new byte[600_000], Lease = 7 }));
+
+        CommandResult revoked = _replica.Apply(++_now, StoreCommand.Of(Revoke, 7).ToPayload());
+
+        Assert.Equal((4, 5, 5), (StoreResult.PositionOf(revoked, 0).Revision, Head.Revision, Head.OldestChange));
+        Apply(Retain, [1000, .. Limits]);
+        Assert.Equal((5, 5), (Head.Revision, Head.OldestChange));
+
+        // The limit of the whole history can also discard the newest revision.
+        Apply(Put("c") with { Value = new byte[600_000] });
+        Apply(Retain, [1000, 64 << 10, .. Limits[1..]]);
+        Assert.Equal((7, 7), (Head.Revision, Head.OldestChange));
+    }
+
+    [Fact]
     public void Commands_results_and_the_head_keep_their_bytes()
     {
         Start();

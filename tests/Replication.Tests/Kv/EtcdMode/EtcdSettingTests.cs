@@ -128,6 +128,28 @@ public sealed class EtcdSettingTests : BackupTestBase
         });
     }
 
+    [Fact]
+    public async Task The_leader_warns_when_the_end_of_a_large_lease_discards_history()
+    {
+        using TornTailTests.LineLog log = new();
+        await using HostCluster cluster =
+            await StoreClusters.StartAsync(1, options => options.MemoryLimitBytes = 128 << 20);
+        cluster.Loggers = log;
+        KeyValueStore store = await cluster.RestartAllAsync();
+        await store.Etcd.EnableAsync(default);
+        await store.Etcd.GrantAsync(Lease, HourMilliseconds, null, default);
+        for (byte key = 1; key <= 6; key++)
+        {
+            EtcdPut put = new(new[] { key }, new byte[EtcdPut.MaxValueBytes]) { Lease = Lease };
+            await store.Etcd.ExecuteAsync(put, default);
+        }
+
+        await store.Etcd.RevokeAsync(Lease, default);
+
+        await HostCluster.UntilAsync(
+            () => log.Lines.Any(line => line.Contains("no etcd client has compacted", StringComparison.Ordinal)));
+    }
+
     private static async Task<StoreError> RefusalAsync(KeyValueStore store) =>
         (await Assert.ThrowsAsync<KeyValueStoreException>(() => store.Etcd.EnableAsync(default).AsTask())).Error;
 

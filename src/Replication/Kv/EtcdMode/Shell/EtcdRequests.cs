@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Replication.Codecs;
 using Replication.Groups.Shell;
+using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
 using Replication.Primitives;
@@ -50,7 +51,12 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
 
     /// <summary>Runs a request. It must name no empty key, and must not put a key that it also puts or deletes.
     /// </summary>
-    public ValueTask<EtcdResult> ExecuteAsync(EtcdOperation operation, CancellationToken cancellationToken)
+    public ValueTask<EtcdResult> ExecuteAsync(EtcdOperation operation, CancellationToken cancellationToken) =>
+        ExecuteAsync(operation, memory: null, cancellationToken);
+
+    /// <summary>Runs such a request, and charges the result of a read to the caller's share of memory.</summary>
+    public ValueTask<EtcdResult> ExecuteAsync(
+        EtcdOperation operation, ResponseBudget.Share? memory, CancellationToken cancellationToken)
     {
         RequireEnabled();
         if (operation is EtcdRange { Keys.IsSingle: true, Revision: <= 0 } get
@@ -66,8 +72,8 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
 
         return operation.IsReadOnly
             ? store.Requests.Run(
-                "scan", RequestTags.Of(LevelOf(operation).Level), (self: this, operation, cancellationToken),
-                static call => call.self.ReadAsync(call.operation, call.cancellationToken), OutcomeOf)
+                "scan", RequestTags.Of(LevelOf(operation).Level), (self: this, operation, memory, cancellationToken),
+                static call => call.self.ReadAsync(call.operation, call.memory, call.cancellationToken), OutcomeOf)
             : store.Requests.Run(
                 operation is EtcdTransaction ? "txn" : "write", RequestTags.Quorum,
                 (self: this, operation, cancellationToken),
@@ -135,12 +141,13 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
         return EtcdEvaluator.SelectOne(range, EtcdSnapshotReader.ItemOf(range.Keys.Key, read), read.Position.Revision);
     }
 
-    private async ValueTask<EtcdResult> ReadAsync(EtcdOperation operation, CancellationToken token)
+    private async ValueTask<EtcdResult> ReadAsync(
+        EtcdOperation operation, ResponseBudget.Share? memory, CancellationToken token)
     {
         ReadGrant grant = await barrier.GrantAsync(LevelOf(operation), token).ConfigureAwait(false);
         await StepLoop.LeaveAsync();
         return Replica.Read(operation, (state, read) =>
-            new EtcdSnapshotReader(Replica, (EngineSnapshot)state, grant, Counts, token).Evaluate(read));
+            new EtcdSnapshotReader(Replica, (EngineSnapshot)state, grant, Counts, memory, token).Evaluate(read));
     }
 
     private ValueTask<EtcdResult> WriteAsync(EtcdOperation operation, CancellationToken token)

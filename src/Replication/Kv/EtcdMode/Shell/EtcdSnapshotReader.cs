@@ -1,3 +1,4 @@
+using Replication.Kv.Duties;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
 using Replication.Storage.Engine;
@@ -8,8 +9,9 @@ namespace Replication.Kv.EtcdMode.Shell;
 
 /// <summary>Runs one range or read-only transaction on an open snapshot. May read the disk.</summary>
 internal sealed class EtcdSnapshotReader(
-    LocalReplica replica, EngineSnapshot state, ReadGrant grant, RangeCounts counts, CancellationToken token)
-    : EtcdEvaluator((StoreHead)state.Metadata!, Math.Clamp(replica.Environment.MemoryLimitBytes / 4, 16 << 20, 1 << 30))
+    LocalReplica replica, EngineSnapshot state, ReadGrant grant, RangeCounts counts, ResponseBudget.Share? memory,
+    CancellationToken token)
+    : EtcdEvaluator((StoreHead)state.Metadata!, Math.Min(replica.Environment.Responses.LimitBytes, 1 << 30))
 {
     private (long Revision, StoreView View) _last;
 
@@ -44,6 +46,8 @@ internal sealed class EtcdSnapshotReader(
 
     protected override long CountRest(KeyRange range, long passed, KeyRange rest, long revision) =>
         counts.CountRest((Head.HistoryId, revision), range, passed, rest, part => Count(part, revision));
+
+    protected override bool TryReserve(long bytes) => memory?.TryGrow(bytes) ?? true;
 
     private StoreView ViewAt(long revision)
     {
