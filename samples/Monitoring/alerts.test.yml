@@ -305,3 +305,36 @@ tests:
             exp_annotations:
               summary: A certificate of bad expires soon or has expired.
               runbook_url: docs/operate/troubleshooting.md#a-certificate-expires
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_backup_age_limit_seconds{instance="a", otel_scope_replication_cluster_id="late"}', values: 7200x40}
+      - {series: 'replication_backup_age_seconds{instance="a", otel_scope_replication_cluster_id="late"}', values: 9000+60x40}
+      - {series: 'replication_backup_age_limit_seconds{instance="b", otel_scope_replication_cluster_id="never"}', values: 7200x40}
+      - {series: 'replication_backup_age_limit_seconds{instance="c", otel_scope_replication_cluster_id="good"}', values: 7200x40}
+      - {series: 'replication_backup_age_seconds{instance="c", otel_scope_replication_cluster_id="good"}', values: 0+60x40}
+      - {series: 'replication_backup_age_limit_seconds{instance="d", otel_scope_replication_cluster_id="good"}', values: 7200x40}
+      - {series: 'replication_backup_age_seconds{instance="d", otel_scope_replication_cluster_id="good"}', values: 9000+60x40}
+      - {series: 'replication_backup_age_limit_seconds{instance="e", otel_scope_replication_cluster_id="good"}', values: 7200x40}
+      - {series: 'replication_backup_failing{instance="a"}', values: 1x40}
+      - {series: 'replication_backup_failing{instance="c"}', values: 1x10 0x30}
+    alert_rule_test:
+      - {alertname: ReplicationBackupOverdue, eval_time: 5m}
+      - alertname: ReplicationBackupOverdue
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, otel_scope_replication_cluster_id: late}
+            exp_annotations:
+              summary: Cluster late has no recent backup.
+              runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail
+          - exp_labels: {severity: critical, otel_scope_replication_cluster_id: never}
+            exp_annotations:
+              summary: Cluster never has no recent backup.
+              runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail
+      - alertname: ReplicationBackupFailing
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: a cannot create, list or prune backups.
+              runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail

@@ -167,3 +167,23 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires soon or has expired."
           runbook_url: docs/operate/troubleshooting.md#a-certificate-expires
+
+      # Fires unless some node of the cluster knows a recent backup, and so also if there has never been one.
+      - alert: ReplicationBackupOverdue
+        expr: |
+          max by (job, otel_scope_replication_cluster_id) (replication_backup_age_limit_seconds)
+          unless on (job, otel_scope_replication_cluster_id)
+          (replication_backup_age_seconds <= replication_backup_age_limit_seconds)
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.otel_scope_replication_cluster_id }} has no recent backup."
+          runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail
+
+      - alert: ReplicationBackupFailing
+        expr: replication_backup_failing == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot create, list or prune backups."
+          runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail

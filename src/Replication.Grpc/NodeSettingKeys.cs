@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using Replication.Backup;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Parsing;
@@ -21,6 +22,8 @@ internal static class NodeSettingKeys
         .. SettingKey.Of(typeof(KeyValueLimits).GetProperties(), "Host:KeyValue:"),
         .. SettingKey.Of(typeof(KeyValueEngineOptions).GetProperties(), "Host:Engine:"),
         .. Store,
+        .. SettingKey.Of(typeof(BackupScheduleOptions).GetProperties(), "Host:Backup:")
+            .Select(key => key with { Flat = $"Backup{key.Flat}" }),
         .. SettingKey.Of(typeof(GrpcTransportOptions).GetProperties(), "Transport:"),
         .. SettingKey.OfCertificates("Transport:"),
         SettingKey.Text("Policy", "Transport:Access:PolicyFile"),

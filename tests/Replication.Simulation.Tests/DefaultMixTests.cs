@@ -50,6 +50,9 @@ public sealed class DefaultMixTests
         // The profile "encryption" gives each node its own keys.
         nameof(ReplicaHostOptions.EncryptionKey), nameof(ReplicaHostOptions.KeyWrapper),
 
+        // BackupMonthTests simulates the schedule, over days instead of seconds.
+        nameof(ReplicaHostOptions.Backup),
+
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
 

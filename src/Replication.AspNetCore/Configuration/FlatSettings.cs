@@ -14,6 +14,7 @@ internal sealed class FlatSettings(IConfiguration section)
     [
         "Stores", "Logs", "Http", "LogLevel", "WaitForBootstrap", "ExitWithInput", "HugePages", "Endpoints", "Token",
         "TokenFile", "Groups", "ChangeTimeout", "Etcd", "EtcdStore", "EtcdAdvertise", "EtcdPasswords",
+        "BackupS3Endpoint", "BackupS3Region",
     ];
 
     private readonly SectionRewriter _copy = new(section);
@@ -24,7 +25,9 @@ internal sealed class FlatSettings(IConfiguration section)
     public void Read(ReplicationNodeOptions options)
     {
         options.IgnoredKeys.AddRange(ToolOnly.Select(_copy.Take).Where(key => key.Exists()).Select(key => key.Path));
-        _copy.Rewrite(NodeSettingKeys.All.Where(key => key.Flat != "DefaultConsistency"));
+        _copy.Rewrite(NodeSettingKeys.All.ExceptBy(["DefaultConsistency", "BackupKeep", "BackupGroups"], k => k.Flat));
+        MoveList("BackupKeep", "Host:Backup:Keep");
+        MoveList("BackupGroups", "Host:Backup:Groups");
         MoveList("DefaultConsistency", "Host:StoreDefaults:DefaultConsistency");
         Move("ClusterId", "ClusterName", text => $"{SettingText.ClusterId(text)}");
         Move("Listen", "Transport:Listen", text => $"{SettingText.EndPoint(text)}");

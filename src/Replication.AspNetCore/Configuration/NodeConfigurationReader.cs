@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using Microsoft.Extensions.Configuration;
+using Replication.Backup;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
@@ -21,6 +22,7 @@ internal static class NodeConfigurationReader
     [DynamicDependency(Bound, typeof(NodeId))]
     [DynamicDependency(Bound, typeof(CopyRule))]
     [DynamicDependency(Bound, typeof(KeyValueLimits))]
+    [DynamicDependency(Bound, typeof(BackupScheduleOptions))]
     [DynamicDependency(Bound, typeof(KeyValueEngineOptions))]
     [DynamicDependency(Bound, typeof(KeyValueStoreOptions))]
     [DynamicDependency(Bound, typeof(IDictionary<string, CopyRule>))]

@@ -23,6 +23,11 @@ internal static class NodeDefaults
         options.DataDirectory = Path.GetFullPath(options.DataDirectory, environment.ContentRootPath);
         Grpc.AccessOptions access = options.Transport.Access;
         (access.PolicyFile, access.TokenKeysFile) = (Resolve(access.PolicyFile), Resolve(access.TokenKeysFile));
+        if (options.Host.Backup.IsDirectory)
+        {
+            options.Host.Backup.To = Resolve(options.Host.Backup.To);
+        }
+
         if (options.IsStandalone)
         {
             Require(
@@ -84,5 +89,8 @@ internal static class NodeDefaults
         options.Host.SelfHealing = SelfHealingMode.Off;
         options.Host.LeaseDuration = TimeSpan.Zero;
         options.Host.ClockDriftMax = 0;
+
+        // A test must not write to the location of the real cluster.
+        options.Host.Backup.To = null;
     }
 }

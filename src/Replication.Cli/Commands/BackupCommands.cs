@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Backup;
-using Replication.Backup.S3;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Encryption;
@@ -18,10 +17,10 @@ namespace Replication.Cli.Commands;
 /// <summary>Creates, verifies and restores backups.</summary>
 internal static class BackupCommands
 {
-    private const string Where = "a directory, or s3://BUCKET/PREFIX";
+    private const string Where = BackupLocations.Form;
 
-    private static readonly Argument<string> Location = CommandLine.Argument("LOCATION", Where, ParseLocation);
-    private static readonly Option<string> To = CommandLine.Option("--to", "LOCATION", Where, ParseLocation);
+    public static readonly Argument<string> Location = CommandLine.Argument("LOCATION", Where, BackupLocations.Parse);
+    private static readonly Option<string> To = CommandLine.Option("--to", "LOCATION", Where, BackupLocations.Parse);
 
     private static readonly Option<bool> Incremental =
         CommandLine.Flag("--incremental", "copy only the changes of stores and logs since the newest backup");
@@ -74,9 +73,11 @@ internal static class BackupCommands
             groups.Aliases.Add("--log");
         }
 
-        return new("backup", "Create, verify or restore backups.")
+        return new("backup", "Create, list, prune, verify or restore backups.")
         {
             ClientContext.Define(create.With(S3Endpoint, S3Region), CreateAsync, hasStore: false),
+            BackupPruneCommands.List().With(S3Endpoint, S3Region),
+            BackupPruneCommands.Prune().With(S3Endpoint, S3Region),
             verify.With(S3Endpoint, S3Region).Runs(VerifyAsync),
             restore.With(S3Endpoint, S3Region).WithConfig().WithHiddenSettings().Runs(RestoreAsync),
         };
@@ -168,37 +169,10 @@ internal static class BackupCommands
     private static string[] GroupsOf(ParseResult parsed) =>
         [.. parsed.ValuesOf("--groups").SelectMany(text => SettingText.Names(text))];
 
-    private static bool IsS3(string location) => location.StartsWith("s3:", StringComparison.OrdinalIgnoreCase);
-
-    private static string ParseLocation(string text) => IsS3(text) ? text
-        : !text.Contains("://", StringComparison.Ordinal) ? SettingText.Path(text)
-        : Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri is { IsFile: true, Host: "" } ? uri.LocalPath
-        : throw new FormatException($"{Where} is expected");
-
-    private static IBackupStorage Open(ParseResult parsed, string location)
-    {
-        if (!IsS3(location))
-        {
-            return (parsed.GetValue(S3Endpoint) ?? parsed.GetValue(S3Region)) is null
-                ? new DirectoryBackupStorage(location)
-                : throw new ArgumentException($"The S3 options need s3://BUCKET/PREFIX, not '{location}'.");
-        }
-
-        string? url = parsed.GetValue(S3Endpoint) ?? Variable("AWS_ENDPOINT_URL_S3") ?? Variable("AWS_ENDPOINT_URL");
-        return new S3BackupStorage(location, new()
-        {
-            Endpoint = url is null ? null : Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) ? endpoint
-                : throw new ArgumentException($"The S3 endpoint is '{url}'; an http or https URL is expected."),
-            Region = parsed.GetValue(S3Region) ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION"),
-        });
-
-        static string? Variable(string name) => Environment.GetEnvironmentVariable(name) is [_, ..] text ? text : null;
-    }
-
-    private static async Task<T> RunAsync<T>(
+    public static async Task<T> RunAsync<T>(
         ParseResult parsed, string location, string activity, Func<IBackupStorage, CancellationToken, Task<T>> work)
     {
-        IBackupStorage storage = Open(parsed, location);
+        IBackupStorage storage = BackupLocations.Open(location, parsed.GetValue(S3Endpoint), parsed.GetValue(S3Region));
         using var connection = storage as IDisposable;
         using StopSignals signals = new();
         try
@@ -228,7 +202,7 @@ internal static class BackupCommands
         Warn(backups.SelectMany(backup => backup.Warnings, (backup, text) => $"backup {backup.Number}: {text}"));
     }
 
-    private static void Warn(IEnumerable<string> warnings)
+    public static void Warn(IEnumerable<string> warnings)
     {
         foreach (string warning in warnings.Distinct())
         {
@@ -261,7 +235,7 @@ internal static class BackupCommands
             .ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture),
     };
 
-    private static void PrintRows(ParseResult parsed, JsonObject[] rows)
+    public static void PrintRows(ParseResult parsed, JsonObject[] rows)
     {
         if (parsed.GetValue(CommandLine.Json))
         {

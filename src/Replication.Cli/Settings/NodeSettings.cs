@@ -65,6 +65,12 @@ internal sealed class NodeSettings
     public Microsoft.Extensions.Logging.LogLevel LogLevel { get; set; } =
         Microsoft.Extensions.Logging.LogLevel.Information;
 
+    /// <summary>Gets or sets the S3-compatible service of the backup schedule.</summary>
+    public string? BackupS3Endpoint { get; set; }
+
+    /// <summary>Gets or sets the region of the schedule's bucket.</summary>
+    public string? BackupS3Region { get; set; }
+
     /// <summary>Gets what <c>members</c> is told.</summary>
     public MemberSettings Change { get; } = new();
 

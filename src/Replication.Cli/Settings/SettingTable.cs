@@ -141,6 +141,7 @@ internal static class SettingTable
         new("BatchOperationsMax", "NUMBER", "maximum operations in a batch (1024)", (s, t) =>
             s.Host.KeyValue.BatchOperationsMax = Count(t)),
         .. StoreSettings.All,
+        .. BackupSettings.All,
         new("VersionWindow", "DURATION", "ignored by the built-in engine (0s)", (s, t) =>
             s.Host.Engine.VersionWindow = Duration(t)),
         new("ValueCacheBytesMax", "SIZE", "cache of all groups; 0 derives it from the memory limit (0)", (s, t) =>

@@ -54,6 +54,7 @@ internal sealed partial class DashboardFeed : IAsyncDisposable
             ],
             Links = [.. state.Links.Where(link => viewer.Sees(link.Group))],
             Consumers = [.. state.Consumers.Where(consumer => viewer.Sees(consumer.Group))],
+            Backup = isAdmin || state.Backup is null ? state.Backup : state.Backup with { Error = null },
             Sources = isAdmin ? state.Sources : [],
             Samples = _requests.Read(name => state.IsGateway || viewer.Sees(name)),
             Events = _events.Read(viewer).ConvertAll(

@@ -25,6 +25,8 @@ internal sealed record DashboardState(string Server)
 
     public IReadOnlyList<ConsumerView> Consumers { get; init; } = [];
 
+    public BackupView? Backup { get; init; }
+
     public IReadOnlyList<SourceView> Sources { get; init; } = [];
 
     public IReadOnlyList<RequestSample> Samples { get; init; } = [];

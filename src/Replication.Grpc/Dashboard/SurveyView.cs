@@ -23,6 +23,7 @@ internal static class SurveyView
             Groups = [.. survey.Groups.Select(group => ViewOf(group, up))],
             Links = [.. survey.Groups.SelectMany(group => group.Links, ViewOf)],
             Consumers = [.. survey.Groups.SelectMany(group => group.Log?.Consumers ?? [], ViewOf)],
+            Backup = BackupView.Of(survey),
         };
     }
 

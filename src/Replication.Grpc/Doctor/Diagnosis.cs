@@ -24,6 +24,7 @@ internal sealed record Diagnosis(
             .Concat(groups.SelectMany(GroupRules.Check))
             .Concat(groups.SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
             .Concat(QuotaRules.Check(before, after, horizon))
+            .Concat(BackupRules.Check(after))
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => finding.Evidence)
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })

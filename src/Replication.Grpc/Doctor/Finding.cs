@@ -35,6 +35,9 @@ internal enum FindingKind
     NotAMember,
     TrimmedConsumer,
     LaggingConsumer,
+    OverdueBackup,
+    FailingBackup,
+    BackupSettings,
 }
 
 internal enum Severity

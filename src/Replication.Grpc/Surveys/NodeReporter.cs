@@ -92,6 +92,11 @@ internal sealed class NodeReporter(
             let status = hosted.Client.Status
             where isVisible(status)
             select Describe(hosted, status));
+        if (host.BackupStatus is { } backup)
+        {
+            report.Backup = BackupHealth.ReportOf(backup, showsError: report.Groups.Count == host.Groups.Count);
+        }
+
         if (includeActivity)
         {
             HashSet<string> visible = [.. report.Groups.Select(group => group.Status.Group)];

@@ -1,4 +1,5 @@
 using Replication.Backup.Format;
+using Replication.Backup.Pruning;
 using Replication.Backup.Restoring;
 using Replication.Encryption;
 using Replication.Errors;
@@ -8,10 +9,44 @@ using Replication.Storage.Identity;
 
 namespace Replication.Backup;
 
-/// <summary>Verifies and restores backups, without a cluster. <c>BackupAsync</c> of a host or client creates them.
-/// </summary>
+/// <summary>Lists, prunes, verifies and restores backups, without a cluster. <c>BackupAsync</c> of a host or client
+/// creates them.</summary>
 public static class BackupArchive
 {
+    /// <summary>Lists a location's backups from their manifests, without a key and without checking data.</summary>
+    /// <returns>The superseded backups and then the others, each by number. Empty if there are none.</returns>
+    /// <exception cref="BackupException">The storage failed.</exception>
+    public static async Task<IReadOnlyList<ListedBackup>> ListAsync(
+        IBackupStorage storage, CancellationToken cancellationToken = default)
+    {
+        BackupInventory inventory = await BackupInventory.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        List<BackupEntry> entries = await inventory.ReadAsync().ToListAsync(cancellationToken).ConfigureAwait(false);
+        return [.. BackupEntry.Rank(entries).Reverse().Select(entry => entry.ToListed())];
+    }
+
+    /// <summary>Deletes the backups that no rule keeps. The last good backup of each group is verified first and always
+    /// stays, as do running backups and the bases of all that stay. Safe to interrupt.</summary>
+    /// <returns>A decision for each backup, in the order of <see cref="ListAsync"/>.</returns>
+    /// <exception cref="ArgumentException">There is no rule, or a negative one.</exception>
+    /// <exception cref="BackupException">The location has no backup, or the storage failed.</exception>
+    public static async Task<IReadOnlyList<PruneDecision>> PruneAsync(
+        IBackupStorage storage, BackupRetention keep, PruneOptions? options = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(keep);
+        if (!keep.IsValid)
+        {
+            throw new ArgumentException($"{keep} needs a positive rule, and no negative one.", nameof(keep));
+        }
+
+        options ??= new();
+        BackupInventory inventory = await BackupInventory.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        PrunePolicy policy = new(keep, TimeProvider.System.GetUtcNow()) { MayDrop = _ => options.DropMissingGroups };
+        return inventory.Location.LastNumber == 0
+            ? throw new BackupException(BackupError.Invalid, $"There is no backup in '{storage}'. Check the location.")
+            : (await BackupPruner.RunAsync(inventory, policy, options.DryRun).ConfigureAwait(false)).Describe();
+    }
+
     /// <summary>Reads every file of a location's backups and compares it with its checksum. It needs no key.</summary>
     /// <param name="storage">The location.</param>
     /// <param name="backup">Limits the check to this backup and those that it builds on.</param>
@@ -37,7 +72,9 @@ public static class BackupArchive
         location.Keys = keys;
         SortedDictionary<int, BackupInfo> verified = [];
         BackupRanking ranking = new(location, []);
-        int[] wanted = backup is { } one ? [one] : [location.LastNumber, .. location.Complete.OrderDescending()];
+        int[] wanted = backup is { } one
+            ? [one]
+            : [await location.FindNewestAsync().ConfigureAwait(false), .. location.Complete.OrderDescending()];
         foreach (int number in wanted.Where(number => !verified.ContainsKey(number)))
         {
             foreach (Manifest manifest in await location.ReadChainAsync(number).ConfigureAwait(false))

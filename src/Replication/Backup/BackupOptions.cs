@@ -17,6 +17,9 @@ public sealed class BackupOptions
     /// days. The default is 8 days. A store holds it for at most a day until it is upgraded to release 0.3.</summary>
     public TimeSpan HoldDuration { get; set; } = TimeSpan.FromDays(8);
 
+    /// <summary>Gets the cluster whose schedule takes the backup.</summary>
+    internal Guid? ScheduledBy { get; init; }
+
     /// <summary>Gets or sets whether to compress the data files. The default is false.</summary>
     public bool Compress { get; set; }
 

@@ -49,6 +49,9 @@ public sealed class DirectoryBackupStorage(string path) : IBackupStorage
         RunAsync("delete", name, full =>
         {
             File.Delete(full);
+
+            // After a power loss, a manifest must not come back without the files that were deleted after it.
+            new PhysicalFileSystem(_root).SyncDirectory("");
             return true;
         }, cancellationToken);
 

@@ -14,6 +14,6 @@ public interface IBackupStorage
     /// once the task has ended.</summary>
     Task CreateAsync(string name, ReadOnlyMemory<byte> content, CancellationToken cancellationToken = default);
 
-    /// <summary>Deletes a file. Only a failed backup calls this, for files that it may have created.</summary>
+    /// <summary>Deletes a file durably, if it exists. Pruning and failed backups call this.</summary>
     Task DeleteAsync(string name, CancellationToken cancellationToken = default);
 }

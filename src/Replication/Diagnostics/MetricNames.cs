@@ -89,6 +89,15 @@ public static class MetricNames
     /// <summary>Gauge, on a leader: the records that were trimmed before a named consumer committed them.</summary>
     public const string ConsumerTrimmed = "replication.log.consumer.trimmed";
 
+    /// <summary>Gauge, in seconds: the age of the last good scheduled backup. Absent while none is known.</summary>
+    public const string BackupAge = "replication.backup.age";
+
+    /// <summary>Gauge, in seconds: the age beyond which a backup is overdue. Absent without a schedule.</summary>
+    public const string BackupAgeLimit = "replication.backup.age_limit";
+
+    /// <summary>Gauge: 1 if the node's last attempt to back up, prune or read the location failed.</summary>
+    public const string BackupFailing = "replication.backup.failing";
+
     /// <summary>Tag: the name of a log's consumer.</summary>
     public const string ConsumerName = "replication.consumer.name";
 

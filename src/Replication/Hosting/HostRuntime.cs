@@ -121,6 +121,8 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     public HostClock WallClock { get; }
 
+    public ReplicationMetrics Metrics => _parts.Metrics;
+
     public HostVitals Vitals => new(
         _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
         _parts.Options.DiskReserveBytes, _memory.Keys.Bytes, _memory.Keys.MaxBytes);

@@ -37,6 +37,7 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     // One close for all who ask: a second that ended early would unlock the directory while the first still writes.
     private readonly Lazy<Task> _closed;
+    private HostBackups? _backups;
 
     private ReplicaHost(
         ReplicaHostDefinition definition, HostedGroups groups, HostRuntime runtime, GroupChanges changes,
@@ -49,6 +50,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         _catalog = new(new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")));
         runtime.Router.CatalogReceived = _catalog.Received;
         BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls);
+        ScheduledNode = new(definition, groups, BackupSource);
         _closed = new Lazy<Task>(CloseAsync);
     }
 
@@ -112,6 +114,11 @@ public sealed class ReplicaHost : IAsyncDisposable
             runtime.Faulted.UnsafeRegister(static state => ((ReplicaHost)state!).EndSubscriptions(), host);
             await runtime.StartAsync(cancellationToken).ConfigureAwait(false);
             groups.Kinds.Record();
+            if (definition.Options.Backup.IsEnabled && !definition.Directory.Self.IsWitness)
+            {
+                host._backups = new(definition, host.ScheduledNode, runtime);
+            }
+
             host._catalog.Start();
             return host;
         }
@@ -272,6 +279,11 @@ public sealed class ReplicaHost : IAsyncDisposable
         return backup;
     }
 
+    /// <summary>Gets what this node knows about the backup schedule; null without one, and on a witness.</summary>
+    public BackupScheduleStatus? BackupStatus => _backups?.Status;
+
+    internal ScheduledNode ScheduledNode { get; }
+
     internal IBackupSource BackupSource { get; }
 
     internal HostVitals Vitals => _runtime.Vitals;
@@ -370,6 +382,11 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         try
         {
+            if (_backups is not null)
+            {
+                await _backups.DisposeAsync().ConfigureAwait(false);
+            }
+
             await _catalog.DisposeAsync().ConfigureAwait(false);
             await _runtime.DisposeAsync().ConfigureAwait(false);
         }

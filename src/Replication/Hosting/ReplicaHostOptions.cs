@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
+using Replication.Backup;
 using Replication.Encryption;
 using Replication.Kv;
 using Replication.Raft.Primitives;
@@ -260,6 +261,9 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets the settings of the key-value engines.</summary>
     public KeyValueEngineOptions Engine { get; } = new();
+
+    /// <summary>Gets the backup schedule, which is off until it has a location.</summary>
+    public BackupScheduleOptions Backup { get; } = new();
 
     /// <summary>Gets or sets the clock by which a test makes keys expire. Only for a single node.</summary>
     internal TestWallClock? TestClock { get; set; }

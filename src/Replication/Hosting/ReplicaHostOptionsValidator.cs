@@ -53,6 +53,7 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         CheckHealing(options, failures);
         CheckSizes(options, failures);
         CheckEngine(options, failures);
+        failures.AddRange(options.Backup.Problems());
         failures.AddRange(options.StoreDefaults.Problems(nameof(options.StoreDefaults)));
         failures.AddRange(options.StoreOverrides.SelectMany(
             store => store.Value.Problems($"{nameof(options.StoreOverrides)}[{store.Key}]")));

@@ -41,7 +41,10 @@ public sealed partial class FolderLayerTests
         ["Replication.Healing"] = Groups,
         ["Replication.Catalog"] = Seams,
         ["Replication.Backup"] =
-            [.. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog"],
+        [
+            .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
+            "Replication.Parsing",
+        ],
         ["Replication.Kv"] =
         [
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",

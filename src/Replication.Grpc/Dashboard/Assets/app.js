@@ -3,7 +3,9 @@ import { drawChart } from './charts.js';
 import { drawDiagram } from './diagram.js';
 import { byId, html, render } from './dom.js';
 import { clock, count, duration } from './format.js';
-import { consumerTable, eventList, groupTable, linkTable, pageSize, sourceTable, summary, verdict } from './panels.js';
+import {
+  backupTable, consumerTable, eventList, groupTable, linkTable, pageSize, sourceTable, summary, verdict,
+} from './panels.js';
 import { clusterModel, gatewayModel } from './topology.js';
 
 const interval = 1000, timeout = 8000;
@@ -52,7 +54,7 @@ async function request() {
 function setToken(value) {
   [token, state, selected] = [value, null, null];
   stored(storage => value ? storage.setItem(tokenKey, value) : storage.removeItem(tokenKey));
-  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'consumers', 'links', 'sources', 'events']
+  ['summary', 'focus', 'diagram', 'throughput', 'latency', 'groups', 'consumers', 'links', 'backup', 'sources', 'events']
     .forEach(id => render(byId(id)));
 }
 
@@ -128,10 +130,12 @@ function drawTables() {
   byId('groups-card').hidden = state.isGateway;
   byId('consumers-card').hidden = state.consumers.length === 0;
   byId('links-card').hidden = state.links.length === 0;
+  byId('backup-card').hidden = !state.backup;
   byId('sources-card').hidden = !state.isGateway && state.sources.length === 0;
   render(byId('groups'), groupTable(state.groups.filter(group => matches(group.name)), selected, limits.groups));
   render(byId('consumers'), consumerTable(state.consumers.filter(each => matches(each.group)), limits.consumers));
   render(byId('links'), linkTable(state.links.filter(link => matches(link.group)), limits.links));
+  render(byId('backup'), state.backup ? backupTable(state.backup) : []);
   render(byId('sources'), state.isGateway && state.sources.length === 0
     ? html('p', { class: 'empty' }, 'Source health needs the admin right on this store.')
     : sourceTable(state.sources, limits.sources));

@@ -24,6 +24,7 @@ export function verdict(state) {
     ...byStatus(state.links, 'Link'),
     ...byStatus(state.consumers, 'Consumer'),
     ...byStatus(state.sources, 'Source'),
+    state.backup && isBad(state.backup) && `Backup schedule: ${state.backup.status.toLowerCase()}.`,
   ].filter(Boolean);
   return lost.length ? { health: 'critical', status: lost[0].status, problems }
     : problems.length ? { health: 'warning', status: 'Degraded', problems }
@@ -91,6 +92,14 @@ export function consumerTable(consumers, limit) {
     named(consumer.instance ?? '–'),
     exact(consumer.position),
     count(consumer.lag),
+  ]);
+}
+
+export function backupTable(schedule) {
+  return table('backup', ['Last good backup', 'Status', '#Age'], [schedule], 1, backup => [
+    html('b', {}, backup.number == null ? 'None' : `Backup ${backup.number}`),
+    [pill(backup), backup.error && html('small', { class: 'error' }, backup.error)],
+    duration(backup.age),
   ]);
 }
 

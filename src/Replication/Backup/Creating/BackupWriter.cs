@@ -45,6 +45,10 @@ internal sealed class BackupWriter(
         }
     }
 
+    // A schedule also backs up a new cluster whose unwritten stores a link is about to replace.
+    private static bool IsPlaceholder(Manifest? backup) => backup?.ScheduledBy is not null
+        && Array.TrueForAll(backup.Groups, copy => copy.State is { Revision: 1 } or { Origin.Revision: 0 });
+
     private static IEnumerable<string> HoldWarnings(Manifest manifest, TimeSpan hold)
     {
         foreach (GroupState store in manifest.Groups.Select(copy => copy.State).Where(state => state.HistoryId != 0))
@@ -91,11 +95,12 @@ internal sealed class BackupWriter(
                 }
             }
 
-            RequireSameSource(previous, groups);
+            RequireSameSource(IsPlaceholder(previous) ? null : previous, groups);
             ParentBackup? parent = groups.Exists(group => group.IsIncremental) ? new(basis!.Number, basis.Id) : null;
             manifest = new(_number, _id, time.GetUtcNow(), parent, [.. groups])
             {
                 Omissions = [.. selection.FindOmissions(groups.ConvertAll(group => group.State.Name), previous)],
+                ScheduledBy = options.ScheduledBy,
                 Encryption = codec.Cipher?.Header,
                 IsCompressed = options.Compress,
             };
@@ -103,6 +108,7 @@ internal sealed class BackupWriter(
             warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
             warnings.AddRange(
                 await UnrelatedCopies.ForBackupAsync(location, manifest).ToListAsync(token).ConfigureAwait(false));
+            await RequireFilesAsync(parent, token).ConfigureAwait(false);
             token.ThrowIfCancellationRequested();
         }
         catch
@@ -151,6 +157,20 @@ internal sealed class BackupWriter(
         {
             throw new BackupException(
                 BackupError.FullBackupRequired, $"{error.Message} Without that key, take a full backup.", error);
+        }
+    }
+
+    // A prune cannot see a backup before its first file, and takes a very slow one for abandoned.
+    private async Task RequireFilesAsync(ParentBackup? parent, CancellationToken token)
+    {
+        if (_files.Select(file => file.Name).Concat(parent is null ? [] : [BackupLocation.ManifestName(parent.Number)])
+            .Except(await storage.ListAsync(token).ConfigureAwait(false)).FirstOrDefault() is { } lost
+
+            // The listings of a custom storage may lag.
+            && await storage.ReadAsync(lost, token).ConfigureAwait(false) is null)
+        {
+            throw new BackupException(
+                BackupError.Unavailable, $"'{lost}' was deleted from '{storage}' during the backup. Take it again.");
         }
     }
 

@@ -164,6 +164,17 @@ internal sealed partial class BackupLocation(
             : chain;
     }
 
+    /// <summary>Gets the number at which verifying and restoring start: the highest, unless a schedule has not finished
+    /// it. That is routine, whereas a verified backup that lost its manifest is damage.</summary>
+    public async Task<int> FindNewestAsync() => !names.Contains(ManifestName(LastNumber))
+        && await ReadBeforeAsync(LastNumber).FirstOrDefaultAsync(cancellationToken).ConfigureAwait(false)
+            is { ScheduledBy: not null, Number: int finished }
+        && finished == Complete.Max()
+        && !names.Any(name => name.Split('-', '.') is ["backup", var digits, _, "verified"]
+            && int.TryParse(digits, CultureInfo.InvariantCulture, out int marked) && marked > finished)
+            ? finished
+            : LastNumber;
+
     /// <summary>Reads the intact manifests before a number, newest first, until the storage refuses one.</summary>
     public async IAsyncEnumerable<Manifest> ReadBeforeAsync(int number)
     {
@@ -274,7 +285,7 @@ internal sealed partial class BackupLocation(
         ReadWarning ??= "The backup could not be compared with all others in its location, which may have later data "
             + $"or epochs. {error.Message}";
 
-    private static string ManifestName(int number) => $"backup-{number:D6}.manifest.json";
+    public static string ManifestName(int number) => $"backup-{number:D6}.manifest.json";
 
     private static string HashOf(ReadOnlySpan<byte> content) => Convert.ToHexStringLower(SHA256.HashData(content));
 

@@ -21,6 +21,10 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     /// <summary>Gets the warnings about groups that it lacks.</summary>
     public string[]? Omissions { get; init; }
 
+    /// <summary>Gets the cluster whose schedule took it; null if it was taken on request.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public Guid? ScheduledBy { get; init; }
+
     /// <summary>Gets its wrapped data key; null if it is not encrypted.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public BackupEncryption? Encryption { get; init; }

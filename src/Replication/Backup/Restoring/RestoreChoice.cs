@@ -11,8 +11,8 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
     public static async Task<RestoreChoice> MakeAsync(BackupLocation location, RestoreOptions options)
     {
         BackupRanking ranking = new(location, options.Groups);
-        Manifest newest =
-            (await location.ReadChainAsync(options.Backup ?? location.LastNumber).ConfigureAwait(false))[^1];
+        int number = options.Backup ?? await location.FindNewestAsync().ConfigureAwait(false);
+        Manifest newest = (await location.ReadChainAsync(number).ConfigureAwait(false))[^1];
         RestoreChoice choice = options.Backup is null
             ? await SearchAsync(location, ranking, newest, options).ConfigureAwait(false)
             : await PlanAsync(location, ranking, newest, options).ConfigureAwait(false);
@@ -26,6 +26,11 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             && await FindDeletedAsync(location, choice.Backup, time).ConfigureAwait(false) is { } deleted)
         {
             warnings.Add(deleted);
+        }
+
+        if (options.Backup is null && number < location.LastNumber)
+        {
+            warnings.Add($"Backup {location.LastNumber} was skipped, because it is still running or was interrupted.");
         }
 
         return choice with { Warnings = better is null ? warnings : [better, .. warnings] };

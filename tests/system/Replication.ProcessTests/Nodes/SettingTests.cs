@@ -207,7 +207,9 @@ public sealed class SettingTests
             .Where(p => !Attribute.IsDefined(p, typeof(System.ComponentModel.EditorBrowsableAttribute)))
             .Select(p => p.Name)
             .Except(["CertificateFiles", "IntermediateCertificates", "Access"])
-            .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"]);
+            .Except(["KeyValue", "StoreDefaults", "Engine", "PeerAddresses", "AdvertisedAddresses", "Authorities"])
+            .Except(["Backup"])
+            .Concat(typeof(Backup.BackupScheduleOptions).GetProperties().Select(p => $"Backup{p.Name}"));
 
         Assert.All(options, o => Assert.Contains(o, known));
     }

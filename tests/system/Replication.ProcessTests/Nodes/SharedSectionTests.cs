@@ -30,6 +30,7 @@ public sealed class SharedSectionTests : IDisposable
         'Host': { 'WriteTimeout': '5s', 'Timing': 'Wan', 'HeartbeatInterval': '50ms', 'PendingBytesMax': '0x1000000',
           'Engine': { 'ValueCacheBytesMax': '64MB' }, 'CommitRule': { 'DataCopiesMin': 2 },
           'GroupCommitRules': { 'kv': 'copies=3' }, 'StoreDefaults': { 'MaxLeases': 7 },
+          'Backup': { 'Interval': '15min', 'Keep': '2d,daily=7', 'Groups': 'kv', 'Compress': 'no' },
           'StoreOverrides': { 'Later': { 'MaxHistoryBytes': '1MiB' } } },
         'Transport': { 'Listen': { 'Address': '127.0.0.2' }, 'PeerAddresses': { '2': 'https://localhost:2' },
           'CertificateFiles': { 'CertificatePath': 'a.pem' }, 'Access': { 'PolicyText': 'a' }, 'StopGrace': '1s' }
@@ -41,6 +42,7 @@ public sealed class SharedSectionTests : IDisposable
         'SelfHealing': 'dry-run', 'CommitRule': ['copies=2', 'regions=2'], 'GroupCommitRules': 'kv:copies=3',
         'MaxLeases': '7,000', 'StoreOverrides': { 'kv': { 'MaxHistoryBytes': '1MiB' } }, 'ClockDriftMax': '5%',
         'DefaultConsistency': ['bounded:2s', 'prefix'], 'Peer': { '2': 'localhost:2' }, 'Advertise': '1=localhost:1',
+        'BackupInterval': '15min', 'BackupKeep': ['2d', 'daily=7'], 'BackupGroups': ['kv'], 'BackupOffset': '2h',
         'Certificate': 'a.pem', 'Authority': 'b.pem', 'TokenIssuer': 'issuer'
         """)]
     public void Both_read_either_form(string keys)
@@ -49,6 +51,7 @@ public sealed class SharedSectionTests : IDisposable
         (NodeSettings tool, ReplicationNodeOptions app) = (ByTool(keys), ByNode(keys));
 
         Assert.Equal((5, 64_000_000), (app.Host.WriteTimeout.Seconds, app.Host.Engine.ValueCacheBytesMax));
+        Assert.Equal((15, "2d,daily=7"), (app.Host.Backup.Interval.Minutes, app.Host.Backup.Keep));
         Assert.Equal(Describe(app.Host, app.Transport), Describe(tool.Host, tool.Network));
         Assert.Equal<ClusterMember>(app.Members, tool.Ranked(tool.Members.Values));
         Assert.Equal(app.Transport.Listen, tool.Listen);

@@ -82,7 +82,11 @@ internal sealed class MockAws : IAsyncDisposable
                 break;
             case "bucket":
                 Authorization = $"{call.Request.Headers.Authorization}";
-                await call.Response.WriteAsync("<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>");
+                await ListAsync(call);
+                break;
+            case { } key when call.Request.Method == "DELETE":
+                _objects.TryRemove(key, out _);
+                call.Response.StatusCode = 204;
                 break;
             case { } key when key.StartsWith("bucket/", StringComparison.Ordinal):
                 Faults.TryDequeue(out S3Fault fault);
@@ -92,6 +96,20 @@ internal sealed class MockAws : IAsyncDisposable
                 await FailAsync(call, 403, "AccessDenied");
                 break;
         }
+    }
+
+    private Task ListAsync(HttpContext call)
+    {
+        const int PageSize = 4;
+        IQueryCollection query = call.Request.Query;
+        string[] keys = [.. _objects.Keys.Select(key => key["bucket/".Length..]).Order(StringComparer.Ordinal)
+            .Where(key => key.StartsWith($"{query["prefix"]}", StringComparison.Ordinal)
+                && string.CompareOrdinal(key, query["continuation-token"]) > 0).Take(PageSize)];
+        return call.Response.WriteAsync($"""
+            <ListBucketResult><IsTruncated>{(keys.Length == PageSize ? "true" : "false")}</IsTruncated>
+            <NextContinuationToken>{keys.LastOrDefault()}</NextContinuationToken>
+            {string.Concat(keys.Select(key => $"<Contents><Key>{key}</Key></Contents>"))}</ListBucketResult>
+            """);
     }
 
     private async Task PutAsync(HttpContext call, string key, S3Fault fault)

@@ -138,7 +138,8 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         {
             string identity = $"--node-id {node} --cluster-id {cluster} --data-directory node{node}";
             await _tool.RunAsync($"init {identity} --member 1={Address(0)},2={Address(1)}");
-            return await _tool.ServeAsync($"run {identity} --http {Address(3 + node)} --timing wan");
+            return await _tool.ServeAsync(
+                $"run {identity} --http {Address(3 + node)} --timing wan --backup-to backups --backup-interval 10s");
         }
     }
 

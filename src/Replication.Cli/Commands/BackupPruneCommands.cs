@@ -1,0 +1,132 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json.Nodes;
+using Replication.Backup;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Lists and prunes the backups in a location.</summary>
+internal static class BackupPruneCommands
+{
+    private static readonly Option<string[]> Keep = new("--keep")
+    {
+        HelpName = "RULES",
+        Description = "a count, a duration, daily=N, weekly=N or monthly=N; comma-separated or repeated",
+        Arity = ArgumentArity.OneOrMore,
+    };
+
+    private static readonly Option<bool> DryRun = CommandLine.Flag("--dry-run", "show the plan, and delete nothing");
+
+    private static readonly Option<bool> DropMissing = CommandLine.Flag(
+        "--drop-missing-groups", "do not keep the last copy of a group that the last good backup lacks");
+
+    public static Command List() =>
+        new Command("list", "List the backups in a location, and the keys that they need.") { BackupCommands.Location }
+            .Runs(ListAsync);
+
+    public static Command Prune() =>
+        new Command("prune", "Delete old backups.") { BackupCommands.Location, Keep, DryRun, DropMissing }
+            .Runs(PruneAsync);
+
+    private static async Task<ExitCode> ListAsync(ParseResult parsed)
+    {
+        string location = parsed.GetValue(BackupCommands.Location)!;
+        IReadOnlyList<ListedBackup> backups =
+            await BackupCommands.RunAsync(parsed, location, "Listing", BackupArchive.ListAsync);
+        Print(parsed, [.. backups.Select(ListRow)], backups);
+        if (backups.Count == 0)
+        {
+            Note($"There is no backup in '{location}'.");
+        }
+        else if (backups.SelectMany(backup => backup.KeyIds).Distinct().ToArray() is [_, ..] keys)
+        {
+            Note($"Keep these keys for as long as the backups: {string.Join(", ", keys)}."
+                + (backups.Any(backup => backup.Info is null) ? " Incomplete or unreadable ones may need more." : ""));
+        }
+
+        return ExitCode.Stopped;
+    }
+
+    private static async Task<ExitCode> PruneAsync(ParseResult parsed)
+    {
+        BackupRetention keep = RetentionOf(parsed);
+        PruneOptions options =
+            new() { DryRun = parsed.GetValue(DryRun), DropMissingGroups = parsed.GetValue(DropMissing) };
+        IReadOnlyList<PruneDecision> plan = await BackupCommands.RunAsync(
+            parsed, parsed.GetValue(BackupCommands.Location)!, "Pruning",
+            (storage, stop) => BackupArchive.PruneAsync(storage, keep, options, stop));
+        Print(parsed, [.. plan.Select(PruneRow)], plan.Select(decision => decision.Backup));
+        int deleted = plan.Count(decision => !decision.IsKept);
+        Note($"{(options.DryRun ? "Dry run: would delete" : "Deleted")} {deleted} of {plan.Count} backups.");
+        return ExitCode.Stopped;
+    }
+
+    // A repeated option adds a rule. Dropping the first would delete what it was meant to keep.
+    private static BackupRetention RetentionOf(ParseResult parsed)
+    {
+        string rules = string.Join(',', parsed.ValuesOf(Keep.Name));
+        RequiredSettings.Need(rules.Length == 0, Keep.Name);
+        try
+        {
+            return BackupRetention.Parse(rules);
+        }
+        catch (FormatException error)
+        {
+            throw new NodeException(ExitCode.BadSetting, $"--keep is \"{rules}\": {error.Message}.", error);
+        }
+    }
+
+    private static JsonObject RowOf(ListedBackup backup) => new()
+    {
+        ["backup"] = backup.Number,
+        ["time"] = backup.Info?.CreatedAt.UtcDateTime.ToString("yyyy-MM-ddTHH:mm:ssZ", CultureInfo.InvariantCulture),
+        ["type"] = backup.Info is null ? null : backup.Info.Parent is null ? "full" : "incremental",
+        ["state"] = backup is { IsSuperseded: true, Problem: null }
+            ? "superseded"
+            : backup.State.ToString().ToLowerInvariant(),
+        ["epoch"] = backup.Epoch == 0 ? null : backup.Epoch,
+        ["bytes"] = backup.Info?.Groups.Sum(group => group.Bytes),
+    };
+
+    private static JsonObject ListRow(ListedBackup backup)
+    {
+        JsonObject row = RowOf(backup);
+        row.Insert(3, "base", backup.Info?.Parent);
+        row["groups"] = ArrayOf(backup.Info?.Groups.Select(group => group.Name) ?? []);
+        row["keys"] = ArrayOf(backup.KeyIds);
+        return row;
+
+        static JsonArray ArrayOf(IEnumerable<string> items) => new(items.Select(item => (JsonNode?)item).ToArray());
+    }
+
+    private static JsonObject PruneRow(PruneDecision decision)
+    {
+        JsonObject row = RowOf(decision.Backup);
+        (row["action"], row["reason"]) = (decision.IsKept ? "keep" : "delete", decision.Reason);
+        return row;
+    }
+
+    private static void Print(ParseResult parsed, JsonObject[] rows, IEnumerable<ListedBackup> backups)
+    {
+        foreach (JsonObject row in parsed.GetValue(CommandLine.Json) ? [] : rows)
+        {
+            if (row["groups"] is JsonArray groups && row["keys"] is JsonArray keys)
+            {
+                (row["groups"], row["keys"]) = (groups.Count > 3 ? $"{groups.Count} groups" : Join(groups), Join(keys));
+            }
+        }
+
+        if (rows.Length > 0)
+        {
+            BackupCommands.PrintRows(parsed, rows);
+        }
+
+        BackupCommands.Warn(backups.Select(backup => backup.Problem).OfType<string>());
+
+        static string? Join(JsonArray items) => items.Count == 0 ? null : string.Join(',', items.GetValues<string>());
+    }
+
+    private static void Note(string text) => Console.Error.WriteLine(DataText.Printable(text));
+}

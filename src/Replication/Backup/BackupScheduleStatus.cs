@@ -1,0 +1,20 @@
+namespace Replication.Backup;
+
+/// <summary>What one node knows about the backup schedule.</summary>
+/// <param name="Age">The time since the last good backup in its location was finished; null if none is known.</param>
+/// <param name="AgeLimit">The age beyond which a backup is overdue: two intervals, and at least 5 minutes.</param>
+public sealed record BackupScheduleStatus(TimeSpan? Age, TimeSpan AgeLimit)
+{
+    /// <summary>Gets the number of the last good backup; null if none is known.</summary>
+    public int? LastBackup { get; init; }
+
+    /// <summary>Gets whether this node is creating, verifying or pruning.</summary>
+    public bool IsRunning { get; init; }
+
+    /// <summary>Gets why this node's last attempt to back up, prune or read the location failed; otherwise null.
+    /// </summary>
+    public string? Error { get; init; }
+
+    /// <summary>Gets how long this node has known of the last good backup.</summary>
+    internal TimeSpan KnownFor { get; init; }
+}

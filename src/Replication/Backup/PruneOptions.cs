@@ -1,0 +1,18 @@
+namespace Replication.Backup;
+
+/// <summary>How to prune a location.</summary>
+public sealed class PruneOptions
+{
+    /// <summary>Gets or sets whether to return the decisions without changing anything. The default is false.</summary>
+    public bool DryRun { get; set; }
+
+    /// <summary>Gets or sets whether the last copy of a group may be deleted if the last good backup lacks that group.
+    /// The default is false.</summary>
+    public bool DropMissingGroups { get; set; }
+}
+
+/// <summary>What pruning does with a backup.</summary>
+/// <param name="Backup">The backup.</param>
+/// <param name="IsKept">Whether it stays.</param>
+/// <param name="Reason">Why, as text for people.</param>
+public sealed record PruneDecision(ListedBackup Backup, bool IsKept, string Reason);

@@ -1,0 +1,17 @@
+using Replication.Backup.Format;
+
+namespace Replication.Backup.Pruning;
+
+/// <summary>The inputs of a <see cref="PrunePlan"/>, besides the backups.</summary>
+internal sealed record PrunePolicy(BackupRetention Keep, DateTimeOffset Now)
+{
+    /// <summary>Gets which backups the rules count and may delete.</summary>
+    public Func<Manifest, bool> IsOwn { get; init; } = _ => true;
+
+    /// <summary>Gets whether the last copy of a group may go, once the last good backup lacks the group.</summary>
+    public Func<GroupState, bool> MayDrop { get; init; } = _ => false;
+
+    /// <summary>Gets how much one backup can add to the age of those before it. A longer gap is an outage or a clock
+    /// jump, and must not expire everything at once.</summary>
+    public TimeSpan MaxGap { get; init; } = TimeSpan.MaxValue;
+}

@@ -1,0 +1,47 @@
+using Replication.Backup.Format;
+using Replication.Backup.Pruning;
+
+namespace Replication.Backup.Scheduling;
+
+/// <summary>The histories that a cluster has now, by which a schedule recognizes its backups. Pure.</summary>
+/// <param name="ClusterId">The cluster.</param>
+/// <param name="Groups">The scheduled groups, by name.</param>
+/// <param name="IsStandby">Whether some are linked, and another cluster is the primary of all those.</param>
+internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string, GroupState> Groups, bool IsStandby)
+{
+    /// <summary>Gets a backup that is as far ahead as one of these histories can be, for ranking.</summary>
+    public Manifest Furthest => new(int.MaxValue, 0, default, null,
+    [
+        .. Groups.Values.Where(group => group.Origin is not null).Select(group => new GroupCopy(
+            group with { Origin = group.Origin! with { Revision = long.MaxValue } }, IsIncremental: false, [])),
+    ]);
+
+    /// <summary>Tells whether this cluster's schedule took a backup, with no restore, recovery or failover since.
+    /// </summary>
+    public bool IsOwn(Manifest backup) =>
+        backup.ScheduledBy == ClusterId && IsRelated(backup) && PairsOf(backup).All(pair =>
+            pair.Then.Incarnation == pair.Now.Incarnation
+            && (BackupEntry.HistoryOf(pair.Then) == 0
+                || BackupEntry.HistoryOf(pair.Then) == BackupEntry.HistoryOf(pair.Now)
+
+                // The group was deleted and created again, while others went on.
+                || (pair.Then.IsInCatalog && BackupEntry.LineageOf(pair.Then) != BackupEntry.LineageOf(pair.Now))));
+
+    /// <summary>Tells whether a backup holds this cluster's data, from any epoch or linked cluster.</summary>
+    public bool IsRelated(Manifest backup) =>
+        PairsOf(backup).Where(pair => BackupEntry.HistoryOf(pair.Then) != 0).ToList() is [_, ..] comparable
+            ? comparable.Exists(pair => BackupEntry.LineageOf(pair.Then) == BackupEntry.LineageOf(pair.Now))
+            : backup.ScheduledBy == ClusterId && PairsOf(backup).Any();
+
+    /// <summary>Tells whether a backup's group was deleted on purpose, given the names in the catalog.</summary>
+    public bool IsDeleted(GroupState group, IReadOnlyList<string> catalog) =>
+        group.IsInCatalog && (Groups.TryGetValue(group.Name, out GroupState? now)
+            ? BackupEntry.LineageOf(now) != BackupEntry.LineageOf(group)
+            : !catalog.Contains(group.Name));
+
+    private IEnumerable<(GroupState Then, GroupState Now)> PairsOf(Manifest backup) =>
+        from copy in backup.Groups
+        let now = Groups.GetValueOrDefault(copy.State.Name)
+        where now is not null
+        select (copy.State, now);
+}
