@@ -6,6 +6,8 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Grpc;
+using Replication.Grpc.Surveys;
 using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
@@ -95,9 +97,29 @@ internal static class BackupCommands
         (options.Compress, options.AllowPlainText) = (parsed.GetValue(Compress), parsed.GetValue(AllowPlainText));
         options.KeyWrapper = context.Settings.Host.Keys;
         await context.GetGroupsAsync();
+        if (options is { KeyWrapper: null, AllowPlainText: false })
+        {
+            await RequirePlainClusterAsync(context);
+        }
+
         BackupInfo backup = await RunAsync(parsed, parsed.GetValue(To)!, "Backing up", (storage, stop) =>
             context.Client.BackupAsync(storage, options, stop));
         Print(parsed, [backup]);
+    }
+
+    // The exporting node knows only about its own files.
+    private static async Task RequirePlainClusterAsync(ClientContext context)
+    {
+        using ReplicationClient client = new(ClientContext.OptionsOf(context.Settings, context.Timeout));
+        Survey survey = await Terminal.WithProgressAsync(
+            "Querying nodes", client.CreateSurvey().RunAsync(context.Timeout, default));
+        if (survey.Nodes.FirstOrDefault(node => node.Report?.Encryption is not null) is { } encrypted)
+        {
+            throw new NodeException(
+                ExitCode.BadSetting,
+                $"The cluster has an encrypted node ({encrypted.Id}), but the backup would be plain text. Encrypt it "
+                + "with --encryption-key FILE, or allow that with --allow-plain-text.");
+        }
     }
 
     private static async Task<ExitCode> VerifyAsync(ParseResult parsed)

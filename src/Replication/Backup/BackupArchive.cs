@@ -63,7 +63,8 @@ public static class BackupArchive
     /// <param name="backup">Limits the check to this backup and those that it builds on.</param>
     /// <param name="cancellationToken">Cancels the check.</param>
     /// <returns>The verified backups, oldest first. See <see cref="BackupInfo.Verification"/>.</returns>
-    /// <exception cref="BackupException">There is no such backup, or a file is changed or missing.</exception>
+    /// <exception cref="BackupException">There is no such backup, or a file is changed or missing. Or keys but no
+    /// number were given, and a plain backup follows an encrypted one.</exception>
     /// <exception cref="EncryptionKeyException">The keys do not open one of the backups.</exception>
     public static async Task<IReadOnlyList<BackupInfo>> VerifyWithKeysAsync(
         IBackupStorage storage, IKeyWrapper? keys, int? backup = null, CancellationToken cancellationToken = default)
@@ -79,10 +80,21 @@ public static class BackupArchive
         {
             foreach (Manifest manifest in await location.ReadChainAsync(number).ConfigureAwait(false))
             {
+                if (backup is null)
+                {
+                    await DowngradeCheck.RunAsync(location, manifest.Number).ConfigureAwait(false);
+                }
+
                 BackupVerification depth = await location.VerifyAsync(manifest).ConfigureAwait(false);
                 List<string> warnings = await ranking.WarningsForAsync(manifest).ConfigureAwait(false);
                 warnings.AddRange(await UnrelatedCopies.ForBackupAsync(location, manifest)
                     .ToListAsync(cancellationToken).ConfigureAwait(false));
+                if (backup is null && manifest.Number == wanted[0] && wanted[0] < location.LastNumber)
+                {
+                    warnings.Add(
+                        $"Backup {location.LastNumber} was skipped, because it is still running or was interrupted.");
+                }
+
                 string? better = await ranking.FindBetterAsync(manifest).ConfigureAwait(false);
                 verified[manifest.Number] = manifest.ToInfo() with
                 {

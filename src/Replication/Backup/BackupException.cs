@@ -33,6 +33,7 @@ public enum BackupError
     FullBackupRequired = 3,
 
     /// <summary>The node encrypts its data, but the backup would not be encrypted. Set
-    /// <see cref="BackupOptions.KeyWrapper"/> or <see cref="BackupOptions.AllowPlainText"/>.</summary>
+    /// <see cref="BackupOptions.KeyWrapper"/> or <see cref="BackupOptions.AllowPlainText"/>. Or a restore or
+    /// verification with keys found a plain backup after an encrypted one. Select a backup by its number.</summary>
     EncryptionRequired = 4,
 }

@@ -43,6 +43,29 @@ public sealed class BackupFailureTests : BackupTestBase
     }
 
     [Fact]
+    public async Task Incomplete_backups_of_a_schedule_are_skipped_but_damaged_ones_are_not()
+    {
+        for (int number = 1; number <= 4; number++)
+        {
+            await Store.PutAsync("k", $"{number}");
+            await Source.BackupAsync(Location, new() { ScheduledBy = Guid.Empty });
+        }
+
+        File.Delete(Path.Combine(Folder, "backup-000003.manifest.json"));
+        File.Delete(Path.Combine(Folder, "backup-000004.manifest.json"));
+        InMemoryFileSystem disk = new();
+
+        await FailsAsync(BackupError.Damaged, "4 is incomplete", RestoreToAsync(disk, new() { Backup = 4 }));
+        await FailsAsync(BackupError.Damaged, "4 is incomplete", BackupArchive.VerifyAsync(Location, 4));
+        Assert.Matches("4 was skipped", Assert.Single((await BackupArchive.VerifyAsync(Location))[1].Warnings));
+        Assert.Matches("4 was skipped", Assert.Single((await RestoreToAsync(disk))[0].Warnings));
+        Assert.Equal("2", await (await StartAsync(disk)).KeyValueStore("kv").GetStringAsync("k"));
+
+        await File.WriteAllTextAsync(Path.Combine(Folder, "backup-000002.manifest.json"), "{");
+        await FailsAsync(BackupError.Damaged, "manifest.json", RestoreToAsync(new InMemoryFileSystem()));
+    }
+
+    [Fact]
     public async Task A_location_refuses_a_backup_of_an_unrelated_cluster()
     {
         await WriteTwoBackupsAsync();

@@ -104,6 +104,27 @@ public sealed class EncryptedBackupTests : BackupTestBase
     }
 
     [Fact]
+    public async Task With_a_key_a_plain_backup_after_an_encrypted_one_must_be_selected()
+    {
+        const string Refusal = "is not encrypted, although backup 2 is";
+        await BackUpAsync();
+        await Source.BackupAsync(Location, new() { KeyWrapper = Keys });
+        Assert.Equal(2, (await BackupArchive.VerifyWithKeysAsync(Location, Keys)).Count);
+        await BackUpAsync();
+        await BackUpAsync();
+        InMemoryFileSystem disk = new();
+
+        await FailsAsync(BackupError.EncryptionRequired, Refusal, BackupArchive.VerifyWithKeysAsync(Location, Keys));
+        await FailsAsync(BackupError.EncryptionRequired, Refusal, RestoreToAsync(disk, new() { KeyWrapper = Keys }));
+
+        Assert.Empty(disk.List(""));
+        Assert.Single(await BackupArchive.VerifyWithKeysAsync(Location, Keys, 4));
+        Assert.Equal(4, (await RestoreToAsync(disk, new() { KeyWrapper = Keys, Backup = 4 }))[0].Backup);
+        Assert.Equal(4, (await BackupArchive.VerifyAsync(Location)).Count);
+        Assert.Equal(4, (await RestoreToAsync(new InMemoryFileSystem()))[0].Backup);
+    }
+
+    [Fact]
     public async Task Damage_to_any_file_is_found_without_the_key()
     {
         await WriteChainAsync(Keys, compress: true);

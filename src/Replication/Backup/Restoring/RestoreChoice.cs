@@ -21,7 +21,7 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
         warnings.AddRange(await UnrelatedCopies
             .ForRestoreAsync(location, choice.Backup.Number, choice.Plans.Select(plan => plan.Last))
             .ToListAsync().ConfigureAwait(false));
-        warnings.AddRange(await choice.AuthenticateAsync(location).ConfigureAwait(false));
+        warnings.AddRange(await choice.AuthenticateAsync(location, options).ConfigureAwait(false));
         if (options is { Timestamp: { } time, Groups.Count: 0 }
             && await FindDeletedAsync(location, choice.Backup, time).ConfigureAwait(false) is { } deleted)
         {
@@ -128,13 +128,18 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
     }
 
     // Opens every backup that the restore reads, so that a wrong key fails before anything is written.
-    private async Task<string[]> AuthenticateAsync(BackupLocation location)
+    private async Task<string[]> AuthenticateAsync(BackupLocation location, RestoreOptions options)
     {
         IEnumerable<int> used = Plans.SelectMany(plan => plan.Copies).SelectMany(copy => copy.Files)
             .Select(location.BackupOf).Append(Backup.Number).Distinct().OrderDescending();
         int? plain = null;
         foreach (int number in used)
         {
+            if (options.Backup is null)
+            {
+                await DowngradeCheck.RunAsync(location, number).ConfigureAwait(false);
+            }
+
             if (await location.UnlockAsync(number).ConfigureAwait(false) is null)
             {
                 plain ??= number;
