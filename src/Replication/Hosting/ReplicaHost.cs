@@ -50,7 +50,6 @@ public sealed class ReplicaHost : IAsyncDisposable
         _catalog = new(new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")));
         runtime.Router.CatalogReceived = _catalog.Received;
         BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls);
-        ScheduledNode = new(definition, groups, BackupSource);
         _closed = new Lazy<Task>(CloseAsync);
     }
 
@@ -116,7 +115,7 @@ public sealed class ReplicaHost : IAsyncDisposable
             groups.Kinds.Record();
             if (definition.Options.Backup.IsEnabled && !definition.Directory.Self.IsWitness)
             {
-                host._backups = new(definition, host.ScheduledNode, runtime);
+                host._backups = new(definition, host.NodeFor(definition.Options.Backup), runtime);
             }
 
             host._catalog.Start();
@@ -282,7 +281,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <summary>Gets what this node knows about the backup schedule; null without one, and on a witness.</summary>
     public BackupScheduleStatus? BackupStatus => _backups?.Status;
 
-    internal ScheduledNode ScheduledNode { get; }
+    internal ScheduledNode NodeFor(BackupScheduleOptions schedule) =>
+        new(_definition, _groups, BackupSource, schedule.GroupNames);
 
     internal IBackupSource BackupSource { get; }
 

@@ -8,10 +8,10 @@ using Replication.Raft.Primitives;
 namespace Replication.Hosting;
 
 /// <summary>Shows a host to its backup schedule. Thread-safe.</summary>
-internal sealed class ScheduledNode(ReplicaHostDefinition definition, HostedGroups groups, IBackupSource source)
-    : IScheduledNode
+internal sealed class ScheduledNode(
+    ReplicaHostDefinition definition, HostedGroups groups, IBackupSource source, string[] named) : IScheduledNode
 {
-    private readonly string[] _named = [.. definition.Options.Backup.GroupNames.Order(StringComparer.Ordinal)];
+    private readonly string[] _named = [.. named.Order(StringComparer.Ordinal)];
 
     public IBackupSource Source => source;
 
@@ -36,6 +36,7 @@ internal sealed class ScheduledNode(ReplicaHostDefinition definition, HostedGrou
                     new(group.Name, group.Record.Kind!.Value, "", definition.Directory.Incarnation, 0, 0, 0)
                     {
                         Origin = head is { Epochs.Length: > 0 } ? CopyOrigin.Of(head) : null,
+                        IsInCatalog = group.Record.IsFromCatalog,
                     };
             }
 

@@ -83,6 +83,7 @@ internal sealed class BackupWriter(
         List<GroupCopy> groups = [];
         Manifest manifest;
         string? better;
+        bool isPreferred;
         List<string> warnings;
         try
         {
@@ -108,6 +109,7 @@ internal sealed class BackupWriter(
             warnings = await _ranking.WarningsForAsync(manifest).ConfigureAwait(false);
             warnings.AddRange(
                 await UnrelatedCopies.ForBackupAsync(location, manifest).ToListAsync(token).ConfigureAwait(false));
+            isPreferred = better is null && !await location.HasUnrankedAsync(manifest.CreatedAt).ConfigureAwait(false);
             await RequireFilesAsync(parent, token).ConfigureAwait(false);
             token.ThrowIfCancellationRequested();
         }
@@ -119,7 +121,7 @@ internal sealed class BackupWriter(
         }
 
         // If this write fails, it may still have taken effect, so the files and both backups' holds stay.
-        await location.WriteAsync(manifest with { IsPreferred = better is null && location.ReadWarning is null })
+        await location.WriteAsync(manifest with { IsPreferred = isPreferred && location.ReadWarning is null })
             .ConfigureAwait(false);
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);

@@ -15,6 +15,10 @@ namespace Replication.Backup.Format;
 internal sealed partial class BackupLocation(
     IBackupStorage storage, HashSet<string> names, CancellationToken cancellationToken)
 {
+    /// <summary>How long a backup without a manifest may still be running. A writer that takes longer and loses files
+    /// notices that before it writes its manifest.</summary>
+    public static readonly TimeSpan MaxWriteTime = TimeSpan.FromDays(1);
+
     private readonly Dictionary<int, Manifest> _manifests = [];
     private readonly Dictionary<string, CopyOrigin> _origins = [];
     private readonly Dictionary<int, (byte[] BodyHash, byte[] Hmac)> _signatures = [];
@@ -174,6 +178,14 @@ internal sealed partial class BackupLocation(
             && int.TryParse(digits, CultureInfo.InvariantCulture, out int marked) && marked > finished)
             ? finished
             : LastNumber;
+
+    /// <summary>Tells whether a backup since the last preferred one has no manifest. It may yet finish with a later
+    /// epoch, so a new backup cannot be known to be preferred.</summary>
+    public async Task<bool> HasUnrankedAsync(DateTimeOffset now) =>
+        Numbers.Except(Complete).FirstOrDefault() is > 0 and int unfinished
+        && !await ReadBeforeAsync(int.MaxValue).TakeWhile(backup => backup.Number > unfinished)
+            .AnyAsync(backup => backup.IsPreferred || now - backup.CreatedAt > MaxWriteTime, cancellationToken)
+            .ConfigureAwait(false);
 
     /// <summary>Reads the intact manifests before a number, newest first, until the storage refuses one.</summary>
     public async IAsyncEnumerable<Manifest> ReadBeforeAsync(int number)

@@ -5,10 +5,6 @@ namespace Replication.Backup.Pruning;
 /// <summary>Decides which backups of a location stay. Pure.</summary>
 internal sealed class PrunePlan
 {
-    /// <summary>How long a backup without a manifest may still be running. A writer that takes longer and loses files
-    /// notices that before it writes its manifest.</summary>
-    public static readonly TimeSpan MaxWriteTime = TimeSpan.FromDays(1);
-
     private readonly BackupEntry[] _newestFirst;
     private readonly PrunePolicy _policy;
     private readonly Dictionary<int, string> _kept = [];
@@ -163,6 +159,6 @@ internal sealed class PrunePlan
             next = entry.Manifest?.CreatedAt <= now ? entry : next;
         }
 
-        bool IsSettled(BackupEntry entry) => now - entry.Manifest?.CreatedAt > MaxWriteTime;
+        bool IsSettled(BackupEntry entry) => now - entry.Manifest?.CreatedAt > BackupLocation.MaxWriteTime;
     }
 }

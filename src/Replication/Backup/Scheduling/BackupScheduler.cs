@@ -91,14 +91,23 @@ internal sealed class BackupScheduler(
 
         if (IsDue(view))
         {
-            await BackUpAsync(token).ConfigureAwait(false);
+            try
+            {
+                await BackUpAsync(token).ConfigureAwait(false);
+            }
+            catch (BackupException error) when (error.Error == BackupError.Unavailable && NeedsPruning(view))
+            {
+                // The location may be full, and the rules may keep less since the restart.
+                await PruneAsync(view, token).ConfigureAwait(false);
+                throw;
+            }
+
             view = await LookAsync(token).ConfigureAwait(false);
         }
 
         if (NeedsPruning(view))
         {
-            await PruneAsync(token).ConfigureAwait(false);
-            _prunedAfter = view.LastOwn!.Id;
+            await PruneAsync(view, token).ConfigureAwait(false);
         }
     }
 
@@ -132,7 +141,7 @@ internal sealed class BackupScheduler(
             .AnyAsync(backup => backup.ScheduledBy != history.ClusterId, token).ConfigureAwait(false);
         Manifest? own = belongsToPrimary
             ? null
-            : await good.FirstOrDefaultAsync(history.IsOwn, token).ConfigureAwait(false);
+            : await good.Where(history.IsCoveredBy).FirstOrDefaultAsync(history.IsOwn, token).ConfigureAwait(false);
         return _view = new(inputs.ToHashCode(), Sight(own), belongsToPrimary);
 
         Sighting? Sight(Manifest? backup) =>
@@ -196,6 +205,7 @@ internal sealed class BackupScheduler(
     {
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, token).ConfigureAwait(false);
         ClusterHistory history = node.History;
+        inventory.Location.Keys = node.Keys;
         BackupRanking ranking = new(inventory.Location, []);
         if (await ranking.FindBetterAsync(history.Furthest).ConfigureAwait(false) is not null)
         {
@@ -206,6 +216,14 @@ internal sealed class BackupScheduler(
         }
 
         BackupEntry? newest = await ReadNewestAsync(inventory).ConfigureAwait(false);
+        if (node.Keys is null && newest?.Manifest?.Encryption is not null)
+        {
+            throw new BackupException(
+                BackupError.EncryptionRequired,
+                $"Backup {newest.Number} is encrypted, but this node has no key. Give it one. To go back to plain "
+                + "backups, take one with 'replication backup create --allow-plain-text'.");
+        }
+
         BackupOptions backup = new()
         {
             Groups = options.GroupNames,
@@ -229,7 +247,7 @@ internal sealed class BackupScheduler(
         }
     }
 
-    private async Task PruneAsync(CancellationToken token)
+    private async Task PruneAsync(View view, CancellationToken token)
     {
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, token).ConfigureAwait(false);
         GroupSelection groups = await GroupSelection.ReadAsync(node.Source, [], token).ConfigureAwait(false);
@@ -241,6 +259,7 @@ internal sealed class BackupScheduler(
             MaxGap = _timetable.AgeLimit,
         };
         PrunePlan plan = await BackupPruner.RunAsync(inventory, policy, isDryRun: false).ConfigureAwait(false);
+        _prunedAfter = view.LastOwn!.Id;
         foreach (string problem in inventory.Damage)
         {
             logger.DamagedBackupFound(problem);

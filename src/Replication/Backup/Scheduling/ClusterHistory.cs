@@ -27,6 +27,11 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
                 // The group was deleted and created again, while others went on.
                 || (pair.Then.IsInCatalog && BackupEntry.LineageOf(pair.Then) != BackupEntry.LineageOf(pair.Now))));
 
+    /// <summary>Tells whether a backup has this node's groups, which the node that took it may not host. All nodes
+    /// host those of the catalog, so a new one of those waits for the next interval.</summary>
+    public bool IsCoveredBy(Manifest backup) =>
+        Groups.Values.All(group => group.IsInCatalog || backup.Find(group.Name) is not null);
+
     /// <summary>Tells whether a backup holds this cluster's data, from any epoch or linked cluster.</summary>
     public bool IsRelated(Manifest backup) =>
         PairsOf(backup).Where(pair => BackupEntry.HistoryOf(pair.Then) != 0).ToList() is [_, ..] comparable

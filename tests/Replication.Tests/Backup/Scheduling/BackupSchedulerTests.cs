@@ -2,6 +2,7 @@ using Replication.Backup;
 using Replication.Backup.Format;
 using Replication.Backup.Pruning;
 using Replication.Backup.Scheduling;
+using Replication.Encryption;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
 using Replication.Tests.Hosting;
@@ -122,6 +123,40 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
         await FailsAsync(BackupError.Damaged, "is missing", RestoreDiskAsync());
     }
 
+    [Fact]
+    public async Task A_full_location_is_pruned_by_stricter_rules()
+    {
+        Options.FullInterval = TimeSpan.Zero;
+        await RunAsync(3);
+        Options.Keep = "1";
+        Storage.FailOn(call => call is ['c', ..]);
+
+        Assert.NotNull(await TickAsync());
+
+        Assert.Equal("3", await Storage.DescribeAsync());
+    }
+
+    [Fact]
+    public async Task A_backup_without_some_groups_of_the_node_is_not_enough()
+    {
+        await Schedule().StepAsync(isLeader: true, default);
+        Options.Groups = null;
+
+        await RunAsync(1);
+
+        Assert.Equal(3, (await BackupArchive.ListAsync(Storage))[^1].Info!.Groups.Count);
+    }
+
+    [Fact]
+    public async Task Plain_backups_follow_an_encrypted_one_only_on_request()
+    {
+        await Source.BackupAsync(Storage, new() { KeyWrapper = KeyFile.Create(Path.Combine(Folder, "keys")) });
+        Assert.Matches("has no key", await TickAsync());
+
+        await Source.BackupAsync(Storage, new() { AllowPlainText = true });
+        Assert.Null(await TickAsync());
+    }
+
     [Theory]
     [InlineData(20)]
     [InlineData(-20)]
@@ -207,7 +242,7 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
         // A location of its own works too, although the link replaces the empty store that it began with.
         MemoryStorage own = new();
         await HostCluster.UntilAsync(() => new[] { east, west }.All(
-            site => site.Host.ScheduledNode.History.Groups.Values.All(group => group.Origin is not null)));
+            site => site.Host.NodeFor(Options).History.Groups.Values.All(group => group.Origin is not null)));
         Assert.Null(await TickAsync(west.Host, own));
         await west.FollowAsync(east);
         Assert.Null(await TickAsync(west.Host, own));

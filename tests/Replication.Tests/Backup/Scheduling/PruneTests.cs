@@ -130,6 +130,22 @@ public sealed class PruneTests : ScheduleTestBase
         Assert.Equal(keys.KeyIds.Take(1..3), (await BackupArchive.ListAsync(Storage))[^1].KeyIds);
     }
 
+    [Fact]
+    public async Task A_later_epoch_outranks_backups_that_overtook_it()
+    {
+        await WriteAsync("ff");
+        ReplicaHost stale = Source;
+        Source = await StartAsync(await RestoreDiskAsync());
+
+        await WriteAsync("f", Interrupt(async () =>
+        {
+            await stale.BackupAsync(Storage);
+            await stale.BackupAsync(Storage);
+        }));
+
+        Assert.Equal("4 5 1 2 3", await Storage.DescribeAsync());
+    }
+
     // Runs an action in the middle of backup 3.
     private MemoryStorage Interrupt(Func<Task> action) => new()
     {

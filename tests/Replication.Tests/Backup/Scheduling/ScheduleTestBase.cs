@@ -16,8 +16,8 @@ public abstract class ScheduleTestBase : BackupTestBase
 
     private protected MemoryStorage Storage { get; } = new();
 
-    private protected BackupScheduler Schedule(ReplicaHost? host = null, IBackupStorage? storage = null) =>
-        new((host ?? Source).ScheduledNode, storage ?? Storage, Options, new Clock(this), NullLogger.Instance);
+    private protected BackupScheduler Schedule(ReplicaHost? host = null, IBackupStorage? storage = null) => new(
+        (host ?? Source).NodeFor(Options), storage ?? Storage, Options, new Clock(this), NullLogger.Instance);
 
     /// <summary>Lets a newly started leader take one step, and then lets an interval pass.</summary>
     /// <returns>The step's error.</returns>
