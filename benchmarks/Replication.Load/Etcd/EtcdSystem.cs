@@ -92,8 +92,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         int connections = GrpcClients.ConnectionsOf(load.Clients, options.Connections);
         GrpcClients clients = new([target.ClientAddress], connections, calls.WriteAsync, calls.ReadAsync)
         {
-            Batch = static (grpc, puts) => grpc.CallAsync(
-                "etcdserverpb.KV/Txn", TransactionOf(puts), TxnResponse.Parser, default),
+            Batch = PutAllAsync,
         };
         return await WatchedClients.AddAsync(clients, load, options.Watchers, calls.WatchAsync);
     }
@@ -152,7 +151,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
         return ValueTask.CompletedTask;
     }
 
-    private static TxnRequest TransactionOf(IReadOnlyList<KeyValuePair<byte[], byte[]>> puts)
+    public static Task PutAllAsync(GrpcUnary grpc, IReadOnlyList<KeyValuePair<byte[], byte[]>> puts)
     {
         TxnRequest transaction = new();
         foreach ((byte[] key, byte[] value) in puts)
@@ -166,7 +165,7 @@ internal sealed class EtcdSystem(LoadOptions options) : IElectedSystem
             });
         }
 
-        return transaction;
+        return grpc.CallAsync("etcdserverpb.KV/Txn", transaction, TxnResponse.Parser, default);
     }
 
     private void Target(IEnumerable<EtcdProcess> nodes)

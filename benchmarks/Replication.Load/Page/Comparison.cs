@@ -18,6 +18,23 @@ internal sealed record Comparison(string Label, string Figure, string Other, dou
         WithEtcd("Write pause when the leader is killed, ms", "failover", 0) with { IsTime = true },
     ];
 
+    public static Comparison[] EtcdApi { get; } =
+    [
+        WithEtcd("`Put` calls/s, 256 clients", "api-put", 3),
+        WithEtcd("`Range` calls/s for one key, 256 clients", "api-get", 3),
+        WithEtcd("Kubernetes updates/s, 256 clients", "api-update", 3),
+        WithEtcd("Keys listed/s: 100,000 in pages of 500", "list-100000-500", 0),
+        WithEtcd("Keys listed/s: 100,000 in pages of 10,000", "list-100000-10000", 0),
+        WithEtcd("Keys listed/s: 1,000,000 in pages of 10,000", "list-1000000-10000", 0),
+    ];
+
+    /// <summary>Gets the rows whose target is that ten times the keys take at most twelve times as long.</summary>
+    public static Comparison[] Lists { get; } =
+    [
+        new("Lists in pages of 500", "list-1000000-500/replication", "list-100000-500/replication", 0.834),
+        new("Lists in pages of 10,000", "list-1000000-10000/replication", "list-100000-10000/replication", 0.834),
+    ];
+
     public static Comparison[] Variants { get; } =
     [
         new("Mutual TLS for clients and peers", "variant/tls", "variant/plain"),

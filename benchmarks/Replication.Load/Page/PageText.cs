@@ -12,7 +12,7 @@ internal static partial class PageText
 
     public static string Targets(PageResults results) => Table("Figure | Ratio | Target | Result",
         from row in Comparison.Etcd.Concat([.. Comparison.Variants, .. Comparison.Streams, .. Comparison.Embedded])
-            .Concat(Comparison.Encryption)
+            .Concat([.. Comparison.Encryption, .. Comparison.EtcdApi, .. Comparison.Lists])
         let ratio = PageResults.Median(row.Ratios(results))
         where row.Target > 0 && !double.IsNaN(ratio)
         select $"{row.Label} | {ratio:N2} | {row.Target} | {(ratio >= row.Target ? "met" : "MISSED")}");
@@ -22,6 +22,8 @@ internal static partial class PageText
         "source" => results.Parts.Count == 0 ? "No results are stored." : Source(results),
         "etcd" => Compare("Workload | Replication | etcd", Comparison.Etcd, results)
             + Chart(results, "puts", "Throughput against p99 latency", Charts.LatencyFile),
+        "etcd-api" => Compare("Workload | Replication | etcd", Comparison.EtcdApi, results) + "\n\n"
+            + Compare("Replication, keys/s | 1,000,000 keys | 100,000 keys", Comparison.Lists, results),
         "variants" => Compare("Puts/s, 256 clients | With | Without", Comparison.Variants, results),
         "encryption" => Compare("256 clients | With | Without", Comparison.Encryption, results),
         "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),

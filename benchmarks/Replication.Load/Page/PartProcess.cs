@@ -17,6 +17,7 @@ internal static class PartProcess
         ["puts"] = StoreParts.PutsAsync,
         ["reads"] = StoreParts.ReadsAsync,
         ["watches"] = StoreParts.WatchesAsync,
+        ["etcd-api"] = EtcdApiPart.RunAsync,
         ["start"] = StartParts.FifthSecondAsync,
         ["shell"] = StartParts.ShellAsync,
         ["failover"] = StartParts.FailoverAsync,

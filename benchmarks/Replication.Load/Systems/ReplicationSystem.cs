@@ -10,6 +10,7 @@ namespace Replication.Load.Systems;
 internal sealed class ReplicationSystem(LoadOptions options, string? build) : IElectedSystem
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private readonly IReadOnlyList<int> _etcdPorts = FreePorts.Take(3);
     private NodeCluster? _cluster;
     private ClusterClient? _client;
     private int _leader;
@@ -30,6 +31,8 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
 
     public IReadOnlyList<string> NodeOptions { get; init; } = [];
 
+    public bool ServesEtcd { get; init; }
+
     private string Assembly => build is null ? KvNodeProgram.Assembly : ServerProcess.Find(build);
 
     // The first one is that of the clients that look for the leader.
@@ -46,6 +49,7 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
                 "--log-level", "Information", "--stores", string.Join(',', Stores),
                 "--lease-duration", $"{options.LeaseMilliseconds}ms", .. NodeOptions,
             ],
+            OptionsOf = node => ServesEtcd ? ["--etcd", $"127.0.0.1:{_etcdPorts[node - 1]}"] : [],
             Assembly = Assembly,
         });
         await _cluster.StartAllAsync();
@@ -54,6 +58,9 @@ internal sealed class ReplicationSystem(LoadOptions options, string? build) : IE
     }
 
     public async Task<Uri> LeaderAsync() => _cluster!.Addresses[await _client!.WaitForLeaderAsync(Patience)];
+
+    public async Task<Uri> EtcdLeaderAsync() =>
+        new($"http://127.0.0.1:{_etcdPorts[await _client!.WaitForLeaderAsync(Patience) - 1]}");
 
     public async Task<IClients> ConnectAsync(Workload load)
     {
