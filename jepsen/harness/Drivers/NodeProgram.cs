@@ -18,6 +18,12 @@ internal sealed record NodeProgram(string Assembly, string Group, bool HasHttp)
     /// <summary>Gets the state machine of its own, called over HTTP.</summary>
     public static NodeProgram Stock { get; } = new(ServiceNode, "stock", HasHttp: true);
 
+    /// <summary>Gets the key-value store, called through the etcd API.</summary>
+    public static NodeProgram Etcd { get; } = KeyValue with { HasHttp = true, HttpOption = "--etcd" };
+
+    /// <summary>Gets the option that takes the address for HTTP.</summary>
+    public string HttpOption { get; init; } = "--http";
+
     /// <summary>Gets the command-line options that the workload needs.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 

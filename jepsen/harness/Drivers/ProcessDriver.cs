@@ -117,7 +117,7 @@ internal sealed class ProcessDriver : IClusterDriver
 
         if (Program.HasHttp)
         {
-            options.AddRange(["--http", _placement.HttpListenOf(node).Authority]);
+            options.AddRange([Program.HttpOption, _placement.HttpListenOf(node).Authority]);
         }
 
         Func<string[], Task<IRunningProgram>>? launcher = _placement.LauncherOf(node);

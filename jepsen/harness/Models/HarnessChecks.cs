@@ -27,6 +27,7 @@ internal static class HarnessChecks
         checks.Add("leases-and-locks", (history, _) => Verdict.All(
             StoreCheck.Leases(history), StoreCheck.Locks(history), StoreCheck.Reads(history)));
         checks.Add("stock", (history, _) => LinearizabilityChecker.Check(history, new StockModel()));
+        checks.Add("watch-progress", (history, _) => WatchProgressCheck.Check(history));
         return checks;
     }
 }

@@ -166,8 +166,8 @@ internal sealed record TestOptions
         : Level != "linearizable" && (!WorkloadTable.HasLevels(Workload) || Driver == "redis")
             ? throw new FormatException(
                 $"--level {Level}: the workload {Workload} has no reads of another level on {Driver}.")
-        : Level == ReadLevels.ByLease && Driver is "etcd"
-            ? throw new FormatException($"--level {Level}: {Driver} has no such reads.")
+        : Level == ReadLevels.ByLease && (Driver is "etcd" || Workload is "etcd-register")
+            ? throw new FormatException($"--level {Level}: etcd has no such reads.")
         : Client != "sound" && !WorkloadTable.HasCareless(Workload)
             ? throw new FormatException($"--client {Client}: the workload {Workload} has no such clients.")
         : this;

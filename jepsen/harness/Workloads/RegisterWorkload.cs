@@ -1,4 +1,5 @@
 using System.Globalization;
+using Harness.Drivers;
 using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
@@ -15,6 +16,9 @@ internal sealed class RegisterWorkload(IRegisters registers) : IWorkload
 
     /// <inheritdoc/>
     public string Model => "cas-register";
+
+    /// <inheritdoc/>
+    public NodeProgram Program => registers is EtcdRegisters ? NodeProgram.Etcd : NodeProgram.KeyValue;
 
     /// <inheritdoc/>
     public Task StepAsync(WorkloadClient client, CancellationToken cancellationToken)
