@@ -1,12 +1,11 @@
-using System.Diagnostics;
 using System.Runtime.CompilerServices;
 using Etcdserverpb;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using KvProcesses.Processes;
 using Mvccpb;
 using Replication.Kv;
+using Replication.SystemTests.Etcd;
 using static Etcdserverpb.Compare.Types;
 
 namespace Replication.SystemTests.Differential;
@@ -14,22 +13,14 @@ namespace Replication.SystemTests.Differential;
 /// <summary>Runs an etcd process, and translates this store's requests and results to and from its API.</summary>
 internal sealed class EtcdOracle : IDisposable
 {
-    private readonly TemporaryDirectory _directory = new("replication-etcd");
-    private readonly Process _process;
+    private readonly RealEtcd _etcd = new();
     private readonly GrpcChannel _channel;
     private readonly KV.KVClient _kv;
 
     public EtcdOracle()
     {
-        string[] urls = [.. FreePorts.Take(2).Select(port => $"http://127.0.0.1:{port}")];
-        _process = Process.Start("etcd",
-        [
-            "--data-dir", Path.Combine(_directory.Path, "data"), "--auto-compaction-retention", "0",
-            "--listen-client-urls", urls[0], "--advertise-client-urls", urls[0], "--listen-peer-urls", urls[1],
-            "--initial-advertise-peer-urls", urls[1], "--initial-cluster", $"default={urls[1]}",
-            "--logger", "zap", "--log-outputs", Path.Combine(_directory.Path, "log"),
-        ]);
-        _channel = GrpcChannel.ForAddress(urls[0], new() { HttpHandler = new SocketsHttpHandler { UseProxy = false } });
+        _channel =
+            GrpcChannel.ForAddress(_etcd.Url, new() { HttpHandler = new SocketsHttpHandler { UseProxy = false } });
         _kv = new(_channel);
     }
 
@@ -103,10 +94,7 @@ internal sealed class EtcdOracle : IDisposable
     public void Dispose()
     {
         _channel.Dispose();
-        _process.Kill();
-        _process.WaitForExit();
-        _process.Dispose();
-        _directory.Dispose();
+        _etcd.Dispose();
     }
 
     private static ByteString Bytes(ReadOnlyMemory<byte> bytes) => ByteString.CopyFrom(bytes.Span);

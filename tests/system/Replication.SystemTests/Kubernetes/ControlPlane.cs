@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
 using KvProcesses.Processes;
+using Replication.SystemTests.Etcd;
 
 namespace Replication.SystemTests.Kubernetes;
 
@@ -10,23 +11,16 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
 {
     private readonly TemporaryDirectory _directory = new("replication-control-plane");
     private readonly Stack<(Process Process, Task<string> Log)> _servers = [];
+    private RealEtcd? _etcd;
 
     private string Config => PathOf("kubeconfig");
 
+    private string[] KubectlOptions => [$"--kubeconfig={Config}", $"--cache-dir={PathOf("cache")}"];
+
     public async Task InitializeAsync()
     {
-        IReadOnlyList<int> ports = FreePorts.Take(3);
-        (string etcd, string etcdPeer) = ($"http://127.0.0.1:{ports[0]}", $"http://127.0.0.1:{ports[1]}");
-        await WriteCredentialsAsync(ports[2]);
-        Start("etcd", $"--data-dir={PathOf("etcd")}", $"--listen-client-urls={etcd}", $"--advertise-client-urls={etcd}",
-            $"--listen-peer-urls={etcdPeer}", $"--initial-advertise-peer-urls={etcdPeer}",
-            $"--initial-cluster=default={etcdPeer}");
-        Start("kube-apiserver", $"--etcd-servers={etcd}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-            $"--secure-port={ports[2]}", "--endpoint-reconciler-type=none", $"--cert-dir={_directory.Path}",
-            $"--token-auth-file={PathOf("tokens.csv")}", "--service-cluster-ip-range=10.96.0.0/24",
-            "--service-account-issuer=https://127.0.0.1", $"--service-account-key-file={PathOf("accounts.key")}",
-            $"--service-account-signing-key-file={PathOf("accounts.key")}");
-        await UntilAsync(output => output == "ok", "get", "--raw=/readyz");
+        _etcd = new RealEtcd();
+        await StartApiServerAsync(_etcd.Url);
         Start("kube-controller-manager", $"--kubeconfig={Config}", "--secure-port=0", "--leader-elect=false",
             "--controllers=serviceaccount,statefulset,job,disruption");
     }
@@ -42,11 +36,31 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
             server.Process.Dispose();
         }
 
+        _etcd?.Dispose();
         _directory.Dispose();
     }
 
+    /// <summary>Starts only the API server, on the given etcd endpoints.</summary>
+    internal async Task StartApiServerAsync(string etcd, params string[] options)
+    {
+        int port = FreePorts.Take(1)[0];
+        await WriteCredentialsAsync(port);
+        Start("kube-apiserver",
+        [
+            $"--etcd-servers={etcd}", "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
+            $"--secure-port={port}", "--endpoint-reconciler-type=none", $"--cert-dir={_directory.Path}",
+            $"--token-auth-file={PathOf("tokens.csv")}", "--service-cluster-ip-range=10.96.0.0/24",
+            "--service-account-issuer=https://127.0.0.1", $"--service-account-key-file={PathOf("accounts.key")}",
+            $"--service-account-signing-key-file={PathOf("accounts.key")}", .. options,
+        ]);
+        await UntilAsync(output => output == "ok", "get", "--raw=/readyz");
+    }
+
+    internal BackgroundProgram StartKubectl(params string[] arguments) =>
+        new("kubectl", [.. KubectlOptions, .. arguments]);
+
     internal Task<ToolResult> KubectlAsync(string[] arguments, string input = "") =>
-        Tool.RunAsync("kubectl", [$"--kubeconfig={Config}", $"--cache-dir={PathOf("cache")}", .. arguments], input);
+        Tool.RunAsync("kubectl", [.. KubectlOptions, .. arguments], input);
 
     /// <summary>Repeats a kubectl command until its output meets a condition.</summary>
     internal async Task UntilAsync(Func<string, bool> condition, params string[] arguments)
