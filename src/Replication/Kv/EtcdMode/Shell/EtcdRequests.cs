@@ -110,9 +110,11 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
     public ValueTask<(long Number, long Revision)> CompactAsync(long revision, CancellationToken cancellationToken) =>
         RunAsync("compact", StoreCommand.Of(StoreCommandKind.EtcdCompact, revision), cancellationToken);
 
-    // Conditions alone do not ask for a stale read.
-    private static ReadConsistency LevelOf(EtcdOperation read) =>
-        read.Any(0, static (part, _) => part is EtcdRange { IsSerializable: false })
+    // Conditions alone do not ask for a stale read. A revision that this node lacks may come from another node, as in
+    // Go's STM, so the node catches up before it calls that a future revision.
+    private ReadConsistency LevelOf(EtcdOperation read) =>
+        read.Any(Replica, static (part, replica) =>
+            part is EtcdRange range && (!range.IsSerializable || range.Revision > replica.Head?.Revision))
         || !read.Any(0, static (part, _) => part is EtcdRange)
             ? ReadConsistency.Linearizable
             : ReadConsistency.ConsistentPrefix;
