@@ -33,6 +33,7 @@ internal sealed class MaintenanceService(EtcdStore store, ReplicaHost host)
             RaftTerm = (ulong)status.Raft.CurrentTerm.Value,
             RaftAppliedIndex = (ulong)status.AppliedId.Index.Value,
             IsLearner = !status.Raft.Membership.IsVoter(host.NodeId),
+            DowngradeInfo = new(),
         };
         response.Errors.AddRange(status.Raft.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : []);
         response.Errors.AddRange(IsOutOfSpace ? [$"memberID:{host.NodeId.Value} alarm:NOSPACE"] : []);

@@ -304,7 +304,8 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
         Remove(watch);
         return stream.WriteAsync(new()
         {
-            Header = store.Header(),
+            // As in etcd, a compacted watch gets no revision: resuming from it would skip the lost events.
+            Header = compactRevision > 0 ? store.Header(0) : store.Header(),
             WatchId = watch.Id,
             Canceled = true,
             CancelReason = reason,

@@ -25,7 +25,12 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     public void Run(in ApplyContext context, EtcdOperation operation, RevisionWriter writer, IBufferWriter<byte> result)
     {
         (_rangeKeys, _loadedBytes, _state.Index) = (0, 0, context.Id.Index);
-        Evaluate(operation).Write(result);
+        EtcdResult outcome = Evaluate(operation);
+
+        // Outside a transaction, etcd looks for the lease before the key.
+        bool lacksBoth = outcome.Refusal == EtcdRefusal.KeyNotFound
+            && operation is EtcdPut { KeepsLease: false, Lease: not 0 } put && leases.Find(put.Lease) is null;
+        (lacksBoth ? new EtcdResult { Refusal = EtcdRefusal.LeaseNotFound } : outcome).Write(result);
         if (!IsRefused)
         {
             writer.Commit(context, _state.Changes);

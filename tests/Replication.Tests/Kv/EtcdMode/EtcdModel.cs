@@ -39,6 +39,7 @@ internal sealed class EtcdModel(Random random)
             (_state, _writes) = (_revisions[^1], isLogged || request.Flatten().Any(op => op is EtcdPut or EtcdDelete));
             _written.Clear();
             _refusals.Clear();
+            RefuseIf(request is EtcdPut { KeepsLease: false, Lease: > 2 }, EtcdRefusal.LeaseNotFound);
             EtcdResult result = Run(request);
             if (_written.Distinct().Count() == _written.Count)
             {
