@@ -74,7 +74,8 @@ public sealed class ApiServerTests
 
         await api.CreateAsync("configmaps", Names(200));
         await api.KubectlAsync("delete configmap deleted");
-        string lost = await api.KubectlAsync("label configmap changed v=lost --output=json");
+        await api.KubectlAsync("label configmap changed v=lost");
+        string lost = await api.KubectlAsync("get configmap changed --output=json");
         await Eventually.PassesAsync(async () =>
             Assert.Equal(202, (await api.ListAsync("configmaps?resourceVersion=0")).Length));
         await primary.Nodes.KillAllAsync();
@@ -121,10 +122,12 @@ public sealed class ApiServerTests
         using ApiServer api = new();
         await api.StartAsync(cluster.Endpoints, "--etcd-compaction-interval=10s");
         Assert.Equal(original, await api.ListAsync("configmaps"));
-        JsonNode updated = JsonNode.Parse(await api.KubectlAsync("label configmap object-00000 v=1 --output=json"))!;
-        await WithWatchedWidgetAsync(api, () => Eventually.PassesAsync(async () => Assert.Matches(
+        await api.KubectlAsync("label configmap object-00000 v=1");
+        JsonNode updated = await api.GetAsync("configmaps/object-00000");
+        await WithWatchedWidgetAsync(api, () => Task.CompletedTask);
+        await Eventually.PassesAsync(async () => Assert.Matches(
             "has been compacted",
-            (await copy.TryAsync($"get x --rev={updated["metadata"]!["resourceVersion"]}")).Error)));
+            (await copy.TryAsync($"get x --rev={updated["metadata"]!["resourceVersion"]}")).Error));
     }
 
     private static string[] Names(int count) => [.. Enumerable.Range(0, count).Select(i => $"object-{i:D5}")];

@@ -46,7 +46,7 @@ public sealed class RawDifferentialTests(ITestOutputHelper output)
             await RunRoundAsync();
             if (round < 2)
             {
-                await CompareLimitsAsync();
+                await CompareRareCasesAsync();
             }
         }
 
@@ -92,11 +92,14 @@ public sealed class RawDifferentialTests(ITestOutputHelper output)
         await CompareAsync(compacts[true]);
     }
 
-    private Task CompareLimitsAsync()
+    private Task CompareRareCasesAsync()
     {
         ByteString key = ByteString.CopyFromUtf8("large");
         RequestOp read = new() { RequestRange = new() { Key = key } };
+        PutRequest lacksKeyAndLease = new() { Key = key, IgnoreValue = true, Lease = 99 };
         return CompareAsync(
+            lacksKeyAndLease,
+            new TxnRequest { Success = { new RequestOp { RequestPut = lacksKeyAndLease } } },
             new TxnRequest { Success = { Enumerable.Repeat(read, 128) } },
             new TxnRequest { Success = { Enumerable.Repeat(read, 129) } },
             new TxnRequest { Success = { new RequestOp() } },
@@ -162,6 +165,9 @@ public sealed class RawDifferentialTests(ITestOutputHelper output)
     private static string Describe(JsonNode? node, string name = "") => (name, node) switch
     {
         ("cluster_id" or "member_id" or "raft_term", _) => $"{node!.GetValueKind()}",
+
+        // Debian's etcd has an old grpc-gateway. Later versions map FAILED_PRECONDITION to 400.
+        ("http_status", _) when (int)node! == 412 => "400",
         ("TTL", _) when node!.Parent!["grantedTTL"] is not null => $"about {Math.Round(Number(node) / 10_000.0)}",
         ("keys" or "leases", JsonArray set) => $"[{string.Join(',', set.Select(item => Describe(item)).Order())}]",
         (_, JsonArray list) => $"[{string.Join(',', list.Select(item => Describe(item)))}]",
