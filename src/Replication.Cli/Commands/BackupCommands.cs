@@ -176,6 +176,9 @@ internal static class BackupCommands
         await Console.Error.WriteLineAsync(
             $"Restored backup {groups[0].Backup}. Start the node, then add members: replication run --node-id "
             + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}"
+            + (groups.FirstOrDefault(group => group.IsEtcd) is { } etcd
+                ? $" --etcd IP:PORT --etcd-store {DataText.Printable(etcd.Name)}"
+                : "")
             + (settings.Host.EncryptionKey is { } key && !options.PlainDirectory ? $" --encryption-key {key}" : ""));
         if (groups.Where(group => !group.IsInCatalog).Select(group => group.Name).ToArray() is [_, ..] names)
         {

@@ -4,6 +4,7 @@ using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
+using Replication.Etcd.Serving;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Parsing;
@@ -52,11 +53,6 @@ internal sealed class ClientContext
     public TimeSpan Timeout => Arguments.GetValue(TimeoutOption) ?? TimeSpan.FromSeconds(10);
 
     public SessionToken Session => Arguments.GetValue(StoreOptions.Session) ?? SessionToken.Empty;
-
-    /// <summary>Gets what to add to the error of a failed connection; empty if the client uses TLS.</summary>
-    public string TlsHint => EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp)
-        ? " If the nodes use TLS, add --authority."
-        : "";
 
     /// <summary>Gets or sets the exit code of a command that ends without an error message.</summary>
     public ExitCode ExitCode { get; set; }
@@ -158,9 +154,16 @@ internal sealed class ClientContext
         catch (ReplicationException e) when (e is not AccessDeniedException)
         {
             throw new ReplicationException(
-                $"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {e.Message}{TlsHint}", e);
+                $"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {WithTlsHint(e.Message)}", e);
         }
     }
+
+    /// <summary>Adds a hint to the error of a failed connection if missing TLS may be the cause.</summary>
+    public string WithTlsHint(string error) =>
+        EndpointsOf(Settings).All(address => address.Scheme == Uri.UriSchemeHttp)
+        && !error.Contains(EtcdRoutes.WrongPort, StringComparison.Ordinal)
+            ? $"{error} If the nodes use TLS, add --authority."
+            : error;
 
     public void Print(string text, JsonObject json) => Console.WriteLine(IsJson ? json.ToJsonString() : text);
 

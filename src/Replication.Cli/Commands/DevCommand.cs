@@ -39,7 +39,7 @@ internal static class DevCommand
 
         NodeSettings settings = SettingSources.ReadCommandLine(parsed);
         AccessSettings.RequireAuditLog(settings);
-        settings.Etcd.Validate(nodes);
+        settings.Etcd.Validate(settings, nodes);
         Uri[] addresses = DevCluster.Addresses(port, nodes);
         using StopSignals signals = new();
         using ILoggerFactory loggers =

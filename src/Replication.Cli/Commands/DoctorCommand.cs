@@ -76,7 +76,7 @@ internal static class DoctorCommand
         }
         catch (ReplicationException e) when (e is not AccessDeniedException)
         {
-            throw new ReplicationException(e.Message + context.TlsHint, e);
+            throw new ReplicationException(context.WithTlsHint(e.Message), e);
         }
     }
 

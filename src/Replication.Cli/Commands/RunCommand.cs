@@ -24,7 +24,7 @@ internal static partial class RunCommand
         ThreadSettings.Apply();
         RequiredSettings.Check(settings);
         AccessSettings.RequireAuditLog(settings);
-        settings.Etcd.Validate();
+        settings.Etcd.Validate(settings);
         using ReloadSignal reload = new();
         settings.Network.CertificateFiles = Tls.FilesOf(settings);
         if (settings.ExitWithInput)

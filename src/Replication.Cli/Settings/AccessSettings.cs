@@ -44,6 +44,5 @@ internal static class AccessSettings
         (to.PolicyFile, to.AuditLog) = (from.PolicyFile, from.AuditLog);
         (to.TokenKeysFile, to.TokenAuthority) = (from.TokenKeysFile, from.TokenAuthority);
         (to.TokenIssuer, to.TokenAudience) = (from.TokenIssuer, from.TokenAudience);
-        to.AcceptsPasswords = from.AcceptsPasswords;
     }
 }

@@ -17,7 +17,7 @@ internal sealed class EtcdSettings
         new("EtcdAdvertise", "ADDRESS", "where etcd clients reach this node (default: its host, with that port)",
             (s, t) => s.Etcd._advertised = SettingText.Address(t, s.DefaultScheme)),
         new("EtcdPasswords", "PATH", "users of etcd clients, from 'replication etcd-password'; needs --policy",
-            (s, t) => (s.Etcd._passwords, s.Network.Access.AcceptsPasswords) = (SettingText.Path(t), true)),
+            (s, t) => s.Etcd._passwords = SettingText.Path(t)),
     ];
 
     private IPEndPoint? _listen;
@@ -25,12 +25,22 @@ internal sealed class EtcdSettings
     private Uri? _advertised;
     private string? _passwords;
 
-    public void Validate(int nodes = 1)
+    public void Validate(NodeSettings node, int nodes = 1)
     {
         if (_listen is null && (_store ?? _passwords ?? _advertised?.Host) is not null)
         {
             throw new NodeException(
                 ExitCode.BadSetting, "--etcd-store, --etcd-advertise and --etcd-passwords need --etcd IP:PORT.");
+        }
+
+        if (_listen is not null && node.Certificates.CertificatePath is null
+            && node.Network.Access is { HasPolicy: true, AcceptsTokens: false })
+        {
+            throw new NodeException(ExitCode.BadSetting,
+                "With --policy, commands such as 'replication status' and 'backup' need a certificate or a token, and "
+                + "this node accepts neither. Add --token-keys, --token-issuer and --token-audience, or use 'run' with "
+                + "--certificate and --authority; 'replication certs' creates the files. Users from --etcd-passwords "
+                + "can log in on the etcd port only.");
         }
 
         if (_listen?.Port + nodes - 1 > ushort.MaxValue)

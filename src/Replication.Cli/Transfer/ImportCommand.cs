@@ -102,6 +102,12 @@ internal static class ImportCommand
             throw new NodeException(ExitCode.BadSetting, "Give a FILE, or --from-etcd ENDPOINT; see --help.");
         }
 
+        if (parsed.GetValue(Input)?.Split("://") is ["http" or "https", _])
+        {
+            throw new NodeException(
+                ExitCode.BadSetting, "FILE cannot be a URL. To copy an etcd cluster, put --from-etcd before it.");
+        }
+
         Option[] forFiles =
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,

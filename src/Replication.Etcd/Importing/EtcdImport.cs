@@ -188,7 +188,8 @@ internal sealed class EtcdImport(
         {
             throw new ReplicationException(
                 $"This cluster was imported at revision {importedAt}, but {ImportTarget.Quote(write.Key.Span)} changed "
-                + $"in etcd at revision {write.ModRevision}. Stop all its clients, and import into an empty store.");
+                + $"in etcd at revision {write.ModRevision}. Stop all its clients. The store still holds keys, and "
+                + $"any leases of that import. {ImportTarget.HowToEmpty}");
         }
     }
 

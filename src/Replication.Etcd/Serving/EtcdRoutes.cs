@@ -17,6 +17,8 @@ namespace Replication.Etcd.Serving;
 /// <summary>Everything that the port serves, by gRPC method and by JSON path.</summary>
 internal sealed class EtcdRoutes
 {
+    public const string WrongPort = "This is the node's etcd port. Use its own port, as in its member address.";
+
     private const string Package = "etcdserverpb.";
 
     private readonly CallPipeline _pipeline;
@@ -96,7 +98,8 @@ internal sealed class EtcdRoutes
 
     private Task ServeOtherAsync(HttpContext http, string path)
     {
-        const string Unsupported = "Replication does not support this call of the etcd API";
+        string unsupported = "Replication does not support this call of the etcd API"
+            + (path.EndsWith("/snapshot", StringComparison.OrdinalIgnoreCase) ? "; use 'replication backup'" : "");
         switch (path)
         {
             case "/version":
@@ -109,11 +112,14 @@ internal sealed class EtcdRoutes
             case var _ when _posts.ContainsKey(path):
                 (http.Response.StatusCode, http.Response.Headers.Allow) = (405, HttpMethods.Post);
                 break;
+            case var _ when path.StartsWith("/replication.v1.", StringComparison.Ordinal):
+                GrpcMethods.Refuse(http, new(StatusCode.Unimplemented, WrongPort));
+                break;
             case var _ when http.Request.ContentType?.StartsWith("application/grpc", StringComparison.Ordinal) == true:
-                GrpcMethods.Refuse(http, EtcdErrors.Unsupported(Unsupported).Status);
+                GrpcMethods.Refuse(http, EtcdErrors.Unsupported(unsupported).Status);
                 break;
             case var _ when path.StartsWith("/v3", StringComparison.Ordinal):
-                return JsonGateway.FailAsync(http, EtcdErrors.Unsupported(Unsupported).Status);
+                return JsonGateway.FailAsync(http, EtcdErrors.Unsupported(unsupported).Status);
             default:
                 http.Response.StatusCode = 404;
                 break;

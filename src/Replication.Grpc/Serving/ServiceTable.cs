@@ -8,6 +8,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
 using ServiceDescriptor = Google.Protobuf.Reflection.ServiceDescriptor;
+using StatusCode = Grpc.Core.StatusCode;
 
 namespace Replication.Grpc.Serving;
 
@@ -50,10 +51,19 @@ internal sealed class ServiceTable
             _services.ForEach(service => service.Map(routes));
             routes.MapGrpcService<ReflectionServiceImpl>();
             routes.MapGrpcService<ReflectionV1ServiceImpl>();
+            routes.MapPost("/etcdserverpb.{service}/{method}", RefuseEtcdCall);
         });
         RequestDelegate routed = pipeline.Build();
         var store = _services.Select(each => each.Instance).OfType<KeyValue.KeyValueBase>().FirstOrDefault();
         return new(store is null ? routed : DirectRoutes.Before(routed, store, container, Configure), container);
+    }
+
+    private static Task RefuseEtcdCall(HttpContext http)
+    {
+        http.Response.ContentType = "application/grpc";
+        http.Response.Headers.GrpcStatus = $"{(int)StatusCode.Unimplemented}";
+        http.Response.Headers.GrpcMessage = "This port does not serve etcd clients. Use the node's --etcd address.";
+        return Task.CompletedTask;
     }
 
     private static void Configure(GrpcServiceOptions options)

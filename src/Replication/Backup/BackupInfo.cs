@@ -64,4 +64,6 @@ public sealed record RestoredGroup(string Name, GroupKind Kind, StorePosition Po
 
     /// <summary>Gets what the operator should know before using the data. Groups can share a warning.</summary>
     public IReadOnlyList<string> Warnings { get; init; } = [];
+
+    internal bool IsEtcd { get; init; }
 }

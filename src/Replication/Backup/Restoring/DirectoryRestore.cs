@@ -61,8 +61,8 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         foreach (RestorePlan plan in plans)
         {
             (GroupState state, GroupId id) = (plan.Last, GroupId.FromName(plan.Last.Name));
-            StorePosition position = restore.Run(plan, out LogId last);
-            restored.Add(new(state.Name, state.Kind, position) { IsInCatalog = state.IsInCatalog });
+            StorePosition position = restore.Run(plan, out LogId last, out bool isEtcd);
+            restored.Add(new(state.Name, state.Kind, position) { IsInCatalog = state.IsInCatalog, IsEtcd = isEtcd });
             batch.SetHardState(id, new HardState(last.Term, NodeId.None));
             batch.Install(id, last, MembershipCodec.Write(members));
 

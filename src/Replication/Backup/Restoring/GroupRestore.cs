@@ -31,8 +31,10 @@ internal sealed class GroupRestore(
 
     private readonly EpochFloors _floors = EpochFloors.Read(files);
 
-    public StorePosition Run(RestorePlan plan, out LogId last)
+    public StorePosition Run(RestorePlan plan, out LogId last, out bool isEtcd)
     {
+        isEtcd = false;
+
         // A store replays its increments. A log starts from its newest copy, and takes older records from the others.
         GroupCopy copy = plan.Last.Kind == GroupKind.ReplicatedLog ? plan.Copies.Last() : plan.Full;
         GroupState state = copy.State;
@@ -78,6 +80,7 @@ internal sealed class GroupRestore(
             lastRead.Origin?.Role != GeoRole.Primary || (lastRead != plan.Last && !replay.IsPastTarget);
         StorePosition position = replay.Finish(mayLackRenewals, isEdge) with { StoreId = state.Position.StoreId };
         last = engine.CheckpointId;
+        isEtcd = replay.IsEtcd;
         return position with { Timestamp = rewoundTo ?? position.Timestamp };
     }
 

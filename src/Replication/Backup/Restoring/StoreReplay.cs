@@ -45,6 +45,8 @@ internal sealed class StoreReplay
 
     public bool IsPastTarget { get; private set; }
 
+    public bool IsEtcd => _head.IsEtcd;
+
     public bool IsAtTarget => IsPastTarget || _head.Revision == _options.Revision;
 
     /// <summary>Undoes the retained history after the wanted revision or time, newest page first.</summary>

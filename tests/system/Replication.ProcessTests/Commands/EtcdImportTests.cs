@@ -52,7 +52,29 @@ public sealed class EtcdImportTests : ToolTestBase
         Assert.True((await ImportAsync(etcd, store, writes[0])).WasImported);
         await etcd.PutAsync("late");
         await FailAsync(9, "'late' changed in etcd", "import", "--from-etcd", etcd.Address);
+
+        await SucceedAsync("delete", "--all", "--in-steps");
+        await FailAsync(9, "still holds no keys, but 2 leases", "import", "--from-etcd", etcd.Address);
+        foreach (string line in Lines(await SucceedAsync("lease", "list")))
+        {
+            await SucceedAsync("lease", "revoke", line.Split('\t')[0]);
+        }
+
+        await ImportAsync(etcd, store, () => Task.CompletedTask);
+        await AssertEqualAsync(etcd, store);
     });
+
+    [Fact]
+    public async Task A_policy_that_would_lock_the_operator_out_is_refused()
+    {
+        await File.WriteAllTextAsync(PathOf("policy.yaml"), "version: 1");
+        await File.WriteAllTextAsync(PathOf("users"), "");
+        string[] dev = ["dev", "--etcd", _served, "--policy", PathOf("policy.yaml")];
+
+        await Task.WhenAll(
+            FailAsync(2, "--etcd-passwords", dev),
+            FailAsync(2, "Add --token-keys", [.. dev, "--etcd-passwords", PathOf("users")]));
+    }
 
     [Fact]
     [Trait("Size", "Full")]

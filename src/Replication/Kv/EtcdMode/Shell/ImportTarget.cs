@@ -12,6 +12,9 @@ namespace Replication.Kv.EtcdMode.Shell;
 /// <summary>Runs the steps of an import on a node of the receiving store.</summary>
 internal sealed class ImportTarget(KeyValueStore store)
 {
+    public const string HowToEmpty = "An import needs an empty store. To discard its contents, run 'replication "
+        + "delete --all --in-steps', and 'replication lease revoke ID' for each lease in 'replication lease list'.";
+
     private const int MaxPageBytes = KeyValueFormat.ValueBytesMax + (2 * KeyValueFormat.KeyBytesMax);
 
     private readonly LocalReplica _replica = store.Replica;
@@ -75,9 +78,14 @@ internal sealed class ImportTarget(KeyValueStore store)
         var head = (StoreHead)state.Metadata!;
         bool isSameSource = head.Import.Phase == ImportPhase.Done && head.Import.SourceId == request.SourceId
             && head.Import.SourceRevision <= request.SourceRevision;
+        bool hasKeys = state.Rows(KeySpace.User, default, default, withValues: false).Any();
         return ImportMachine.Check(state, head) switch
         {
-            ImportRefusal.NotEmpty when isSameSource => new(head.Revision) { ImportedAt = head.Import.SourceRevision },
+            ImportRefusal.NotEmpty when isSameSource && hasKeys =>
+                new(head.Revision) { ImportedAt = head.Import.SourceRevision },
+            ImportRefusal.NotEmpty => new(0,
+                $"Store '{store.Name}' still holds {(hasKeys ? "keys and" : "no keys, but")} "
+                + $"{head.Leases} {(head.Leases == 1 ? "lease" : "leases")}. {HowToEmpty}"),
             { } refusal => Refuse(refusal),
             null => new(head.Revision),
         };
@@ -106,7 +114,7 @@ internal sealed class ImportTarget(KeyValueStore store)
 
     private ImportReply Refuse(ImportRefusal refusal) => new(0, refusal switch
     {
-        ImportRefusal.NotEmpty => $"Store '{store.Name}' has keys or leases. Import into an empty store.",
+        ImportRefusal.NotEmpty => $"Store '{store.Name}' has keys or leases. {HowToEmpty}",
         ImportRefusal.Linked => $"Store '{store.Name}' has links. Delete them, and create them after the import.",
         ImportRefusal.Replaced =>
             $"This import into '{store.Name}' was abandoned, or ended by another import or a new epoch.",
