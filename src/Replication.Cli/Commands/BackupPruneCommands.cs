@@ -34,7 +34,7 @@ internal static class BackupPruneCommands
     {
         string location = parsed.GetValue(BackupCommands.Location)!;
         IReadOnlyList<ListedBackup> backups =
-            await BackupCommands.RunAsync(parsed, location, "Listing", BackupArchive.ListAsync);
+            await BackupCommands.RunAsync(parsed, location, "Listing", ListExistingAsync);
         Print(parsed, [.. backups.Select(ListRow)], backups);
         if (backups.Count == 0)
         {
@@ -48,6 +48,12 @@ internal static class BackupPruneCommands
 
         return ExitCode.Stopped;
     }
+
+    private static Task<IReadOnlyList<ListedBackup>> ListExistingAsync(
+        IBackupStorage storage, CancellationToken stop) =>
+        storage is DirectoryBackupStorage && !Path.Exists(storage.ToString())
+            ? throw new BackupException(BackupError.Invalid, $"There is no directory '{storage}'. Check the location.")
+            : BackupArchive.ListAsync(storage, stop);
 
     private static async Task<ExitCode> PruneAsync(ParseResult parsed)
     {

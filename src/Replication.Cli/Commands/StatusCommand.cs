@@ -44,6 +44,10 @@ internal static class StatusCommand
                 nodes.SelectMany(node => GroupsOf(node).DefaultIfEmpty().Select(group => Row(node, group))));
             WriteRegionLosses(views);
             EncryptionText.Write(nodes);
+            foreach (Finding finding in BackupRules.Check(new([.. nodes])))
+            {
+                Console.WriteLine(DataText.Printable($"Warning: {finding.Evidence}"));
+            }
         }
 
         string[] problems =

@@ -8,6 +8,7 @@ internal static class BackupRules
 {
     // Nodes look at the location every minute.
     private const long CatchUpMs = 3 * TimeSpan.MillisecondsPerMinute;
+    private const long FirstBackupMs = 5 * TimeSpan.MillisecondsPerMinute;
 
     public static IEnumerable<Finding> Check(Survey survey)
     {
@@ -17,7 +18,7 @@ internal static class BackupRules
         }
 
         BackupReport latest = health.Latest;
-        if (health.IsOverdue)
+        if (health.IsOverdue && (latest.HasAgeMs || Find(report => report.UptimeMs > FirstBackupMs).Length > 0))
         {
             yield return new(
                 FindingKind.OverdueBackup, Severity.Warning,
@@ -37,6 +38,17 @@ internal static class BackupRules
                 $"The backup schedule fails on {Amounts.Nodes(same)}: {same.Key}",
                 "Remove the cause. The schedule retries by itself.")
             { Nodes = [.. same] };
+        }
+
+        if (Find(report => report.Backup is { LostNumber: > 0 }) is [_, ..] witnesses)
+        {
+            yield return new(
+                FindingKind.LostBackup, Severity.Warning,
+                $"Backup {survey.Nodes.Max(node => node.Report?.Backup?.LostNumber)} has vanished from the location "
+                    + $"of {Amounts.Nodes(witnesses)}. Earlier backups may be gone too.",
+                "Check that the location is mounted, and run 'replication backup list'. New backups may be going to "
+                    + "a local disk.")
+            { Nodes = witnesses };
         }
 
         HashSet<int> voters = [.. survey.Groups.SelectMany(Survey.MembersOf)

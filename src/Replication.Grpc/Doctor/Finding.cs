@@ -38,6 +38,8 @@ internal enum FindingKind
     OverdueBackup,
     FailingBackup,
     BackupSettings,
+    LostBackup,
+    MixedEncryption,
 }
 
 internal enum Severity

@@ -20,7 +20,8 @@ internal static class NodeRules
         after.Nodes
             .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
-            .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after));
+            .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after))
+            .Concat(MixedEncryption(after));
 
     /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
     public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
@@ -49,6 +50,21 @@ internal static class NodeRules
                     ? "Check the node's advertised address, and the network and TLS settings of this machine."
                     : "Start the node, or check its log, its address and the network. If it is lost for good, replace "
                         + "it with 'replication members'.");
+        }
+    }
+
+    private static IEnumerable<Finding> MixedEncryption(Survey survey)
+    {
+        ILookup<bool, int> encrypted = survey.Nodes.Where(node => node.Report is not null)
+            .ToLookup(node => node.Report!.Encryption is not null, node => node.Id);
+        if (encrypted.Count == 2)
+        {
+            yield return new(
+                FindingKind.MixedEncryption, Severity.Warning,
+                $"Files are encrypted on {Amounts.Nodes(encrypted[true])}, but not on "
+                    + $"{Amounts.Nodes(encrypted[false])}.",
+                "Restart each unencrypted node with --encryption-key, one at a time.")
+            { Nodes = [.. encrypted[false]] };
         }
     }
 

@@ -39,6 +39,7 @@ internal sealed record BackupHealth(
             AgeLimitMs = (long)status.AgeLimit.TotalMilliseconds,
             KnownForMs = (long)status.KnownFor.TotalMilliseconds,
             IsRunning = status.IsRunning,
+            LostNumber = status.LostBackup,
             Error = status.Error is null ? "" : showsError ? status.Error : "See the node's log.",
         };
         if (status.Age is { } age)

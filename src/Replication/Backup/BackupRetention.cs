@@ -63,13 +63,25 @@ public sealed record BackupRetention
     private static TimeSpan DurationOf(string text)
     {
         // Other backup tools read 6m as six months, and the mistake would delete nearly everything.
-        if (text.Where((c, at) => c == 'm' && !char.IsLetter(text.ElementAtOrDefault(at + 1))).Any())
+        if (text.Where((c, at) => c is 'm' or 'M' && !char.IsLetter(text.ElementAtOrDefault(at + 1))).Any())
         {
             throw new FormatException($"'{text}' could mean minutes or months; write min, d or monthly=N");
         }
 
         return text.Equals("all", StringComparison.OrdinalIgnoreCase) ? TimeSpan.MaxValue
-            : Quantities.Duration(text) is { Ticks: > 0 } duration ? duration
+            : ParseDuration(text) is { Ticks: > 0 } duration ? duration
             : throw new FormatException($"'{text}' keeps nothing; {Form}");
+    }
+
+    private static TimeSpan ParseDuration(string text)
+    {
+        try
+        {
+            return Quantities.Duration(text);
+        }
+        catch (FormatException error)
+        {
+            throw new FormatException($"'{text}' is not a valid rule; {Form}", error);
+        }
     }
 }

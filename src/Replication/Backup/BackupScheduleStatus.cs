@@ -17,4 +17,7 @@ public sealed record BackupScheduleStatus(TimeSpan? Age, TimeSpan AgeLimit)
 
     /// <summary>Gets how long this node has known of the last good backup.</summary>
     internal TimeSpan KnownFor { get; init; }
+
+    /// <summary>Gets the last good backup that vanished from the location in the past day; otherwise 0.</summary>
+    internal int LostBackup { get; init; }
 }

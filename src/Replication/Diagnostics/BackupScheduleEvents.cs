@@ -22,4 +22,7 @@ internal static partial class BackupScheduleEvents
 
     [LoggerMessage(3865, LogLevel.Error, "A backup was damaged after its verification. {Problem}")]
     public static partial void DamagedBackupFound(this ILogger logger, string problem);
+
+    [LoggerMessage(3866, LogLevel.Warning, "Backup {Number} has vanished from '{Location}'. Check that it is mounted.")]
+    public static partial void BackupsLost(this ILogger logger, int number, object location);
 }

@@ -19,6 +19,7 @@ public sealed class BackupFindingTests
         Expect("On time", "^$", Old, New, Never);
         Expect("No backup", "^OverdueBackup .*no node knows", Never, Never);
         Expect("Overdue", "^OverdueBackup .*number 4, is 3 h old", Never, Old);
+        Expect("On time", "^LostBackup Backup 11 .*node 2", New, New with { LostBackup = 11 });
         Expect("Failing", "^FailingBackup .*node 2: Denied$", New, New with { Error = "Denied" });
         Expect("On time", "^BackupSettings .*no backup schedule on node 2", New, null);
         Expect("On time", "^BackupSettings Node 2 has.* of node 1", Old, New with { KnownFor = TimeSpan.FromHours(1) });
@@ -27,6 +28,21 @@ public sealed class BackupFindingTests
     [Fact]
     public void A_caller_who_sees_only_some_groups_gets_no_details() =>
         Assert.DoesNotMatch("secret", BackupHealth.ReportOf(New with { Error = "secret" }, showsError: false).Error);
+
+    [Theory]
+    [InlineData(0, "")]
+    [InlineData(1, "2,3")]
+    [InlineData(3, "")]
+    public void Plain_nodes_among_encrypted_ones_are_reported(int encrypted, string expected)
+    {
+        Survey survey = new([.. Enumerable.Range(1, 3).Select(id => new SurveyedNode(id, "", NodeState.Reported)
+        {
+            Report = new() { NodeId = id, Encryption = id <= encrypted ? new() : null },
+        })]);
+
+        Assert.Equal(expected, string.Join(',', NodeRules.Check(survey, survey, [])
+            .Where(finding => finding.Kind == FindingKind.MixedEncryption).SelectMany(finding => finding.Nodes)));
+    }
 
     private static void Expect(string? status, string findings, params BackupScheduleStatus?[] nodes)
     {

@@ -126,9 +126,10 @@ internal sealed class BackupWriter(
         await ReleaseAsync(better is null ? previous : null).ConfigureAwait(false);
         await ReleaseAsync(newest?.Number != previous?.Number ? newest : null).ConfigureAwait(false);
         warnings.AddRange(better is null ? HoldWarnings(manifest, options.HoldDuration) : [better]);
-        if (newest?.Encryption is not null && codec.Cipher is null && !options.AllowPlainText)
+        if (newest?.Encryption is not null && codec.Cipher is null)
         {
-            warnings.Add($"This backup is not encrypted, although backup {newest.Number} is.");
+            warnings.Add($"This backup is not encrypted, although backup {newest.Number} is. With a key, verify and "
+                + "restore refuse it and later plain backups, unless you select one by its number (--backup).");
         }
 
         return manifest.ToInfo() with { Warnings = warnings };
@@ -197,7 +198,8 @@ internal sealed class BackupWriter(
             throw new BackupException(
                 BackupError.Invalid,
                 $"Backup {previous!.Number} in '{storage}' holds unrelated stores with the same names. Check the "
-                + "endpoints, or use a new location for this cluster.");
+                + "endpoints, or use a new location for this cluster. Stores that were deleted and created again "
+                + "also need a new location (--to, or --backup-to for a schedule).");
         }
     }
 

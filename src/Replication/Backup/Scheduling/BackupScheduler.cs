@@ -16,9 +16,12 @@ internal sealed class BackupScheduler(
     // How many of the newest backups a standby searches for one of another cluster.
     private const int RecentBackups = 10;
 
+    private static readonly TimeSpan LossReportTime = TimeSpan.FromDays(1);
+
     private readonly BackupTimetable _timetable = new(options.Interval, options.FullInterval, options.Offset);
     private readonly BackupRetention _keep = BackupRetention.Parse(options.Keep);
     private volatile Sighting? _lastGood;
+    private volatile Sighting? _lost;
     private volatile string? _error;
     private volatile bool _isRunning;
     private View? _view;
@@ -37,6 +40,9 @@ internal sealed class BackupScheduler(
                 KnownFor = last is null ? default : time.GetElapsedTime(last.Timestamp),
                 IsRunning = _isRunning,
                 Error = _error,
+                LostBackup = _lost is { } lost && time.GetElapsedTime(lost.Timestamp) < LossReportTime
+                    ? lost.Number
+                    : 0,
             };
         }
     }
@@ -132,7 +138,10 @@ internal sealed class BackupScheduler(
             .Where(entry => entry is { State: BackupState.Verified, IsSuperseded: false })
             .Select(entry => entry.Manifest!).Where(history.IsRelated);
         Manifest? last = await good.FirstOrDefaultAsync(token).ConfigureAwait(false);
-        if (last?.Id != _lastGood?.Id)
+        bool isLost = await CheckLossAsync(inventory, last).ConfigureAwait(false);
+
+        // An outage can look like an empty location, so the age keeps counting, as in any other outage.
+        if (last?.Id != _lastGood?.Id && !(isLost && last is null))
         {
             _lastGood = Sight(last);
         }
@@ -146,6 +155,30 @@ internal sealed class BackupScheduler(
 
         Sighting? Sight(Manifest? backup) =>
             backup is null ? null : new(backup.Number, backup.Id, backup.CreatedAt, time.GetTimestamp());
+    }
+
+    // Pruning keeps the highest number, so numbers fall or repeat only if something else removed the backups.
+    private async Task<bool> CheckLossAsync(BackupInventory inventory, Manifest? last)
+    {
+        if (last?.Id == _lost?.Id)
+        {
+            _lost = null;
+        }
+
+        if (_lastGood is not { } known)
+        {
+            return false;
+        }
+
+        BackupEntry entry = await inventory.ReadAsync(known.Number).ConfigureAwait(false);
+        bool isLost = entry.Manifest is { } found ? found.Id != known.Id : inventory.Location.LastNumber < known.Number;
+        if (isLost && _lost?.Id != known.Id)
+        {
+            _lost = known with { Timestamp = time.GetTimestamp() };
+            logger.BackupsLost(known.Number, storage);
+        }
+
+        return isLost;
     }
 
     // Verifies a backup whose node stopped, or lost the storage, after writing it.

@@ -30,6 +30,24 @@ public sealed class BackupSchedulerTests : ScheduleTestBase
     }
 
     [Fact]
+    public async Task Vanished_backups_are_reported_but_pruned_ones_are_not()
+    {
+        await KeepOneAsync();
+        BackupScheduler node = Schedule();
+        await node.StepAsync(isLeader: false, default);
+        await RunAsync(2);
+        await node.StepAsync(isLeader: false, default);
+        Assert.Equal((3, 0), (node.Status.LastBackup, node.Status.LostBackup));
+
+        Storage.Files.Clear();
+        await node.StepAsync(isLeader: false, default);
+        Assert.Equal((Options.Interval, 3), (node.Status.Age, node.Status.LostBackup));
+
+        await node.StepAsync(isLeader: true, default);
+        Assert.Equal((1, 3), (node.Status.LastBackup, node.Status.LostBackup));
+    }
+
+    [Fact]
     public void A_chain_is_bounded()
     {
         BackupTimetable timetable = new(Options.Interval, Options.FullInterval, default);

@@ -76,6 +76,7 @@ public sealed class PrunePlanTests
     [InlineData("1,500", "second rule")]
     [InlineData("1.000", "separator")]
     [InlineData("7:00", "whole number")]
+    [InlineData("7x", "daily=7")]
     [InlineData("dayly=7", "unknown")]
     public void Doubtful_rules_are_refused(string text, string reason) =>
         Assert.Matches(reason, Assert.Throws<FormatException>(() => BackupRetention.Parse(text)).Message);

@@ -45,5 +45,32 @@ public sealed class BackupScheduleTests : BackupToolTest
             .Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => JsonNode.Parse(line)!)];
     }
 
+    [Fact]
+    public async Task Listing_a_missing_directory_fails()
+    {
+        await File.WriteAllTextAsync(PathOf("file"), "");
+
+        Assert.Matches("no directory", await RunAsync("backup list missing", 2));
+        Assert.Matches("no directory", await RunAsync("backup list file/below", 2));
+    }
+
+    [Fact]
+    public async Task Status_shows_a_failing_schedule()
+    {
+        await File.WriteAllTextAsync(PathOf("file"), "");
+        await RunAsync($"init {Node(1)}");
+        await RunNodeAsync(1, "--backup-to file/below --backup-interval 1s");
+        using ReplicationClient source = Connect(1);
+        await source.KeyValueStore("kv").PutAsync("k", "v");
+
+        Stopwatch waited = Stopwatch.StartNew();
+        while (!(await RunAsync($"status --endpoints {Address(1)} --timeout 1min"))
+            .Contains("The backup schedule fails on node 1", StringComparison.Ordinal))
+        {
+            Assert.True(waited.Elapsed < TimeSpan.FromMinutes(2), "The failure was not shown.");
+            await Task.Delay(300);
+        }
+    }
+
     private static int NumberOf(JsonNode backup) => (int)backup["backup"]!;
 }
