@@ -79,7 +79,7 @@ internal sealed class KvService(EtcdStore store)
             : throw ErrorOf(result.Refusal, operation);
     }
 
-    private Exception ErrorOf(EtcdRefusal refusal, EtcdOperation operation) => refusal switch
+    private RpcException ErrorOf(EtcdRefusal refusal, EtcdOperation operation) => refusal switch
     {
         EtcdRefusal.Compacted => EtcdErrors.Compacted(),
         EtcdRefusal.FutureRevision => EtcdErrors.FutureRevision(),

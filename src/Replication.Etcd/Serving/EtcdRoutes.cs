@@ -146,8 +146,10 @@ internal sealed class EtcdRoutes
         UnaryRoute<TRequest, TResponse> route = new(Package + method, handler, isPublic);
         _grpc.AddUnary<TRequest, TResponse>(
             route.Operation, (request, call) => _pipeline.UnaryAsync(route, request, call.GetHttpContext(), call));
-        MapJson(paths, http => JsonGateway.UnaryAsync<TRequest, TResponse>(
-            http, _maxJsonBytes, request => _pipeline.UnaryAsync(route, request, http, grpc: null)));
+        MapJson(paths, ServeJsonAsync);
+
+        Task ServeJsonAsync(HttpContext http) => JsonGateway.UnaryAsync<TRequest, TResponse>(
+            http, _maxJsonBytes, request => _pipeline.UnaryAsync(route, request, http, grpc: null));
     }
 
     private void Duplex<TRequest, TResponse>(

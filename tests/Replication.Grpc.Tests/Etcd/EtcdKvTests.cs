@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Replication.Etcd.Kv;
 using Replication.Etcd.Protocol;
-using Replication.Grpc.Tests.Peers;
 using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode;
 using static Replication.Etcd.Protocol.Compare.Types;

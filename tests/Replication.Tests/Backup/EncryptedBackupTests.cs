@@ -6,7 +6,6 @@ using Replication.Backup.Format;
 using Replication.Encryption;
 using Replication.Errors;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Storage.Files;
 using Replication.Tests.Geo;
 using Replication.Tests.Hosting;
