@@ -77,8 +77,7 @@ internal sealed class NodeSettings
     /// <summary>Gets the settings of the host.</summary>
     public ReplicaHostOptions Host { get; } = new()
     {
-        AllowSynchronousContinuations = true,
-        LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
+        AllowSynchronousContinuations = true, LogFlushesMax = OperatingSystem.IsLinux() ? 4 : 1,
     };
 
     /// <summary>Gets the settings of the network.</summary>
