@@ -9,7 +9,6 @@ internal sealed class ResponseBudget(long memoryLimitBytes)
 
     private const int StepBytes = 256 << 10;
 
-    private readonly Lock _lock = new();
     private long _usedBytes;
 
     public long LimitBytes { get; } = Math.Max(memoryLimitBytes / 4, 16 << 20);
@@ -28,14 +27,18 @@ internal sealed class ResponseBudget(long memoryLimitBytes)
 
         private bool TryResize(long bytes)
         {
-            lock (budget._lock)
+            while (true)
             {
                 // A lone response is bound by its own limit, whose error does not suggest a retry.
-                long others = budget._usedBytes - _bytes;
+                long used = budget.UsedBytes;
+                long others = used - _bytes;
                 bool fits = others == 0 || others + bytes <= budget.LimitBytes;
-                _bytes = fits ? bytes : 0;
-                budget._usedBytes = others + _bytes;
-                return fits;
+                long granted = fits ? bytes : 0;
+                if (Interlocked.CompareExchange(ref budget._usedBytes, others + granted, used) == used)
+                {
+                    _bytes = granted;
+                    return fits;
+                }
             }
         }
     }
