@@ -1,6 +1,8 @@
 using System.Buffers;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Replication.Encryption;
+using Replication.Errors;
 using Replication.Hosting;
 using Replication.StateMachines;
 
@@ -72,6 +74,22 @@ public sealed class SingleNodeTests : Applications
             Console.WriteLine(await store.GetStringAsync("greeting"));
             // end
         }
+    }
+
+    [Fact]
+    public async Task An_encrypted_local_store_opens_only_with_its_key()
+    {
+        string directory = Path.Combine(Root.Path, "store");
+        KeyFile keys = KeyFile.Create(Path.Combine(Root.Path, "master.key"));
+        await using (LocalStore store = await LocalStore.OpenEncryptedAsync(directory, keys))
+        {
+            await store.PutStringAsync("greeting", "hello");
+        }
+
+        await Assert.ThrowsAsync<EncryptionKeyException>(() => LocalStore.OpenAsync(directory));
+
+        await using LocalStore reopened = await LocalStore.OpenEncryptedAsync(directory, keys);
+        Assert.Equal("hello", await reopened.GetStringAsync("greeting"));
     }
 
     [Fact]
