@@ -24,7 +24,11 @@ public abstract class BackupTestBase : IAsyncLifetime
 
     protected IKeyValueStore Store => Source.KeyValueStore("kv");
 
-    public async Task InitializeAsync() => Source = await StartNewAsync();
+    public async Task InitializeAsync()
+    {
+        Source = await StartNewAsync();
+        await HostCluster.UntilUpgradedAsync([Source]);
+    }
 
     public async Task DisposeAsync()
     {
