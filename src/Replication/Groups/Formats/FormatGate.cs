@@ -115,7 +115,8 @@ internal abstract class FormatGate(NodeId self)
         Instant askedAt = new(report.AskedAt);
         if (report.Format == 0)
         {
-            _waitingFor = report.WaitingFor;
+            // A deposed leader's list would stay for ever under a successor that does not poll.
+            _waitingFor = from == group.Raft.Leader ? report.WaitingFor : _waitingFor;
             turn.Messages.Send(from, new FormatReport(group.Id, report.AskedAt, OwnFormat(turn), []));
         }
         else if (askedAt >= _leadsSince && askedAt <= turn.Now
