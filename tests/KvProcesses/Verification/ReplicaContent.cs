@@ -11,7 +11,7 @@ public sealed record ReplicaContent
     /// <summary>Gets the node.</summary>
     public required int NodeId { get; init; }
 
-    /// <summary>Gets the index of the last applied entry.</summary>
+    /// <summary>Gets the index of the last entry that was applied before the read.</summary>
     public required long Applied { get; init; }
 
     /// <summary>Gets the number of keys.</summary>
@@ -30,7 +30,9 @@ public sealed record ReplicaContent
     {
         ArgumentNullException.ThrowIfNull(client);
         ArgumentNullException.ThrowIfNull(nodes);
-        while (!cancellationToken.IsCancellationRequested && !await AllEqualAsync(client, nodes).ConfigureAwait(false))
+        long? common = null;
+        while (!cancellationToken.IsCancellationRequested
+            && (common = await CommonIndexAsync(client, nodes).ConfigureAwait(false)) is null)
         {
             await Task.Delay(20, CancellationToken.None).ConfigureAwait(false);
         }
@@ -38,30 +40,32 @@ public sealed record ReplicaContent
         List<ReplicaContent> contents = [];
         foreach (int node in nodes)
         {
-            contents.Add(await ReadAsync(client, node).ConfigureAwait(false));
+            // Elections, links and retention add entries while the replicas are read.
+            long? applied = common ?? (await client.ViewAsync(node).ConfigureAwait(false))?.AppliedIndex;
+            contents.Add(await ReadAsync(client, node, applied ?? -1).ConfigureAwait(false));
         }
 
         return contents;
     }
 
-    private static async Task<bool> AllEqualAsync(ClusterClient client, IReadOnlyList<int> nodes)
+    private static async Task<long?> CommonIndexAsync(ClusterClient client, IReadOnlyList<int> nodes)
     {
         HashSet<(long, long)> positions = [];
         foreach (int node in nodes)
         {
             if (await client.ViewAsync(node).ConfigureAwait(false) is not { } view)
             {
-                return false;
+                return null;
             }
 
             positions.Add((view.AppliedIndex, view.LastIndex));
         }
 
         // Equal, and applied to the very end: nothing is left that could still make them differ.
-        return positions.Count == 1 && positions.First() is var (applied, last) && applied == last;
+        return positions.Count == 1 && positions.First() is var (applied, last) && applied == last ? last : null;
     }
 
-    private static async Task<ReplicaContent> ReadAsync(ClusterClient client, int node)
+    private static async Task<ReplicaContent> ReadAsync(ClusterClient client, int node, long applied)
     {
         using IncrementalHash hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         long keys = 0;
@@ -73,11 +77,10 @@ public sealed record ReplicaContent
             keys++;
         }
 
-        NodeView? view = await client.ViewAsync(node).ConfigureAwait(false);
         return new ReplicaContent
         {
             NodeId = node,
-            Applied = view?.AppliedIndex ?? -1,
+            Applied = applied,
             Keys = keys,
             Hash = Convert.ToHexStringLower(hash.GetHashAndReset()),
         };

@@ -22,7 +22,9 @@ public sealed class EtcdDifferentialTests(ITestOutputHelper output) : IDisposabl
     [Fact]
     public async Task Results_events_and_revisions_equal_those_of_etcd()
     {
+        // Writes are not retried, so a busy machine must not cause an election.
         await using LoadedCluster cluster = await LoadedCluster.InitializeAsync(
+            "--election-timeout-min", "2s", "--election-timeout-max", "4s",
             "--checkpoint-log-bytes", "256KiB", "--max-history-age", "24h", "--max-history-bytes", "1024GiB");
         await cluster.Nodes.StartAllAsync();
         await cluster.LeaderAsync();
