@@ -24,6 +24,7 @@ public sealed class QuickStartTests
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task The_large_dataset_passes_with_over_twice_as_much_data_as_cache()
     {
         (int code, string output) = await RunAsync(

@@ -33,6 +33,7 @@ public sealed class ResourceLimitTests : IDisposable
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task With_a_small_heap_a_node_stores_more_keys_than_fit_in_it_and_restarts()
     {
         await using NodeCluster nodes = await StartAsync("env", $"DOTNET_GCHeapHardLimit={192 << 20:x}");
