@@ -5,8 +5,8 @@ namespace Replication.Groups.Shell;
 /// <summary>Lets a call wait briefly for a group that is about to move to a newer format. Thread-safe.</summary>
 internal sealed class FormatWait(GroupClient group, FormatGate? gate)
 {
-    // The gate needs every member. One that has just started may take a second to connect, and is then polled.
-    private const int Waits = 50;
+    // The wait must end well before a remote client's AttemptTimeout, or that client never gets the refusal.
+    private const int Waits = 20;
 
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(50);
 
