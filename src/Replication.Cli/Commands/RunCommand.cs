@@ -21,7 +21,12 @@ internal static partial class RunCommand
 
     public static async Task<ExitCode> ExecuteAsync(NodeSettings settings)
     {
-        ThreadSettings.Apply();
+        // The AWS SDK reads response bodies synchronously, which would deadlock the thread that waits for sockets.
+        if (settings.Host.Backup.To?.StartsWith("s3://", StringComparison.OrdinalIgnoreCase) != true)
+        {
+            ThreadSettings.Apply();
+        }
+
         RequiredSettings.Check(settings);
         AccessSettings.RequireAuditLog(settings);
         settings.Etcd.Validate(settings);

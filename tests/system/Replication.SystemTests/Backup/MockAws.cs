@@ -82,6 +82,10 @@ internal sealed class MockAws : IAsyncDisposable
                 break;
             case "bucket":
                 Authorization = $"{call.Request.Headers.Authorization}";
+
+                // A body that arrives after its headers makes the SDK block the thread that received them.
+                await call.Response.Body.FlushAsync();
+                await Task.Delay(10);
                 await ListAsync(call);
                 break;
             case { } key when call.Request.Method == "DELETE":
