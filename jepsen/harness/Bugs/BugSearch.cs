@@ -73,6 +73,7 @@ internal sealed class BugSearch(string repository, int runsMax, string directory
         }
     }
 
-    private static string ProgramOf(TestOptions options) => Path.GetFileName(WorkloadTable.Make(
-        options.Workload, new WorkloadSettings(options.Level, IsSound: true, options.Driver)).Program.Assembly);
+    private static string ProgramOf(TestOptions options) => Path.GetFileName(
+        DeploymentTable.Workloads.Contains(options.Workload) ? KvNodeProgram.Assembly : WorkloadTable.Make(
+            options.Workload, new WorkloadSettings(options.Level, IsSound: true, options.Driver)).Program.Assembly);
 }

@@ -1,4 +1,5 @@
 using Harness.Federation;
+using Harness.Moves;
 using Harness.Workloads;
 using Replication.Testing.Checkers;
 using Replication.Testing.Checkers.Counters;
@@ -26,6 +27,7 @@ internal static class HarnessChecks
         checks.Add("geo-forced-failover", (history, _) => GeoCheck.Check(history, isSinglePrimary: false));
         checks.Add("leases-and-locks", (history, _) => Verdict.All(
             StoreCheck.Leases(history), StoreCheck.Locks(history), StoreCheck.Reads(history)));
+        checks.Add("moves", (history, _) => MoveCheck.Check(history));
         checks.Add("stock", (history, _) => LinearizabilityChecker.Check(history, new StockModel()));
         checks.Add("watch-progress", (history, _) => WatchProgressCheck.Check(history));
         return checks;

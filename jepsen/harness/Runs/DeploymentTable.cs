@@ -1,10 +1,11 @@
 using Harness.Federation;
 using Harness.Geo;
+using Harness.Moves;
 using Harness.Streams;
 
 namespace Harness.Runs;
 
-/// <summary>The workloads that run on several clusters. Each has its own nemeses.</summary>
+/// <summary>The workloads that set up their own clusters. Each has its own nemeses.</summary>
 internal static class DeploymentTable
 {
     // A geo read lists all keys in one page, and a cluster keeps at most 64 divergence reports.
@@ -22,6 +23,9 @@ internal static class DeploymentTable
         ["geo"] = new(
             (options, directory) => new GeoDeployment(options, directory),
             ["region-cut", "one-way-cut", "leader-kill", "compaction", "failover", "switchover"]),
+        ["moves"] = new(
+            (options, directory) => new MoveDeployment(options, directory), ["partition", "kill", "pause"],
+            MoveDeployment.MinNodes),
         ["streams"] = new(
             (options, directory) => new StreamDeployment(options, directory),
             ["partition", "kill", "pause", "region-cut", "failover", "switchover"]),
@@ -32,8 +36,11 @@ internal static class DeploymentTable
     public static string NemesisHelp => string.Concat(Entries.Select(entry =>
         $" The workload {entry.Key} has its own, and uses all by default: {string.Join(", ", entry.Value.Nemeses)}."));
 
-    /// <summary>Gets a workload's own nemeses; null if it runs on one cluster.</summary>
+    /// <summary>Gets a workload's own nemeses; null if it has none.</summary>
     public static IReadOnlyList<string>? NemesesOf(string workload) => Entries.GetValueOrDefault(workload)?.Nemeses;
+
+    /// <summary>Gets the default size of a cluster for one of <see cref="Workloads"/>.</summary>
+    public static int NodesOf(string workload) => Entries[workload].Nodes;
 
     public static IDeployment Make(TestOptions options, string directory) =>
         Entries.GetValueOrDefault(options.Workload)?.Make(options, directory) ?? new SingleCluster(options, directory);
@@ -44,8 +51,10 @@ internal static class DeploymentTable
         { Driver: not "processes" } => $"needs --driver processes, not {options.Driver}",
         { Witnesses: > 0 } or { Learners: > 0 } => "takes no --witnesses or --learners",
         { Level: not "linearizable" } => "chooses its own read levels. Omit --level",
-        { Workload: "geo" or "streams", Client: not "sound" } => $"has no {options.Client} clients",
+        { Workload: "geo" or "moves" or "streams", Client: not "sound" } => $"has no {options.Client} clients",
         { Clients: < MinClients } => $"needs at least {MinClients} clients, not {options.Clients}",
+        { Workload: "moves", Nodes: < MoveDeployment.MinNodes } =>
+            $"needs at least {MoveDeployment.MinNodes} nodes, not {options.Nodes}",
         { Nodes: < 3 } when options.Nemeses.FirstOrDefault(n => n is "leader-kill" or "partition") is { } name =>
             $"needs 3 nodes for {name}, not {options.Nodes}",
         _ when options.Seconds > MaxSeconds || options.Seconds * options.Rate > MaxOperations =>
@@ -54,5 +63,5 @@ internal static class DeploymentTable
         _ => null,
     };
 
-    private sealed record Entry(Func<TestOptions, string, IDeployment> Make, string[] Nemeses);
+    private sealed record Entry(Func<TestOptions, string, IDeployment> Make, string[] Nemeses, int Nodes = 3);
 }

@@ -109,14 +109,16 @@ internal sealed record TestOptions
     /// <exception cref="FormatException">A nemesis is unknown, or options conflict.</exception>
     public static TestOptions From(ParseResult line)
     {
-        IReadOnlyList<string>? own = DeploymentTable.NemesesOf(line.GetRequiredValue<string>("--workload"));
+        string workload = line.GetRequiredValue<string>("--workload");
+        IReadOnlyList<string>? own = DeploymentTable.NemesesOf(workload);
         TestOptions options = new()
         {
             Driver = line.GetRequiredValue<string>("--driver"),
-            Nodes = own is not null && IsOmitted("--nodes") ? 3 : line.GetValue<int>("--nodes"),
+            Nodes = own is not null && IsOmitted("--nodes") ? DeploymentTable.NodesOf(workload)
+                : line.GetValue<int>("--nodes"),
             Witnesses = line.GetValue<int>("--witnesses"),
             Learners = line.GetValue<int>("--learners"),
-            Workload = line.GetRequiredValue<string>("--workload"),
+            Workload = workload,
             HasArbiter = line.GetValue<bool>("--arbiter"),
             Level = line.GetRequiredValue<string>("--level"),
             Client = line.GetRequiredValue<string>("--client"),

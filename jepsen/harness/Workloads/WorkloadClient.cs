@@ -49,6 +49,8 @@ internal sealed class WorkloadClient : IDisposable
     /// <summary>Gets the nodes that it knows.</summary>
     public ClientTargets Targets { get; }
 
+    public ReplicationClient Connection => _client;
+
     public RemoteKeyValueStore Store { get; }
 
     public Recorder Recorder => _recorder;
