@@ -9,6 +9,7 @@ using Replication.Grpc.Remote;
 using Replication.Grpc.Surveys;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
+using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -40,14 +41,19 @@ public sealed class ReplicationClient : IDisposable
     }
 
     internal ReplicationClient(
-        ReplicationClientOptions options, ILoggerFactory? loggers, TimeProvider? time, HostResolver resolver)
+        ReplicationClientOptions options, ILoggerFactory? loggers, TimeProvider? time, HostResolver resolver,
+        IPeerDirectory? peers = null)
     {
         ArgumentNullException.ThrowIfNull(options);
         options = options.Copy();
-        ReplicationClientOptionsValidation.Validate(options);
+        if (peers is null)
+        {
+            ReplicationClientOptionsValidation.Validate(options);
+        }
+
         TimeProvider clock = time ?? TimeProvider.System;
         ILogger logger = (loggers ?? NullLoggerFactory.Instance).CreateLogger("Replication.Grpc");
-        _endpoints = new EndpointSet(options, clock, logger, resolver);
+        _endpoints = new EndpointSet(options, clock, logger, resolver) { Peers = peers };
         _selector = new EndpointSelector(_endpoints, clock);
         _caller = new RemoteCaller(_endpoints, _selector, options.CallTimeout, options.AttemptTimeout, clock);
         _membership = new RemoteMembership(_caller);
@@ -55,6 +61,7 @@ public sealed class ReplicationClient : IDisposable
         // A node waits for elections and for the upgrade gate, which takes longer than an ordinary attempt.
         TimeSpan patient = TimeSpan.FromTicks(Math.Max(options.AttemptTimeout.Ticks, options.CallTimeout.Ticks / 2));
         _catalog = new RemoteCatalog(new RemoteCaller(_endpoints, _selector, options.CallTimeout, patient, clock));
+        Cluster = new(new RemoteCluster(new(_endpoints, _selector, options.CallTimeout, patient, clock)), clock);
         _callTimeout = options.CallTimeout;
         _time = clock;
     }
@@ -107,10 +114,43 @@ public sealed class ReplicationClient : IDisposable
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken = default) =>
         _membership.GetGroupsAsync(cancellationToken);
 
-    /// <inheritdoc cref="ReplicaHost.CreateStoreAsync"/>
+    internal Task<GroupMembership[]> ListMembersAsync() => _membership.ListAsync(default);
+
+    /// <inheritdoc cref="ReplicaHost.Cluster"/>
+    public ClusterAdmin Cluster { get; }
+
+    /// <inheritdoc cref="ReplicaHost.CreateStoreAsync(string, GroupKind, CancellationToken)"/>
     public Task<StoreInfo> CreateStoreAsync(
         string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>
         _catalog.CreateAsync(name, kind, cancellationToken);
+
+    /// <inheritdoc cref="ReplicaHost.CreateStoreAsync(string, GroupKind, StoreLayout, CancellationToken)"/>
+    public Task<StoreInfo> CreateStoreAsync(
+        string name, GroupKind kind, StoreLayout layout, CancellationToken cancellationToken = default) =>
+        _catalog.CreateAsync(name, kind, layout, cancellationToken);
+
+    /// <inheritdoc cref="ReplicaHost.OpenPartitionedStoreAsync"/>
+    public Task<PartitionedStore> OpenPartitionedStoreAsync(
+        string name, CancellationToken cancellationToken = default) =>
+        PartitionedStore.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), KeyValueStore);
+
+    /// <inheritdoc cref="ReplicaHost.OpenPartitionedLogAsync"/>
+    public Task<PartitionedLog> OpenPartitionedLogAsync(string name, CancellationToken cancellationToken = default) =>
+        PartitionedLog.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), ReplicatedLog);
+
+    /// <inheritdoc cref="ReplicaHost.OpenPartitionedLinksAsync"/>
+    public Task<PartitionedLinks> OpenPartitionedLinksAsync(
+        string name, CancellationToken cancellationToken = default) =>
+        PartitionedLinks.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), Links);
+
+    internal TimeSpan CallTimeout => _callTimeout;
+
+    internal RouteTable Routes => _endpoints.Routes;
+
+    internal RemoteBackupSource BackupSource => new(this, _endpoints);
+
+    internal Task<int?> GetPartitionCountAsync(string name, CancellationToken token) =>
+        RemotePartitions.CountAsync(_caller, Routes, name, token);
 
     /// <inheritdoc cref="ReplicaHost.ListStoresAsync"/>
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
@@ -192,7 +232,7 @@ public sealed class ReplicationClient : IDisposable
     public Task<BackupInfo> BackupAsync(
         IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default) =>
         BackupWriter.CreateAsync(
-            new RemoteBackupSource(this, _endpoints), storage, options ?? new(), _time, cancellationToken);
+            BackupSource, storage, options ?? new(), _time, cancellationToken);
 
     /// <summary>Founds a cluster from empty nodes that are waiting for it. Every member must
     /// respond within <see cref="ReplicationClientOptions.CallTimeout"/>.</summary>

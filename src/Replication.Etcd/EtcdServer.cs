@@ -8,6 +8,7 @@ using Replication.Etcd.Members;
 using Replication.Etcd.Serving;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Kv.EtcdMode.Shell;
 
 namespace Replication.Etcd;
 
@@ -64,6 +65,11 @@ public sealed class EtcdServer : IAsyncDisposable
         if (FindProblem(options, transport.Resources.Options) is { } problem)
         {
             throw new ArgumentException(problem, nameof(options));
+        }
+
+        if (host.Placement.IsPlacedName(options.Store))
+        {
+            throw new ArgumentException(EtcdServing.ExplainPlaced(options.Store), nameof(options));
         }
 
         EtcdServer server = new(host, transport, options);

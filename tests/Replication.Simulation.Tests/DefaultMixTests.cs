@@ -27,6 +27,7 @@ public sealed class DefaultMixTests
         [nameof(ReplicaHostOptions.ClockDriftMax)] = nameof(SimulationConfig.ClockDriftPartsPerMillion),
         [nameof(ReplicaHostOptions.CommitRule)] = nameof(SimulationConfig.DataCopiesMin),
         [nameof(ReplicaHostOptions.SnapshotBytesPerSecondMax)] = nameof(SimulationConfig.HasSmallSnapshotRanges),
+        [nameof(ReplicaHostOptions.MaxMoveBytesPerSecond)] = nameof(SimulationConfig.HasSmallSnapshotRanges),
         [nameof(ReplicaHostOptions.MemoryLimitBytes)] = nameof(SimulationConfig.IndexBytesMax),
         [nameof(KeyValueEngineOptions.CompactionDeadRatio)] = nameof(SimulationConfig.CompactionDeadPercent),
         [nameof(KeyValueLimits.KeyBytesMax)] = nameof(SimulationConfig.KeyPaddingBytes),
@@ -52,6 +53,9 @@ public sealed class DefaultMixTests
 
         // BackupMonthTests simulates the schedule, over days instead of seconds.
         nameof(ReplicaHostOptions.Backup),
+
+        // The default mix has no placed groups.
+        nameof(ReplicaHostOptions.MaxConcurrentMoves),
 
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
@@ -96,8 +100,13 @@ public sealed class DefaultMixTests
             nameof(SimulationConfig.ClientTimeoutMilliseconds), nameof(SimulationConfig.HasEtcdClients),
         ];
 
-        // The profile "encryption" has no share of the mix. EncryptionSeedTests runs it.
-        Assert.All(SimulationSettings.Names.Except([.. constant, nameof(SimulationConfig.HasEncryption)]), name =>
+        // These profiles have no share of the mix. EncryptionSeedTests and PlacementSeedTests run them.
+        string[] outside =
+        [
+            nameof(SimulationConfig.HasEncryption), nameof(SimulationConfig.PlacedReplicas),
+            nameof(SimulationConfig.MaxConcurrentMoves),
+        ];
+        Assert.All(SimulationSettings.Names.Except([.. constant, .. outside]), name =>
         {
             PropertyInfo setting = typeof(SimulationConfig).GetProperty(name)!;
             int wanted = setting.PropertyType.IsEnum ? Enum.GetNames(setting.PropertyType).Length : 2;
@@ -115,7 +124,8 @@ public sealed class DefaultMixTests
                 && method.GetParameters() is [{ Name: "seed" }])];
 
         Assert.InRange(profiles.Length, Profile.Mix.Count, int.MaxValue);
-        Assert.All(profiles.Except([Profile.Named("encryption").Draw.Method]), profile => Assert.True(
+        MethodInfo[] outside = [Profile.Named("encryption").Draw.Method, Profile.Named("placement").Draw.Method];
+        Assert.All(profiles.Except(outside), profile => Assert.True(
             Configs.Count(config => profile.Invoke(null, [config.Seed]) is SimulationConfig drawn
                 && (config == drawn || config == RevisionProfiles.WithRevisions(drawn))) >= Configs.Length / 100,
             $"Add {profile.Name} to Profile.Mix, or raise its weight."));
@@ -125,13 +135,14 @@ public sealed class DefaultMixTests
     public void Every_probe_and_fault_is_reached()
     {
         CampaignTotals totals = new();
+        IEnumerable<Probe> missingProbes = totals.ProbesNotReached.Except(PlacementSeedTests.Probes);
         IEnumerable<FaultKind> missingFaults = totals.Effects.Where(fault => fault.Count == 0).Select(f => f.Kind);
         foreach (SimulationConfig config in Configs)
         {
             FaultPlan plan = FaultPlanner.Draw(config);
             HashSet<FaultKind> planned = [.. plan.Faults.Select(fault => fault.Kind)];
             if (planned.Overlaps(missingFaults)
-                || totals.ProbesNotReached.Any(probe => IsWorthRunning(probe, config, planned)))
+                || missingProbes.Any(probe => IsWorthRunning(probe, config, planned)))
             {
                 SimulationResult result = SimulationRun.Execute(config, plan);
                 Assert.True(result.Violation is null, $"{result.Verdict}\n{Profile.Default.ReplayLine(config.Seed)}");
@@ -139,7 +150,7 @@ public sealed class DefaultMixTests
             }
         }
 
-        Assert.Empty(totals.ProbesNotReached);
+        Assert.Empty(missingProbes);
         Assert.Empty(missingFaults);
     }
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Replication.Geo;
+using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
@@ -34,18 +35,39 @@ internal static class EpochOption
         }
     }
 
+    /// <summary>Raises the epoch of a store, with all its partitions, if the option is given.</summary>
+    public static async Task ApplyToStoreAsync(ClientContext context, string name)
+    {
+        if (context.Arguments.GetValue(Option) is int epoch)
+        {
+            await Console.Error.WriteLineAsync(Describe(await RaiseStoreAsync(context, name, epoch)));
+        }
+    }
+
     public static Command CreateCommand(Argument<string> name) => ClientContext.Define(
         new("raise-epoch", "Raise the epoch of a store's later fencing tokens. Ends held locks.") { name, Option },
         async context =>
         {
             int wanted = context.Arguments.GetValue(Option)
                 ?? throw new ArgumentException("Give --epoch, above that of every fencing token issued so far.");
-            int epoch = await RaiseAsync(context.Client.Links(context.Arguments.GetRequiredValue(name)), wanted);
+            int epoch = await RaiseStoreAsync(context, context.Arguments.GetRequiredValue(name), wanted);
             context.Print(Describe(epoch), new() { ["epoch"] = epoch });
         },
         hasStore: false);
 
     private static string Describe(int epoch) => $"Later fencing tokens of this cluster have epoch {epoch} or above.";
+
+    private static async Task<int> RaiseStoreAsync(ClientContext context, string name, int epoch)
+    {
+        int? partitions = await context.Client.GetPartitionCountAsync(name, CancellationToken.None);
+        int lowest = int.MaxValue;
+        foreach (string group in partitions is int count ? PartitionName.GroupsOf(name, count) : [name])
+        {
+            lowest = Math.Min(lowest, await RaiseAsync(context.Client.Links(group), epoch));
+        }
+
+        return lowest;
+    }
 
     private static async Task<int> RaiseAsync(GroupLinks links, int epoch)
     {

@@ -20,8 +20,9 @@ internal static class RecoverQuorumCommand
                 ExitCode.BadSetting,
                 "--accept-data-loss is missing: nothing was changed. Run this on every surviving node, and continue "
                     + "with the one whose last entry has the highest term, then the highest index. Make sure that no "
-                    + "other node ever restarts with its old directory. Then add "
-                    + $"--accept-data-loss {plan.Found.Identity.ClusterId}.");
+                    + "other node ever restarts with its old directory. "
+                    + (plan.LostGroups.Count > 0 ? "The placed groups listed above would be lost entirely. " : "")
+                    + $"Then add --accept-data-loss {plan.Found.Identity.ClusterId}.");
         }
 
         string heading = string.Create(CultureInfo.InvariantCulture,

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Hosting;
+using Replication.Hosting.Cataloging;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
@@ -28,10 +29,20 @@ internal static class StoreCommands
             ? new GroupId(id)
             : throw new FormatException("an id of 16 hexadecimal digits is expected"));
 
+    private static readonly Option<int?> Replicas = CommandLine.Number(
+        "--replicas", "how many nodes hold it (default: all, or 3 with --partitions)", StoreLayout.MaxReplicas);
+
+    private static readonly Option<int?> Partitions = CommandLine.Number(
+        "--partitions", "split it into this many groups; cannot be changed later", PartitionName.MaxCount);
+
     public static Command Create() => new("store", "Create, list and delete stores and logs on all nodes.")
     {
         Define(
-            new("create", "Create a store or log, unless it exists.") { Name, Kind, EpochOption.Option }, CreateAsync),
+            new("create", "Create a store or log, unless it exists.")
+            {
+                Name, Kind, Replicas, Partitions, EpochOption.Option,
+            },
+            CreateAsync),
         Define(new("list", "List the stores and logs."), ListAsync),
         Define(new("delete", "Delete a store or log with all its data.") { Name, Id, Confirmation.Yes }, DeleteAsync),
         EpochOption.CreateCommand(Name),
@@ -44,8 +55,14 @@ internal static class StoreCommands
     {
         string name = context.Arguments.GetRequiredValue(Name);
         GroupKind kind = context.Arguments.GetValue(Kind) ?? GroupKind.KeyValueStore;
-        StoreInfo store = await Terminal.WithProgressAsync("Creating", context.Client.CreateStoreAsync(name, kind));
-        await EpochOption.ApplyAsync(context, context.Client.Links(name));
+        StoreLayout layout = new()
+        {
+            Replicas = context.Arguments.GetValue(Replicas),
+            Partitions = context.Arguments.GetValue(Partitions),
+        };
+        StoreInfo store =
+            await Terminal.WithProgressAsync("Creating", context.Client.CreateStoreAsync(name, kind, layout));
+        await EpochOption.ApplyToStoreAsync(context, name);
         context.Print($"The {KindOf(store)} '{name}' is ready.", JsonOf(store));
     }
 
@@ -63,18 +80,27 @@ internal static class StoreCommands
         }
 
         Terminal.WriteTable(
-            ["Name", "Kind", "Id", "Defined by"],
+            ["Name", "Kind", "Id", "Defined by", "Replicas", "Partitions"],
             stores.Select(store => new[]
             {
                 DataText.Printable(store.Name), KindOf(store), store.Id.ToString(),
                 store.IsInCatalog ? "catalog" : "node",
+                store.Replicas?.ToString(CultureInfo.InvariantCulture) ?? (store.IsInCatalog ? "all" : "-"),
+                store.Partitions?.ToString(CultureInfo.InvariantCulture) ?? "-",
             }));
     }
 
     private static async Task DeleteAsync(ClientContext context)
     {
         string name = context.Arguments.GetRequiredValue(Name);
-        StoreInfo store = (await context.Client.ListStoresAsync()).FirstOrDefault(each => each.Name == name)
+        IReadOnlyList<StoreInfo> stores = await context.Client.ListStoresAsync();
+        if (PartitionName.TryParse(name, out PartitionName partition)
+            && stores.Any(each => each.Name == partition.Store && each.Partitions == partition.Count))
+        {
+            throw new NodeException(ExitCode.NotDone, CatalogCalls.ExplainPartitionDeletion(name));
+        }
+
+        StoreInfo store = stores.FirstOrDefault(each => each.Name == name)
             ?? throw new NodeException(
                 ExitCode.KeyNotFound, $"There is no store or log '{name}'. See 'replication store list'.");
         if (context.Arguments.GetValue(Id) is { } id && id != store.Id)
@@ -100,11 +126,21 @@ internal static class StoreCommands
 
     private static string KindOf(StoreInfo store) => store.Kind == GroupKind.ReplicatedLog ? "log" : "store";
 
-    private static JsonObject JsonOf(StoreInfo store) => new()
+    private static JsonObject JsonOf(StoreInfo store)
     {
-        ["name"] = store.Name,
-        ["kind"] = KindOf(store),
-        ["id"] = store.Id.ToString(),
-        ["inCatalog"] = store.IsInCatalog,
-    };
+        JsonObject json = new()
+        {
+            ["name"] = store.Name,
+            ["kind"] = KindOf(store),
+            ["id"] = store.Id.ToString(),
+            ["inCatalog"] = store.IsInCatalog,
+        };
+        if (store.Replicas is not null)
+        {
+            json["replicas"] = store.Replicas;
+            json["partitions"] = store.Partitions;
+        }
+
+        return json;
+    }
 }

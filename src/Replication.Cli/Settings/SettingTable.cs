@@ -43,7 +43,7 @@ internal static class SettingTable
             s.Change.Removed = [.. Names(t).Select(Node)]),
         new("Groups", "NAMES", "members only: groups to list or change, comma-separated (default: all)", (s, t) =>
             s.Change.Groups = Names(t)),
-        new("ChangeTimeout", "DURATION", "members only: timeout for a change in each group (5min)", (s, t) =>
+        new("ChangeTimeout", "DURATION", "timeout for a change of a node, or of one group's members (5min)", (s, t) =>
             s.Change.Timeout = Duration(t)),
         new("Stores", "NAMES", "key-value stores, comma-separated (default: kv)", (s, t) => s.Stores = Names(t)),
         new("Logs", "NAMES", "replicated logs, comma-separated (default: none)", (s, t) => s.Logs = Names(t)),
@@ -98,6 +98,8 @@ internal static class SettingTable
             s.Host.ReplaceVoterAfter = Duration(t)),
         new("MoveLeaderAfter", "DURATION", "how long a slow disk or an imbalance lasts before a leader moves (1min)",
             (s, t) => s.Host.MoveLeaderAfter = Duration(t)),
+        new("MaxConcurrentMoves", "NUMBER", "how many replicas may move between nodes at one time (4)",
+            (s, t) => s.Host.MaxConcurrentMoves = Count(t)),
         new("ClockDriftMax", "NUMBER", "maximum clock drift that leases tolerate, as a fraction (0.1)",
             (s, t) => s.Host.ClockDriftMax = Ratio(t)),
         new("HoldUpgrade", "BOOL", "keep the formats of release 0.2, so that nodes can be rolled back (false)",
@@ -130,6 +132,8 @@ internal static class SettingTable
             (s, t) => s.Host.MemoryLimitBytes = Size(t)),
         new("SnapshotBytesPerSecondMax", "SIZE", "how fast this node may receive a snapshot (512MiB)",
             (s, t) => s.Host.SnapshotBytesPerSecondMax = Size(t)),
+        new("MaxMoveBytesPerSecond", "SIZE", "how fast this node copies a replica that moves to it (64MiB)",
+            (s, t) => s.Host.MaxMoveBytesPerSecond = Size(t)),
         new("ScrubInterval", "DURATION", "how often stored files are verified; 0s turns it off (24h)",
             (s, t) => s.Host.ScrubInterval = Duration(t)),
         new("SessionTimeout", "DURATION", "idle log time after which a client session expires (1h)", (s, t) =>

@@ -14,6 +14,10 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     private static readonly RemoteMethod<CreateStoreRequest, CreateStoreResponse> Create = new(
         static (channel, request, options) => channel.Catalog.CreateStoreAsync(request, options), static _ => null);
 
+    private static readonly RemoteMethod<CreatePlacedStoreRequest, CreateStoreResponse> CreatePlaced = new(
+        static (channel, request, options) => channel.Catalog.CreatePlacedStoreAsync(request, options),
+        static _ => null);
+
     private static readonly RemoteMethod<ListStoresRequest, ListStoresResponse> List = new(
         static (channel, request, options) => channel.Catalog.ListStoresAsync(request, options), static _ => null);
 
@@ -27,6 +31,25 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         return Read((await CallAsync(Create, request, name, token).ConfigureAwait(false)).Store);
     }
 
+    public async Task<StoreInfo> CreateAsync(string name, GroupKind kind, StoreLayout layout, CancellationToken token)
+    {
+        CatalogCalls.Check(name, kind);
+        StoreLayout.Check(name, layout);
+        if (!layout.IsPlaced)
+        {
+            return await CreateAsync(name, kind, token).ConfigureAwait(false);
+        }
+
+        CreatePlacedStoreRequest request = new()
+        {
+            Group = name,
+            Kind = (StoreKind)kind,
+            Replicas = layout.Replicas ?? 0,
+            Partitions = layout.Partitions ?? 0,
+        };
+        return Read((await CallAsync(CreatePlaced, request, name, token).ConfigureAwait(false)).Store);
+    }
+
     /// <summary>Lists one name, or all if it is empty.</summary>
     public async Task<IReadOnlyList<StoreInfo>> ListAsync(string name, CancellationToken token)
     {
@@ -38,7 +61,9 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     public async Task<bool> DeleteAsync(string name, GroupId id, CancellationToken token)
     {
         CatalogCalls.CheckLength(name);
-        if (id == default)
+
+        // A partition is never listed. The server explains why it cannot be deleted.
+        if (id == default && !Primitives.PartitionName.TryParse(name, out _))
         {
             // The request may be sent more than once, and must not hit a newer group of this name.
             if (await ListAsync(name, token).ConfigureAwait(false) is not [var found])
@@ -54,7 +79,11 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     }
 
     private static StoreInfo Read(StoreDescription store) =>
-        new(store.Group, (GroupKind)store.Kind, new GroupId(store.Id), store.InCatalog);
+        new(store.Group, (GroupKind)store.Kind, new GroupId(store.Id), store.InCatalog)
+        {
+            Replicas = store.Replicas == 0 ? null : store.Replicas,
+            Partitions = store.Partitions == 0 ? null : store.Partitions,
+        };
 
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
         RemoteMethod<TRequest, TResponse> method, TRequest request, string name, CancellationToken token)
@@ -69,7 +98,9 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
                 result.Failure!.Status.Detail),
             { Failure.StatusCode: StatusCode.Unimplemented } => new CatalogException(
                 CatalogError.MembersNotReady,
-                $"The server at {result.Endpoint?.Address.Authority} has no catalog. Upgrade all nodes, then retry."),
+                $"The server at {result.Endpoint?.Address.Authority} "
+                    + (request is CreatePlacedStoreRequest ? "cannot place or partition stores." : "has no catalog.")
+                    + " Upgrade all nodes, then retry."),
             _ => RemoteOutcomes.OfFailedRead(result, name, token),
         };
     }

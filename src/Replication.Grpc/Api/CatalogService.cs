@@ -25,10 +25,28 @@ internal sealed class CatalogService(
         RunAsync(request.Group, async calls =>
         {
             Authorize(calls, context);
-            GroupKind kind = request.Kind == StoreKind.Unspecified ? GroupKind.KeyValueStore : (GroupKind)request.Kind;
+            GroupKind kind = KindOf(request.Kind);
             Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
             StoreInfo store = await calls
                 .CreateAsync(request.Group, kind, members => PlaceAsync(request, members, context), context.WorkToken())
+                .ConfigureAwait(false);
+            return new CreateStoreResponse { Store = Describe(store) };
+        });
+
+    public override Task<CreateStoreResponse> CreatePlacedStore(
+        CreatePlacedStoreRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            Authorize(calls, context);
+            GroupKind kind = KindOf(request.Kind);
+            StoreLayout layout = new()
+            {
+                Replicas = request is { Replicas: 0, Partitions: not 0 } ? null : request.Replicas,
+                Partitions = request.Partitions == 0 ? null : request.Partitions,
+            };
+            Validate(request.Group, () => CatalogCalls.Check(request.Group, kind));
+            Validate(request.Group, () => StoreLayout.Check(request.Group, layout));
+            StoreInfo store = await calls.CreateWithLayoutAsync(request.Group, kind, layout, context.WorkToken())
                 .ConfigureAwait(false);
             return new CreateStoreResponse { Store = Describe(store) };
         });
@@ -54,12 +72,17 @@ internal sealed class CatalogService(
             };
         });
 
+    private static GroupKind KindOf(StoreKind kind) =>
+        kind == StoreKind.Unspecified ? GroupKind.KeyValueStore : (GroupKind)kind;
+
     private static StoreDescription Describe(StoreInfo store) => new()
     {
         Group = store.Name,
         Kind = (StoreKind)store.Kind,
         Id = store.Id.Value,
         InCatalog = store.IsInCatalog,
+        Replicas = store.Replicas ?? 0,
+        Partitions = store.Partitions ?? 0,
     };
 
     private void Validate(string group, Action check) => errors.Validate(group, WriteOutcome.Unspecified, () =>

@@ -28,6 +28,7 @@ internal sealed class RouteRules
         Add<ChangeMembersRequest>("Membership/ChangeMembers", (call, r) => Describe(call, r).Demand(Admin, r.Group));
         Whole<TransferLeadershipRequest>("Membership/TransferLeadership", Admin, r => r.Group);
         Whole<CreateStoreRequest>("Catalog/CreateStore", Admin, r => r.Group);
+        Whole<CreatePlacedStoreRequest>("Catalog/CreatePlacedStore", Admin, r => r.Group);
         Whole<DeleteStoreRequest>("Catalog/DeleteStore", Write | Admin, r => r.Group);
         Whole<ImportStepRequest>("Imports/RunStep", Read | Write | Admin, r => r.Group);
         Add<ListStoresRequest>("Catalog/ListStores", (call, request) => DemandStatus(call, request.Group));
@@ -35,6 +36,7 @@ internal sealed class RouteRules
         Whole<object>("Bootstrap/Prepare", Admin, _ => AccessPolicy.AllStores);
         Whole<object>("Bootstrap/Start", Admin, _ => AccessPolicy.AllStores);
         Whole<GetRequest>("Gateway/Explain", Admin, r => r.Group);
+        Visible<LocateRequest>("Routing/Locate", r => r.Group);
         Visible<LinkRequest>("GeoLinks/Locate", r => r.Group);
         Add<LinkRequest>("GeoLinks/Exchange", (call, request) => links.Demand(call, request, isStream: false));
         Add<LinkRequest>("GeoLinks/Pull", (call, request) => links.Demand(call, request, isStream: true));
@@ -46,6 +48,7 @@ internal sealed class RouteRules
         });
         AddLinkAdmin();
         AddDiagnostics();
+        AddCluster();
         _rules["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"] =
             _rules["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
                 new("Reflection", (call, _) => DemandStatus(call, ""));
@@ -167,6 +170,18 @@ internal sealed class RouteRules
         void Operator<T>(string method, LinkCall kind, Func<T, (string Group, string Link)> targetOf) =>
             Add<T>("LinkAdmin/" + method, (call, request) =>
                 LinkAuthorization.DemandOperator(call, targetOf(request).Group, kind, targetOf(request).Link));
+    }
+
+    private void AddCluster()
+    {
+        Add<object>("ClusterNodes/GetPlacement", (call, _) => DemandStatus(call, ""));
+        Change<AddNodeRequest>("AddNode", r => $" +{r.Node?.NodeId}");
+        Change<RemoveNodeRequest>("RemoveNode", r => $" -{r.NodeId}");
+        Change<DrainNodeRequest>("DrainNode", r => $" {r.NodeId}{(r.Cancel ? " cancel" : "")}");
+        Change<RebalanceRequest>("Rebalance", r => r.Cancel ? " cancel" : "");
+
+        void Change<T>(string method, Func<T, string> describe) => Add<T>("ClusterNodes/" + method, (call, request) =>
+            (call with { Operation = call.Operation + describe(request) }).Demand(Admin, AccessPolicy.AllStores));
     }
 
     private void AddDiagnostics()

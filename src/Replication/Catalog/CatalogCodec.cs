@@ -13,28 +13,41 @@ namespace Replication.Catalog;
 internal static class CatalogCodec
 {
     private const byte Version = 1;
-    private const byte EpochVersion = 3;
+    private const byte UpgradedVersion = 3;
     private const byte SyncTag = 1;
     private const byte RequestTag = 2;
     private const byte ReplyTag = 3;
+    private const byte QueryTag = 4;
+    private const byte ReportTag = 5;
 
     /// <summary>Writes a command or a snapshot.</summary>
-    public static byte[] WriteChanges(IReadOnlyList<CatalogChange> changes)
+    /// <param name="changes">The creations, removals and floors.</param>
+    /// <param name="placement">The placement commands or state, if any.</param>
+    public static byte[] WriteChanges(IReadOnlyList<CatalogChange> changes, ReadOnlySpan<byte> placement = default)
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(VersionOf(changes));
+        writer.Write(placement.IsEmpty ? VersionOf(changes) : UpgradedVersion);
         Write(ref writer, changes);
+        if (!placement.IsEmpty)
+        {
+            writer.Write(placement);
+        }
+
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
     }
 
     /// <exception cref="NewerFormatException">A later release wrote the bytes.</exception>
     /// <exception cref="MessagePackSerializationException">The bytes are malformed.</exception>
-    public static CatalogChange[] ReadChanges(ReadOnlyMemory<byte> bytes)
+    public static CatalogChange[] ReadChanges(ReadOnlyMemory<byte> bytes) => ReadChanges(bytes, out _);
+
+    /// <inheritdoc cref="ReadChanges(ReadOnlyMemory{byte})"/>
+    public static CatalogChange[] ReadChanges(ReadOnlyMemory<byte> bytes, out ReadOnlyMemory<byte> placement)
     {
         StrictReader reader = Open(bytes);
         CatalogChange[] changes = ReadChanges(ref reader);
+        placement = reader.End ? default : reader.ReadBytesMemory();
         return reader.End ? changes : throw Malformed("trailing bytes");
     }
 
@@ -42,7 +55,8 @@ internal static class CatalogCodec
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(VersionOf((packet as CatalogSync)?.Page ?? []));
+        writer.Write(
+            packet is StoreQuery or StoreReport ? UpgradedVersion : VersionOf((packet as CatalogSync)?.Page ?? []));
         switch (packet)
         {
             case CatalogSync sync:
@@ -67,6 +81,18 @@ internal static class CatalogCodec
                 WriteCatalog(ref writer, reply.Catalog);
                 NumberList.Write(ref writer, reply.Nodes);
                 break;
+            case StoreQuery query:
+                writer.Write(QueryTag);
+                writer.Write(query.Round);
+                writer.WriteText(query.Store);
+                break;
+            case StoreReport report:
+                writer.Write(ReportTag);
+                writer.Write(report.Round);
+                writer.Write(report.HoldsUpgrade);
+                writer.Write(report.IsDiskFull);
+                WriteReplicas(ref writer, report.Replicas);
+                break;
         }
 
         writer.Flush();
@@ -86,38 +112,49 @@ internal static class CatalogCodec
             ReplyTag => new FoundingReply(
                 reader.ReadInt64(), new(ReadBallot(ref reader), ReadBallot(ref reader), ReadCatalog(ref reader)),
                 ReadCatalog(ref reader), NumberList.Read(ref reader)),
+            QueryTag => new StoreQuery(reader.ReadInt64(), reader.ReadString() ?? ""),
+            ReportTag => new StoreReport(
+                reader.ReadInt64(), reader.ReadBoolean(), reader.ReadBoolean(), ReadReplicas(ref reader)),
             _ => throw Malformed("an unknown kind"),
         };
         return reader.End ? packet : throw Malformed("trailing bytes");
     }
 
-    // Release 0.2 can read everything but epochs.
+    // Release 0.2 can read everything but epochs and placement.
     private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
-        changes.Any(change => change.Group.Epoch > 0) ? EpochVersion : Version;
+        changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
 
     private static StrictReader Open(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = new(bytes);
         byte version = reader.ReadByte();
-        return version is Version or EpochVersion ? reader : throw new NewerFormatException(
-            $"Catalog data has format {version}; this release reads {Version} and {EpochVersion}. Upgrade this node.");
+        return version is Version or UpgradedVersion ? reader : throw new NewerFormatException(
+            $"Catalog data has format {version}; this release reads {Version} and {UpgradedVersion}. "
+            + "Upgrade this node.");
     }
 
     private static void Write(ref MessagePackWriter writer, IReadOnlyList<CatalogChange> changes)
     {
         writer.WriteArrayHeader(changes.Count);
-        foreach ((GroupRecord group, int incarnation) in changes)
+        foreach (CatalogChange change in changes)
         {
-            writer.WriteArrayHeader(group.Epoch > 0 ? 7 : 6);
+            (GroupRecord group, int incarnation) = change;
+            int fields = change.Replicas > 0 ? 8 : group.Epoch > 0 ? 7 : 6;
+            writer.WriteArrayHeader(fields);
             writer.Write(group.Id.Value);
             writer.WriteText(group.Name);
             writer.Write((byte)(group.Kind ?? 0));
             writer.Write(group.IsFromCatalog);
             WriteFounders(ref writer, group.Founders);
             writer.Write(incarnation);
-            if (group.Epoch > 0)
+            if (fields >= 7)
             {
                 writer.Write(group.Epoch);
+            }
+
+            if (fields == 8)
+            {
+                writer.Write(change.Replicas);
             }
         }
     }
@@ -128,7 +165,7 @@ internal static class CatalogCodec
         for (int at = 0; at < changes.Length; at++)
         {
             int fields = reader.ReadArrayHeader();
-            if (fields is not (6 or 7))
+            if (fields is not (6 or 7 or 8))
             {
                 throw Malformed("a change with the wrong number of fields");
             }
@@ -142,11 +179,43 @@ internal static class CatalogCodec
                 Founders = ReadFounders(ref reader),
             };
             int incarnation = ReadCount(ref reader);
-            int epoch = fields == 7 ? (int)reader.ReadInRange(1, ushort.MaxValue) : 0;
-            changes[at] = new CatalogChange(group with { Epoch = epoch }, incarnation);
+            int epoch = fields >= 7 ? (int)reader.ReadInRange(fields == 7 ? 1 : 0, ushort.MaxValue) : 0;
+            int replicas = fields == 8 ? (int)reader.ReadInRange(1, Membership.MembersMax) : 0;
+            if (replicas > 0 && group is { Founders: null } or { IsRemoved: true })
+            {
+                throw Malformed("a placed group without nodes");
+            }
+
+            group = group with { Epoch = epoch, IsPlaced = replicas > 0 };
+            changes[at] = new CatalogChange(group, incarnation) { Replicas = replicas };
         }
 
         return changes;
+    }
+
+    private static void WriteReplicas(ref MessagePackWriter writer, ReplicaReport[] replicas)
+    {
+        writer.WriteArrayHeader(replicas.Length);
+        foreach (ReplicaReport replica in replicas)
+        {
+            writer.Write(replica.Group.Value);
+            writer.Write(replica.Term);
+            writer.Write(replica.Leads);
+            writer.Write(replica.Epoch);
+        }
+    }
+
+    private static ReplicaReport[] ReadReplicas(ref StrictReader reader)
+    {
+        var replicas = new ReplicaReport[reader.ReadArrayHeader()];
+        for (int at = 0; at < replicas.Length; at++)
+        {
+            replicas[at] = new(
+                new GroupId(reader.ReadInt64()), reader.ReadInt64(), reader.ReadBoolean(),
+                (int)reader.ReadInRange(0, ushort.MaxValue));
+        }
+
+        return replicas;
     }
 
     private static void WriteCatalog(ref MessagePackWriter writer, GroupRecord? catalog)

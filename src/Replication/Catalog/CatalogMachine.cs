@@ -1,6 +1,8 @@
 using System.Buffers;
 using MessagePack;
 using Replication.Errors;
+using Replication.Placement;
+using Replication.Raft.Primitives;
 using Replication.StateMachines;
 
 namespace Replication.Catalog;
@@ -9,9 +11,13 @@ namespace Replication.Catalog;
 internal sealed class CatalogMachine : IStateMachine
 {
     private volatile CatalogState _state = CatalogState.Empty;
+    private volatile PlacementState _placement = PlacementState.Empty;
 
     /// <summary>Gets the applied changes. Thread-safe.</summary>
     public CatalogState State => _state;
+
+    /// <summary>Gets where the placed groups are. Thread-safe.</summary>
+    public PlacementState Placement => _placement;
 
     /// <summary>Gets or sets what is called after each change. It must not block.</summary>
     public Action? Changed { get; set; }
@@ -30,40 +36,84 @@ internal sealed class CatalogMachine : IStateMachine
         }
     }
 
+    /// <summary>Encodes placement commands as one command of the catalog.</summary>
+    public static byte[] CommandOf(IReadOnlyList<PlacementCommand> commands) =>
+        CatalogCodec.WriteChanges([], PlacementCodec.WriteCommands(commands));
+
+    /// <summary>Encodes the first snapshot of a restored catalog. Placed groups start on their founders.</summary>
+    public static byte[] Seed(IReadOnlyList<CatalogChange> changes) =>
+        SnapshotOf(changes, changes.Aggregate(PlacementState.Empty, PlacementAfter));
+
     public void Apply(in ApplyContext context, ReadOnlySpan<byte> command, IBufferWriter<byte> result)
     {
-        foreach (CatalogChange change in CatalogCodec.ReadChanges(command.ToArray()))
-        {
-            result.Write([(byte)Execute(change)]);
-        }
-
+        result.Write([(byte)Apply(command.ToArray())]);
         Changed?.Invoke();
     }
 
-    public CatalogVerdict Execute(CatalogChange change)
+    public CatalogVerdict Apply(ReadOnlyMemory<byte> command)
     {
-        CatalogVerdict verdict = _state.Judge(change);
-        if (verdict == CatalogVerdict.Accepted)
+        CatalogChange[] changes = CatalogCodec.ReadChanges(command, out ReadOnlyMemory<byte> placement);
+        if (placement.IsEmpty)
         {
-            _state = _state.With(change);
+            return ExecuteAll(changes);
         }
 
-        return verdict;
+        PlacementState before = _placement;
+        _placement = PlacementCodec.ReadCommands(placement).Aggregate(before, (state, each) => state.Apply(each));
+        return _placement.Version > before.Version ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
     }
 
-    public IStateMachineSnapshot CaptureSnapshot() => new Snapshot(_state);
+    public CatalogVerdict Execute(CatalogChange change) => ExecuteAll([change]);
+
+    /// <summary>Makes all of the changes, or none.</summary>
+    public CatalogVerdict ExecuteAll(IReadOnlyList<CatalogChange> changes)
+    {
+        (CatalogState state, PlacementState placement) = (_state, _placement);
+        foreach (CatalogChange change in changes)
+        {
+            CatalogVerdict verdict = change.Replicas > 0 && placement.Draining.Overlaps(NodesOf(change))
+                ? CatalogVerdict.Obsolete
+                : state.Judge(change);
+            if (verdict != CatalogVerdict.Accepted)
+            {
+                return verdict;
+            }
+
+            (state, placement) = (state.With(change), PlacementAfter(placement, change));
+        }
+
+        (_placement, _state) = (placement, state);
+        return CatalogVerdict.Accepted;
+    }
+
+    public IStateMachineSnapshot CaptureSnapshot() => new Snapshot(_state, _placement);
 
     public void RestoreSnapshot(Stream source)
     {
         using MemoryStream bytes = new();
         source.CopyTo(bytes);
-        _state = CatalogState.Empty.WithPage(0, CatalogCodec.ReadChanges(bytes.ToArray()));
+        CatalogChange[] changes = CatalogCodec.ReadChanges(bytes.ToArray(), out ReadOnlyMemory<byte> placement);
+        _placement = placement.IsEmpty ? PlacementState.Empty : PlacementCodec.ReadState(placement);
+        _state = CatalogState.Empty.WithPage(0, changes);
         Changed?.Invoke();
     }
 
-    private sealed class Snapshot(CatalogState state) : IStateMachineSnapshot
+    private static NodeId[] NodesOf(CatalogChange change) => [.. change.Group.Founders!.Members.Select(m => m.Id)];
+
+    private static PlacementState PlacementAfter(PlacementState placement, CatalogChange change) => change switch
     {
-        public void WriteTo(Stream destination) => destination.Write(CatalogCodec.WriteChanges(state.Changes));
+        { Group.IsRemoved: true } => placement.Remove(change.Group.Id),
+        { Replicas: > 0 } => placement.Add(new(change.Group.Id, change.Group.Name, change.Replicas, NodesOf(change))),
+        _ => placement,
+    };
+
+    // Release 0.2 must be able to read the snapshot of a cluster that has never used placement.
+    private static byte[] SnapshotOf(IReadOnlyList<CatalogChange> changes, PlacementState placement) =>
+        CatalogCodec.WriteChanges(changes, placement.Version > 0 ? PlacementCodec.WriteState(placement) : []);
+
+    private sealed class Snapshot(CatalogState state, PlacementState placement) : IStateMachineSnapshot
+    {
+        public void WriteTo(Stream destination) => destination.Write(SnapshotOf(state.Changes, placement));
 
         public void Dispose()
         {

@@ -1,3 +1,4 @@
+using Replication.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Catalog;
@@ -32,3 +33,23 @@ internal sealed record FoundingRequest(long Round, long Ballot, GroupRecord? Pro
 /// <param name="Catalog">The catalog, if the sender knows that one was founded.</param>
 /// <param name="Nodes">The members of the sender's groups.</param>
 internal sealed record FoundingReply(long Round, CatalogVote Vote, GroupRecord? Catalog, long[] Nodes) : CatalogPacket;
+
+/// <summary>Asks a node about itself and its replicas of one store. Only release 0.3 reads it.</summary>
+/// <param name="Round">Identifies the query in replies.</param>
+/// <param name="Store">The name of a store or log; empty for none.</param>
+internal sealed record StoreQuery(long Round, string Store) : CatalogPacket;
+
+/// <summary>The reply to a <see cref="StoreQuery"/>.</summary>
+/// <param name="Round">That of the query.</param>
+/// <param name="HoldsUpgrade">Whether the sender must remain able to run an older release.</param>
+/// <param name="IsDiskFull">Whether its disk is below the reserve.</param>
+/// <param name="Replicas">Its groups with the name of the store or of a partition.</param>
+internal sealed record StoreReport(long Round, bool HoldsUpgrade, bool IsDiskFull, ReplicaReport[] Replicas)
+    : CatalogPacket;
+
+/// <summary>One replica in a <see cref="StoreReport"/>.</summary>
+/// <param name="Group">Its group.</param>
+/// <param name="Term">Its current term.</param>
+/// <param name="Leads">Whether it leads, and has applied an entry of its term and the format entry.</param>
+/// <param name="Epoch">The highest epoch that it knows; 0 for none.</param>
+internal readonly record struct ReplicaReport(GroupId Group, long Term, bool Leads, int Epoch);

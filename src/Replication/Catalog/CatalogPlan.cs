@@ -26,7 +26,8 @@ internal sealed record CatalogPlan(
         List<string> conflicts = [];
         foreach ((GroupRecord wanted, int createdIn) in catalog.Groups.Values)
         {
-            if (wasRemoved(wanted.Id))
+            // The placement agent creates placed groups.
+            if (wasRemoved(wanted.Id) || (wanted.IsPlaced && !kept.ContainsKey(wanted.Name)))
             {
                 continue;
             }

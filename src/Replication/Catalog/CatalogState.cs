@@ -7,7 +7,7 @@ namespace Replication.Catalog;
 /// <summary>A prefix of the catalog's committed changes. Of two states, the longer is the newer. Immutable.</summary>
 internal sealed record CatalogState
 {
-    /// <summary>The most stores and logs at one time.</summary>
+    /// <summary>The most groups at one time. Each partition counts.</summary>
     public const int MaxGroups = 4096;
 
     /// <summary>The most creations in the life of a cluster. Removal records are kept forever.</summary>
@@ -17,12 +17,18 @@ internal sealed record CatalogState
 
     public ImmutableList<CatalogChange> Changes { get; private init; } = [];
 
-    /// <summary>Gets the creations that no removal has followed, by name.</summary>
+    /// <summary>Gets the creations that no removal has followed, by group name.</summary>
     public ImmutableSortedDictionary<string, CatalogChange> Groups { get; private init; } =
         ImmutableSortedDictionary.Create<string, CatalogChange>(StringComparer.Ordinal);
 
     /// <summary>Gets the groups that have a removal record.</summary>
     public ImmutableHashSet<GroupId> Removed { get; private init; } = [];
+
+    /// <summary>Gets whether a placed group was ever created.</summary>
+    public bool HasPlaced { get; private init; }
+
+    private ImmutableDictionary<string, int> PartitionCounts { get; init; } =
+        ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
 
     private ImmutableHashSet<GroupId> Created { get; init; } = [];
 
@@ -33,8 +39,27 @@ internal sealed record CatalogState
         ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
 
     /// <summary>Gets the lowest epoch that a restore or recovery allows a store; 0 for any.</summary>
-    public int FloorOf(string name) =>
-        Floors.IsEmpty ? 0 : Math.Max(Floors.GetValueOrDefault(EpochFloors.AnyStore), Floors.GetValueOrDefault(name));
+    public int FloorOf(string name) => Floors.IsEmpty ? 0 : Math.Max(
+        Floors.GetValueOrDefault(EpochFloors.AnyStore),
+        Math.Max(Floors.GetValueOrDefault(name), Floors.GetValueOrDefault(PartitionName.StoreOf(name))));
+
+    /// <summary>Gets the group of a store or log, or its partitions in order; nothing for any other name.</summary>
+    public CatalogChange[] GroupsOf(string store) => PartitionCounts.TryGetValue(store, out int count)
+        ? [.. PartitionName.GroupsOf(store, count).Select(Groups.GetValueOrDefault).OfType<CatalogChange>()]
+        : Groups.TryGetValue(store, out CatalogChange? only) && !PartitionName.TryParse(store, out _) ? [only] : [];
+
+    /// <summary>Gets about <paramref name="size"/> changes. The partitions of a store stay together, so that the
+    /// receiver never knows half a store.</summary>
+    public IReadOnlyList<CatalogChange> PageAt(int start, int size)
+    {
+        int end = Math.Min(start + size, Changes.Count);
+        while (end < Changes.Count && PartitionName.TryParse(Changes[end].Group.Name, out var next) && next.Index > 0)
+        {
+            end++;
+        }
+
+        return Changes.GetRange(start, end - start);
+    }
 
     /// <summary>Lists the floors, and those that follow from deleted stores. A name may appear twice.</summary>
     public IEnumerable<(string Store, int Floor)> ListFloors() =>
@@ -42,7 +67,8 @@ internal sealed record CatalogState
 
     /// <summary>Gets the highest epoch of the stores that had a name, and whether the last removal recorded it.
     /// Otherwise it is a lower bound.</summary>
-    public (int Epoch, bool IsRecorded) LastEpochOf(string name) => Epochs.GetValueOrDefault(name);
+    public (int Epoch, bool IsRecorded) LastEpochOf(string name) =>
+        Epochs.GetValueOrDefault(PartitionName.StoreOf(name));
 
     /// <summary>Decides whether a change may follow this state.</summary>
     public CatalogVerdict Judge(CatalogChange change)
@@ -60,6 +86,7 @@ internal sealed record CatalogState
         }
 
         return present is not null || Created.Contains(change.Group.Id) ? CatalogVerdict.Obsolete
+            : HasOtherLayout(change.Group.Name) ? CatalogVerdict.Obsolete
             : Groups.Count >= MaxGroups ? CatalogVerdict.TooManyGroups
             : Created.Count >= MaxCreations ? CatalogVerdict.TooManyCreations
             : ReusesEpoch(change.Group) ? CatalogVerdict.Obsolete
@@ -75,12 +102,14 @@ internal sealed record CatalogState
             return this with { Changes = Changes.Add(change), Floors = Floors.SetItem(name, change.Group.Epoch) };
         }
 
+        bool isPartition = PartitionName.TryParse(name, out PartitionName partition);
         return change.Group.IsRemoved
             ? this with
             {
                 Changes = Changes.Add(change),
                 Groups = Groups.Remove(name),
                 Removed = Removed.Add(id),
+                PartitionCounts = isPartition ? PartitionCounts.Remove(partition.Store) : PartitionCounts,
                 Epochs = EpochsAfter(change.Group),
             }
             : this with
@@ -88,6 +117,9 @@ internal sealed record CatalogState
                 Changes = Changes.Add(change),
                 Groups = Groups.SetItem(name, change),
                 Created = Created.Add(id),
+                HasPlaced = HasPlaced || change.Replicas > 0,
+                PartitionCounts =
+                    isPartition ? PartitionCounts.SetItem(partition.Store, partition.Count) : PartitionCounts,
             };
     }
 
@@ -97,6 +129,10 @@ internal sealed record CatalogState
     public CatalogState WithPage(int from, IEnumerable<CatalogChange> page) => from > Changes.Count
         ? this
         : page.Skip(Changes.Count - from).Aggregate(this, (state, change) => state.With(change));
+
+    private bool HasOtherLayout(string group) => PartitionName.TryParse(group, out PartitionName name)
+        ? Groups.ContainsKey(name.Store) || PartitionCounts.GetValueOrDefault(name.Store, name.Count) != name.Count
+        : PartitionCounts.ContainsKey(group);
 
     // Another store of the name was created and deleted after the proposer chose the epoch.
     private bool ReusesEpoch(GroupRecord group) => group is { IsFromCatalog: true, Kind: GroupKind.KeyValueStore }
@@ -110,7 +146,7 @@ internal sealed record CatalogState
         }
 
         int highest = Math.Max(Math.Max(store.Epoch, removal.Epoch), Math.Max(1, LastEpochOf(store.Name).Epoch));
-        return Epochs.SetItem(store.Name, (highest, removal.Epoch > 0));
+        return Epochs.SetItem(PartitionName.StoreOf(store.Name), (highest, removal.Epoch > 0));
     }
 }
 
@@ -119,7 +155,7 @@ internal enum CatalogVerdict : byte
 {
     Accepted = 1,
 
-    /// <summary>The name, id or epoch is taken, or the group to remove is gone.</summary>
+    /// <summary>The name, id or epoch is taken, a chosen node is draining, or the group to remove is gone.</summary>
     Obsolete = 2,
 
     TooManyGroups = 3,

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Replication.Diagnostics;
 
-/// <summary>Log events of the replicated catalog, 5400 to 5499.</summary>
+/// <summary>Log events of the replicated catalog, 5400 to 5499 and 3960 to 3979.</summary>
 internal static partial class CatalogEvents
 {
     [LoggerMessage(5400, LogLevel.Warning,
@@ -18,4 +18,9 @@ internal static partial class CatalogEvents
 
     [LoggerMessage(5403, LogLevel.Warning, "A catalog message from node {Peer} was ignored. {Reason}")]
     public static partial void CatalogMessageIgnored(this ILogger logger, int peer, string reason);
+
+    [LoggerMessage(3960, LogLevel.Error,
+        "The quorum recovery lost '{GroupName}', because this node has no complete replica of it. It stays "
+        + "unavailable. Export what remains of '{Store}', delete it, create it again, and import the data.")]
+    public static partial void PlacedGroupLost(this ILogger logger, string groupName, string store);
 }

@@ -15,12 +15,15 @@ public enum CatalogError
     /// <summary>A reason that this release does not know.</summary>
     None = 0,
 
-    /// <summary>The catalog does not exist yet, and some members are unreachable or run an older release.</summary>
+    /// <summary>At the first use of the catalog or of placement, a member is unreachable or not upgraded.</summary>
     MembersNotReady = 1,
 
-    /// <summary>The name belongs to a group of another kind, or to one that the catalog does not manage.</summary>
+    /// <summary>The name belongs to another kind or layout, or to a group that the catalog does not manage.</summary>
     NameConflict = 2,
 
     /// <summary>The catalog has reached its limit of stores and logs, or of creations.</summary>
     LimitReached = 3,
+
+    /// <summary>Too few nodes are running, not draining and allowed by the residency rules.</summary>
+    TooFewNodes = 4,
 }

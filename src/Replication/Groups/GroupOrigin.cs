@@ -10,6 +10,7 @@ using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
+using Replication.Storage.Inspection;
 using Replication.Storage.Wal;
 
 namespace Replication.Groups;
@@ -29,6 +30,9 @@ internal sealed class GroupOrigin
 
     /// <summary>Gets the moment from which the core counts; null for that of the executor's turn.</summary>
     public Instant? StartsAt { get; init; }
+
+    /// <summary>Gets the node's record of the group. Only a placed group needs it.</summary>
+    public GroupRecord? Record { get; init; }
 
     public required RaftConfig Config { get; init; }
 
@@ -77,6 +81,13 @@ internal sealed class GroupOrigin
     /// <summary>Gets what the last process left of a snapshot that it was receiving.</summary>
     public SnapshotLeftovers Leftovers { get; private set; }
 
+    private HardState HardState => Record?.Freed.Latest(Recovered.HardState) ?? Recovered.HardState;
+
+    // Recovering from a replica that is being copied would bring the group back empty or in part.
+    private bool IsInTransit => Record is { IsPlaced: true }
+        && !PlacedRecovery.Keeps(
+            Config.NodeId, Recovered.MembershipOr(Config.Founders), Recovered.LastId, Record.AbsentAt);
+
     /// <summary>Finishes the installation of a snapshot that a crash interrupted: a received file that is whole is put
     /// into machine and log.</summary>
     /// <param name="log">The write-ahead log, which nobody else uses yet.</param>
@@ -116,7 +127,7 @@ internal sealed class GroupOrigin
     /// that is new here needs it not: its founder is this node alone.</remarks>
     public void BecomeOnlyVoter(WriteAheadLog log)
     {
-        if (Recovered.LastId == LogId.Zero)
+        if (Recovered.LastId == LogId.Zero || IsInTransit)
         {
             return;
         }
@@ -124,7 +135,7 @@ internal sealed class GroupOrigin
         Membership founders = Config.Founders;
         RaftMember self = Recovered.MembershipOr(founders).Find(Config.NodeId) ?? founders.Members[0];
         byte[] payload = MembershipCodec.Write(new Membership([self with { Role = MemberRole.Voter }]));
-        HardState hardState = new(Recovered.HardState.CurrentTerm.Next(), Config.NodeId);
+        HardState hardState = new(HardState.CurrentTerm.Next(), Config.NodeId);
         HybridTimestamp timestamp = new GroupApplier(Name, Machine).AppliedTimestamp;
         if (Recovered.Entries.Count > 0 && Recovered.Entries[^1].Timestamp > timestamp)
         {
@@ -148,12 +159,23 @@ internal sealed class GroupOrigin
     /// <returns>The recovery.</returns>
     public RaftRecovery Recovery(LogIndex checkpoint) => new()
     {
-        HardState = Recovered.HardState,
+        HardState = HardState,
         Base = Recovered.Base,
         Membership = Recovered.BaseMembership.IsEmpty ? null : MembershipCodec.Read(Recovered.BaseMembership),
         Entries = Headers(Recovered.Entries),
         CommitIndex = checkpoint,
+        Placement = Record is not { IsPlaced: true } ? null : new RaftPlacement
+        {
+            VoteFloor = Record.Freed.VoteFloor,
+            AbsentAt = Record.AbsentAt,
+            DiscardCount = Record.Freed.Count,
+        },
     };
+
+    /// <summary>Gets a boot id that differs from those of the group's freed replicas in this process. The leader would
+    /// otherwise drop forwarded writes as duplicates, and a late response could complete the wrong write.</summary>
+    public int BootIdOf(GroupSettings settings) =>
+        (int)((settings.BootId + ((Record?.Freed.Count ?? 0) * 0x9E3779B1L)) & int.MaxValue);
 
     private void BeginAnew(WriteAheadLog log, LogId newBase, byte[] membership)
     {

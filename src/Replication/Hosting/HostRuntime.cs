@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
+using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
@@ -79,6 +80,7 @@ internal sealed class HostRuntime : IAsyncDisposable
 
             parts.RefuseUnknownGroups(_log.Recovered);
             parts.Directory.Begin(new Boot(_log.Report.BootCount, _bootId));
+            FreeCommand.FinishInterrupted(_log, parts.Files, parts.Catalog.Freed.Concat(parts.Catalog.Groups));
             _logLoop = new WalLoop(_log, parts.LogOptions, _clock, Failed);
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
@@ -123,6 +125,8 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     public ReplicationMetrics Metrics => _parts.Metrics;
 
+    public bool IsDiskFull => _executors.Any(loop => loop.Executor.Turn.IsDiskFull);
+
     public HostVitals Vitals => new(
         _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
         _parts.Options.DiskReserveBytes, _memory.Keys.Bytes, _memory.Keys.MaxBytes);
@@ -156,6 +160,8 @@ internal sealed class HostRuntime : IAsyncDisposable
         Encryption?.Start(Failed, Faulted);
         _healing?.Start(_clock, _logger, this);
     }
+
+    public GroupPlace? FindPlace(GroupId group) => _places.GetValueOrDefault(group);
 
     /// <summary>Hands leadership over.</summary>
     /// <param name="group">The group.</param>
@@ -191,21 +197,28 @@ internal sealed class HostRuntime : IAsyncDisposable
         TaskCompletionSource gone = new(TaskCreationOptions.RunContinuationsAsynchronously);
         place.Loop.Inbox.Post(new RemoveCommand(place.Group, removal, gone, () =>
         {
-            lock (_membersGate)
-            {
-                _members.Remove(group.Id);
-            }
-
-            // Closed here: the host closes those that it still finds.
-            if (_places.TryRemove(group.Id, out _))
-            {
-                place.Group.Dispose();
-            }
-
+            Close(group.Id);
             GroupCatalog.DeleteStates(_parts.Files, [group.Record with { Kind = null }]);
             _logger.GroupRemoved(group.Name, _parts.NodeId.Value);
         }));
         return gone.Task;
+    }
+
+    /// <summary>Gets where a group of this node runs.</summary>
+    public GroupPlace PlaceOf(GroupId group) => _places[group];
+
+    /// <summary>Closes a group that its executor has stopped. The host closes those that it still finds.</summary>
+    public void Close(GroupId group)
+    {
+        lock (_membersGate)
+        {
+            _members.Remove(group);
+        }
+
+        if (_places.TryRemove(group, out GroupPlace? place))
+        {
+            place.Group.Dispose();
+        }
     }
 
     /// <summary>Throws if the host is faulted or stopped.</summary>
@@ -379,6 +392,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     {
         Name = group.Name,
         Id = group.Id,
+        Record = group.Record,
         StartsAt = _clock.Now,
         Config = _parts.Config(group.Record, _seed, _bootId),
         Machine = group.Machine,

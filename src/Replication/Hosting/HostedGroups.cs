@@ -154,7 +154,7 @@ internal sealed class HostedGroups : IDisposable
             _definition.Directory.Files, _values, directory, _engineOptions);
         if (record.Kind == GroupKind.KeyValueStore)
         {
-            KvStateMachine store = new(engine, _definition.Directory.Files)
+            KvStateMachine store = new(engine, _definition.Directory.Files, record.Partition)
             {
                 IdBase = record.IdBase,
                 FirstEpoch = Math.Max(1, record.Epoch),
@@ -162,7 +162,7 @@ internal sealed class HostedGroups : IDisposable
             return new HostedGroup(record, new SessionedStateMachine(store) { IdBase = record.IdBase })
             {
                 Engine = engine,
-                Duties = DutiesOf(record.Name, store),
+                Duties = DutiesOf(record, store),
             };
         }
 
@@ -172,7 +172,7 @@ internal sealed class HostedGroups : IDisposable
         {
             Engine = engine,
             LogMachine = log,
-            LogDuties = new(log, options.NodeId, () => _definition.Directory.Incarnation, Random.Shared.NextInt64())
+            LogDuties = new(log, options.NodeId, Incarnation, Random.Shared.NextInt64())
             {
                 // Disabled revisions keep the whole node readable by release 0.1.
                 HoldsUpgrade = options.HoldUpgrade || !options.StoreDefaults.EnableRevisions,
@@ -259,14 +259,19 @@ internal sealed class HostedGroups : IDisposable
             .Concat(definition.ReplicatedLogs.Select(name => (name, GroupKind.ReplicatedLog)))
             .Concat(definition.StateMachines.Keys.Select(name => (name, GroupKind.StateMachine)));
 
-    private StoreDuties DutiesOf(string name, KvStateMachine store)
+    // Some transports never tell a joining node the incarnation. If it began a history with 0, the next leader would
+    // take that for a recovery, and start a new epoch.
+    private int Incarnation() => Math.Max(1, _definition.Directory.Incarnation);
+
+    private StoreDuties DutiesOf(GroupRecord record, KvStateMachine store)
     {
         ReplicaHostOptions options = _definition.Options;
-        int floor = Floors.Of(name);
+        string name = record.OptionsName;
+        int floor = Math.Max(Floors.Of(name), Floors.Of(record.Name));
         StoreEnvironment environment = new(options.NodeId, Random.Shared.NextInt64())
         {
-            Incarnation = () => _definition.Directory.Incarnation,
-            MinEpoch = () => Math.Max(floor, CatalogMachine.State.FloorOf(name)),
+            Incarnation = Incarnation,
+            MinEpoch = () => Math.Max(floor, CatalogMachine.State.FloorOf(record.Name)),
             ChosenEpoch = Floors.All,
             AllowsRevisions = options.StoreDefaults.EnableRevisions,
             HoldsUpgrade = options.HoldUpgrade,

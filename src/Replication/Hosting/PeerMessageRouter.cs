@@ -22,6 +22,9 @@ internal sealed class PeerMessageRouter(
     /// <summary>Gets or sets the receiver of the replicated catalog's messages.</summary>
     public Action<NodeId, CatalogMessage>? CatalogReceived { get; set; }
 
+    /// <summary>Gets or sets the receiver of the placement agents' messages.</summary>
+    public Action<NodeId, PlacementMessage>? PlacementReceived { get; set; }
+
     /// <summary>Notes that this node now has a group.</summary>
     public void GroupAdded(GroupId group) => _unknown.TryRemove(group, out _);
 
@@ -47,6 +50,12 @@ internal sealed class PeerMessageRouter(
             return;
         }
 
+        if (message is PlacementMessage placement)
+        {
+            PlacementReceived?.Invoke(from, placement);
+            return;
+        }
+
         if (message is CatalogMessage catalog)
         {
             CatalogReceived?.Invoke(from, catalog);
@@ -54,7 +63,7 @@ internal sealed class PeerMessageRouter(
         }
 
         parts.Metrics.Dropped();
-        if (!parts.Catalog.IsRemoved(message.Group))
+        if (!parts.Catalog.IsRemoved(message.Group) && !parts.Catalog.IsFreed(message.Group))
         {
             ReportUnknown(from, message.Group);
         }

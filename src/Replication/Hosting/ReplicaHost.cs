@@ -10,6 +10,7 @@ using Replication.Groups.Shell;
 using Replication.Hosting.Cataloging;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -47,9 +48,11 @@ public sealed class ReplicaHost : IAsyncDisposable
         _groups = groups;
         _runtime = runtime;
         _changes = changes;
-        _catalog = new(new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")));
+        Router = new(this, definition);
+        _catalog = new(
+            new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")), runtime);
         runtime.Router.CatalogReceived = _catalog.Received;
-        BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls);
+        BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls, Placement);
         _closed = new Lazy<Task>(CloseAsync);
     }
 
@@ -159,7 +162,37 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     /// <summary>Gets the links of a store or log to other clusters.</summary>
     /// <exception cref="ArgumentException">There is no such store or log with the built-in engine.</exception>
-    public GroupLinks Links(string group) => FindLinks(group)?.Operator ?? throw Missing("linkable group", group);
+    public GroupLinks Links(string group) => Router.Links(group);
+
+    /// <summary>Gets a store or partition that works on any node and follows moves. It uses this node's replica if
+    /// there is one. An unknown name fails at the first call.</summary>
+    /// <exception cref="ArgumentException">The name is that of a whole partitioned store.</exception>
+    public IKeyValueStore OpenStore(string group) => Router.OpenStore(group);
+
+    /// <summary>Gets a log or partition, as <see cref="OpenStore"/> gets a store.</summary>
+    public IReplicatedLog OpenLog(string group) => Router.OpenLog(group);
+
+    internal Routing.GroupRouter Router { get; }
+
+    internal Task<int?> GetPartitionCountAsync(string name, CancellationToken token) =>
+        Router.GetPartitionCountAsync(name, token);
+
+    /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
+    /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
+    public Task<PartitionedStore> OpenPartitionedStoreAsync(
+        string name, CancellationToken cancellationToken = default) =>
+        PartitionedStore.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), OpenStore);
+
+    /// <summary>Opens a log that was created with partitions. It follows their moves.</summary>
+    /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
+    public Task<PartitionedLog> OpenPartitionedLogAsync(string name, CancellationToken cancellationToken = default) =>
+        PartitionedLog.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), OpenLog);
+
+    /// <summary>Gets the links of all partitions of a store or log.</summary>
+    /// <exception cref="ArgumentException">There is no partitioned store or log of this name.</exception>
+    public Task<PartitionedLinks> OpenPartitionedLinksAsync(
+        string name, CancellationToken cancellationToken = default) =>
+        PartitionedLinks.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), Links);
 
     internal LinkedGroup? FindLinks(string group) => _groups.Find(group)?.Links;
 
@@ -216,6 +249,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(group);
         cancellationToken.ThrowIfCancellationRequested();
+        Placement.RefuseRemoval(group);
         return _changes.RemoveAsync(group).WaitAsync(cancellationToken);
     }
 
@@ -228,17 +262,26 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <exception cref="ArgumentException">The name or the kind is invalid.</exception>
     /// <exception cref="CatalogException">The name is taken, a limit is reached, or this is the cluster's first such
     /// call and some member is down or runs an older release.</exception>
-    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is not a voter.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is a witness.</exception>
     /// <remarks>The first call ends the rollback to release 0.1. A group of this name and kind from
     /// <see cref="CreateGroupAsync"/> or a restore is added to the catalog with its data.</remarks>
     public Task<StoreInfo> CreateStoreAsync(
         string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>
         Catalog.CreateAsync(name, kind, approve: null, cancellationToken);
 
+    /// <summary>Creates a store or log on some of the nodes, and returns when all its partitions serve. Safe to retry.
+    /// The first such call needs every member to run release 0.3, and ends the rollback to 0.2.</summary>
+    /// <exception cref="ArgumentException">The name, kind or layout is invalid.</exception>
+    /// <exception cref="CatalogException">The cluster refused; see <see cref="CatalogError"/>.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded. The store may still be created.</exception>
+    public Task<StoreInfo> CreateStoreAsync(
+        string name, GroupKind kind, StoreLayout layout, CancellationToken cancellationToken = default) =>
+        Catalog.CreateWithLayoutAsync(name, kind, layout, cancellationToken);
+
     /// <summary>Lists the stores and logs of the cluster's catalog, linearizably, and this node's other ones.</summary>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The stores and logs, in ordinal order of their names.</returns>
-    /// <exception cref="ReplicationException">No majority responded, or this node is not a voter.</exception>
+    /// <exception cref="ReplicationException">No majority responded, or this node is a witness.</exception>
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
         Catalog.ListAsync(cancellationToken);
 
@@ -249,12 +292,19 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <param name="cancellationToken">Stops the wait; the group may still be deleted.</param>
     /// <returns>Whether this call deleted it. The data is then gone from this node; the others follow.</returns>
     /// <exception cref="CatalogException">The group exists, but is not in the catalog.</exception>
-    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is not a voter.</exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is a witness.</exception>
     public Task<bool> DeleteStoreAsync(
         string name, GroupId id = default, CancellationToken cancellationToken = default) =>
         Catalog.DeleteAsync(name, id, cancellationToken);
 
+    /// <summary>Gets the calls that add, drain and remove nodes, and balance the placed replicas.</summary>
+    public ClusterAdmin Cluster => field ??= new(ClusterCalls, _definition.TimeProvider);
+
+    internal Scaling.ClusterCalls ClusterCalls => _catalog.Cluster;
+
     internal CatalogCalls Catalog => _catalog.Calls;
+
+    internal Placing.HostPlacement Placement => _catalog.Placement;
 
     /// <summary>Gets the replicated catalog's own group; null if this node has none.</summary>
     internal HostedGroup? CatalogGroup => _groups.Catalog;
@@ -269,7 +319,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         IBackupStorage storage, BackupOptions? options = null, CancellationToken cancellationToken = default)
     {
         BackupInfo backup = await BackupWriter.CreateAsync(
-            BackupSource, storage, options ?? new(), _definition.TimeProvider, cancellationToken).ConfigureAwait(false);
+            AllGroups, storage, options ?? new(), _definition.TimeProvider, cancellationToken).ConfigureAwait(false);
         foreach (string warning in backup.Warnings)
         {
             _definition.LoggerFactory.CreateLogger("Replication").BackupWarning(backup.Number, warning);
@@ -282,9 +332,13 @@ public sealed class ReplicaHost : IAsyncDisposable
     public BackupScheduleStatus? BackupStatus => _backups?.Status;
 
     internal ScheduledNode NodeFor(BackupScheduleOptions schedule) =>
-        new(_definition, _groups, BackupSource, schedule.GroupNames);
+        new(_definition, _groups, Placement, AllGroups, schedule.GroupNames);
+
+    private ClusterBackupSource AllGroups => new(BackupSource, Router, Placement, _definition.Options);
 
     internal IBackupSource BackupSource { get; }
+
+    internal GroupChanges Changes => _changes;
 
     internal HostVitals Vitals => _runtime.Vitals;
 
@@ -365,6 +419,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         string group, MembershipChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
+        await ClusterCalls.CheckDirectChangeAsync(group, change, cancellationToken).ConfigureAwait(false);
         Membership members = await new MembershipSteps(Find(group).Client, NodeId, change, _definition.TimeProvider)
             .RunAsync(cancellationToken).ConfigureAwait(false);
         await _catalog.FollowAsync(cancellationToken).ConfigureAwait(false);
@@ -454,6 +509,5 @@ public sealed class ReplicaHost : IAsyncDisposable
         return _groups.Find(group) ?? throw Missing("group", group);
     }
 
-    private ArgumentException Missing(string kind, string group) => new(
-        $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", Groups)}.", nameof(group));
+    private ArgumentException Missing(string kind, string group) => Router.Missing(kind, group);
 }

@@ -149,6 +149,11 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 1 min. From five times <see cref="ElectionTimeoutMax"/> to 30 days.</value>
     public TimeSpan MoveLeaderAfter { get; set; } = TimeSpan.FromMinutes(1);
 
+    /// <summary>Gets or sets how many replicas of placed groups may move at one time in the cluster. The setting of
+    /// the catalog's leader applies.</summary>
+    /// <value>The default value is 4. From 1 to 64.</value>
+    public int MaxConcurrentMoves { get; set; } = 4;
+
     /// <summary>Gets or sets whether a write called on a follower is forwarded to the leader.</summary>
     /// <value>The default value is true. If false it is Rejected(NotLeader).</value>
     public bool ForwardWrites { get; set; } = true;
@@ -225,6 +230,11 @@ public sealed class ReplicaHostOptions
     /// behind.</summary>
     /// <value>The default value is 512 MiB. At least 64 KiB.</value>
     public long SnapshotBytesPerSecondMax { get; set; } = 512L << 20;
+
+    /// <summary>Gets or sets how many bytes per second this node copies of each replica that moves to it.
+    /// <see cref="SnapshotBytesPerSecondMax"/> applies too.</summary>
+    /// <value>The default value is 64 MiB. At least 64 KiB.</value>
+    public long MaxMoveBytesPerSecond { get; set; } = 64L << 20;
 
     /// <summary>Gets or sets about how often each file of a store or log is read back from disk and verified.</summary>
     /// <remarks>A node reads at most 16 MiB per second for this, so a pass over much data may take longer. Reads verify

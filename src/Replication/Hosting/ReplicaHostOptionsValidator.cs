@@ -39,6 +39,11 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
             failures.Add($"EncryptionKey is '{path}'; it must be the path of a key file, and excludes KeyWrapper.");
         }
 
+        if (options.MaxConcurrentMoves is < 1 or > 64)
+        {
+            failures.Add($"MaxConcurrentMoves is {options.MaxConcurrentMoves}; it must be from 1 to 64.");
+        }
+
         if (options.LogFlushesMax is < 1 or > 8)
         {
             failures.Add($"LogFlushesMax is {options.LogFlushesMax}; it must be from 1 to 8.");
@@ -131,6 +136,7 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         AtLeast(nameof(options.CheckpointLogBytes), options.CheckpointLogBytes, 64 * 1024, failures);
         AtLeast(nameof(options.DiskReserveBytes), options.DiskReserveBytes, 16 * Mebi, failures);
         AtLeast(nameof(options.SnapshotBytesPerSecondMax), options.SnapshotBytesPerSecondMax, 64 * 1024, failures);
+        AtLeast(nameof(options.MaxMoveBytesPerSecond), options.MaxMoveBytesPerSecond, 64 * 1024, failures);
         if (options.MemoryLimitBytes != 0)
         {
             AtLeast(nameof(options.MemoryLimitBytes), options.MemoryLimitBytes, 16 * Mebi, failures);

@@ -35,11 +35,15 @@ public sealed partial class FolderLayerTests
         ["Replication.Diagnostics"] = ["Replication.Primitives"],
         ["Replication.Sessions"] = Leaves,
         ["Replication.StateMachines"] = [.. Leaves, "Replication.Sessions"],
-        ["Replication.Storage"] = [.. Leaves, "Replication.Sessions", "Replication.StateMachines"],
+
+        // QuorumRecovery, whose namespace is released, lists the placed groups that it would lose.
+        ["Replication.Storage"] =
+            [.. Leaves, "Replication.Sessions", "Replication.StateMachines", "Replication.Catalog.StoredCatalog"],
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
         ["Replication.Healing"] = Groups,
-        ["Replication.Catalog"] = Seams,
+        ["Replication.Placement"] = Groups,
+        ["Replication.Catalog"] = [.. Seams, "Replication.Placement"],
         ["Replication.Backup"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
@@ -51,6 +55,7 @@ public sealed partial class FolderLayerTests
             "Replication.WriteFailedException", "Replication.Geo",
         ],
         ["Replication.Geo"] = [.. Groups, .. Revisions],
+        ["Replication.Partitioning"] = ["Replication"],
         ["Replication.Transfer"] = ["Replication"],
         ["Replication.Access"] = Leaves,
         ["Replication.Coordination"] = ["Replication"],
@@ -66,6 +71,8 @@ public sealed partial class FolderLayerTests
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
             "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup", "Replication.Healing",
+            "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
+            "Replication.WriteFailedException",
             "Replication.Catalog",
         ],
 

@@ -50,6 +50,28 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
     }
 
     [Fact]
+    public async Task A_placed_store_needs_admin_and_goes_only_to_permitted_regions()
+    {
+        Assert.True(await ReloadAsync(Policy + "residency: [{stores: [private], placement: [eu]}]"));
+        Task<StoreInfo> CreateAsync(string user, int replicas) => As(user).CreateStoreAsync(
+            "private", GroupKind.KeyValueStore, new StoreLayout { Replicas = replicas, Partitions = 3 });
+
+        await DeniedAsync(() => CreateAsync("app", 2));
+        CatalogException tooFew = await Assert.ThrowsAsync<CatalogException>(() => CreateAsync("root", 3));
+        StoreInfo store = await CreateAsync("root", 2);
+
+        Assert.Equal(CatalogError.TooFewNodes, tooFew.Error);
+        Assert.Contains("Node 3 is excluded by a residency rule", tooFew.Message, StringComparison.Ordinal);
+        Assert.Equal((2, 3), (store.Replicas, store.Partitions));
+        Assert.Equal(0, Cluster[1].Placement.View.Placement.ReplicasOn(new(3)));
+        await Assert.ThrowsAsync<CatalogException>(() => As("root").DeleteStoreAsync("private#0/3"));
+        ArgumentException etcd = await Assert.ThrowsAsync<ArgumentException>(() =>
+            Replication.Etcd.EtcdServer.StartAsync(
+                Cluster[1], new() { Listen = new(System.Net.IPAddress.Loopback, 0), Store = "private" }));
+        Assert.Contains("placed or partitioned", etcd.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_remote_handle_follows_the_name_but_its_token_does_not()
     {
         ReplicationClient root = As("root");

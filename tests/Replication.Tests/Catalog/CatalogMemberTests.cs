@@ -61,11 +61,9 @@ public sealed class CatalogMemberTests
         await UntilAsync(() => cluster.Hosts.All(host => host.Groups.SequenceEqual(["audit", "b", Store])));
         Assert.Equal("(1 2 3:Witness 4:Learner)", $"{learner.Status("b").Raft.Membership}");
         Assert.Equal("value", await GetAsync(learner, "b"));
-        foreach (ReplicaHost host in (ReplicaHost[])[learner, cluster.Node(3)])
-        {
-            var error = await Assert.ThrowsAsync<QuorumUnavailableException>(() => host.CreateStoreAsync("c"));
-            Assert.Equal(RejectReason.NotLeader, error.Reason);
-        }
+        Assert.Equal("audit b* orders", await ListAsync(learner));
+        var error = await Assert.ThrowsAsync<QuorumUnavailableException>(() => cluster.Node(3).CreateStoreAsync("c"));
+        Assert.Equal(RejectReason.NotLeader, error.Reason);
 
         await ChangeAllAsync(one, new() { Voters = [Member(4)], Removed = [new(2)] });
         await CreateAsync(learner, "c");

@@ -1,6 +1,7 @@
 using MessagePack;
 using Replication.Catalog;
 using Replication.Errors;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
@@ -17,6 +18,9 @@ public sealed class CatalogStateTests
         new CatalogSync(Own, 5, 3, [Creation(8, "a"), new(new(new(8), "a", null), 2)]),
         new FoundingRequest(9, 10, Own),
         new FoundingReply(9, new(11, 10, Own), null, [1, 2]),
+        new StoreQuery(9, "a"),
+        new StoreReport(9, true, false, [new(new(8), 2, true, 3)]),
+        new CatalogSync(Own, 5, 3, Partitions(8, "a", 1)),
     ];
 
     [Fact]
@@ -80,6 +84,40 @@ public sealed class CatalogStateTests
 
         Assert.Equal(areKept ? Members : null, Assert.Single(plan.Create).Founders);
     }
+
+    [Fact]
+    public void Partitions_are_created_together_or_not_at_all()
+    {
+        CatalogMachine machine = new();
+        machine.Execute(Creation(1, "plain"));
+        for (int store = 1; store <= 3; store++)
+        {
+            Assert.Equal(CatalogVerdict.Accepted, machine.ExecuteAll(Partitions(store * 2000, $"s{store}", 1024)));
+        }
+
+        Assert.Equal(CatalogVerdict.TooManyGroups, machine.ExecuteAll(Partitions(10, "more", 1024)));
+        Assert.Equal(CatalogVerdict.Obsolete, machine.ExecuteAll(Partitions(10, "s1", 2)));
+        Assert.Equal(CatalogVerdict.Obsolete, machine.ExecuteAll(Partitions(10, "plain", 2)));
+        Assert.Equal(CatalogVerdict.Obsolete, machine.Execute(Creation(10, "s1")));
+        machine.Apply(CatalogMachine.CommandOf([new SetDraining(new(1), true)]));
+        Assert.Equal(CatalogVerdict.Obsolete, machine.ExecuteAll(Partitions(10, "late", 2)));
+
+        Assert.Equal((3073, 3072), (machine.State.Groups.Count, machine.Placement.Count));
+        Assert.Equal(1025, machine.State.PageAt(0, 16).Count);
+    }
+
+    [Fact]
+    public void A_snapshot_keeps_the_older_format_until_placement_is_used()
+    {
+        Assert.Equal(1, CatalogMachine.Seed([Creation(1, "a"), new(new(new(1), "a", null), 1)])[0]);
+        Assert.Equal(3, CatalogMachine.Seed(Partitions(1, "a", 1))[0]);
+    }
+
+    private static CatalogChange[] Partitions(long firstId, string store, int count) =>
+    [
+        .. PartitionName.GroupsOf(store, count).Select((name, index) =>
+            new CatalogChange(Creation(firstId + index, name).Group with { IsPlaced = true }, 1) { Replicas = 2 }),
+    ];
 
     private static CatalogChange Creation(long id, string name) =>
         new(new(new(id), name, GroupKind.KeyValueStore) { Founders = Members, IsFromCatalog = true }, 1);

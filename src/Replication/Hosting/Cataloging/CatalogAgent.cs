@@ -1,6 +1,8 @@
 using System.Threading.Channels;
 using Replication.Catalog;
 using Replication.Diagnostics;
+using Replication.Hosting.Placing;
+using Replication.Hosting.Scaling;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
@@ -17,6 +19,8 @@ internal sealed class CatalogAgent : IAsyncDisposable
     private readonly CatalogReplica _replica;
     private readonly CatalogFounder _founder;
     private readonly CatalogFollower _follower;
+    private readonly StoreSurvey _survey;
+    private readonly PlacementLoop _placing;
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationToken _stopping;
 
@@ -27,22 +31,39 @@ internal sealed class CatalogAgent : IAsyncDisposable
     private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
     private Task _loops = Task.CompletedTask;
     private long _warnedAt;
+    private int _appliedChanges;
 
-    public CatalogAgent(CatalogContext host)
+    public CatalogAgent(CatalogContext host, HostRuntime runtime)
     {
         (_host, _stopping) = (host, _stop.Token);
         _replica = new CatalogReplica(host, Wake);
         _founder = new CatalogFounder(host, _replica, Wake, _stopping);
         _follower = new CatalogFollower(host);
-        Calls = new CatalogCalls(host, _replica, _founder, _follower, _stopping);
-        host.Groups.CatalogMachine.Changed = Wake;
+        _survey = new StoreSurvey(host, runtime);
+        CatalogClient client = new(host, _founder, _stopping);
+        PlacementGate gate = new(host, _survey);
+        PlacedStores placed = new(host, _replica, client, _follower, _survey, gate);
+        Calls = new CatalogCalls(host, _replica, client, _follower, placed);
+        _placing = new PlacementLoop(host, runtime, _replica, client, TryAsync);
+        Placement = new HostPlacement(host, _replica, client, gate, _placing.Agent);
+        PlacementDescription description = new(host, Placement);
+        NodeChanges nodes = new(
+            host, _replica, _follower, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
+        Cluster = new ClusterCalls(host, Placement, description, nodes, client);
+        runtime.Router.PlacementReceived = _placing.Received;
+        host.Groups.CatalogMachine.Changed = Applied;
     }
 
     public CatalogCalls Calls { get; }
 
+    public HostPlacement Placement { get; }
+
+    public ClusterCalls Cluster { get; }
+
     private bool IsInUse => _host.Groups.Catalog is not null || _founder.IsUnfinished;
 
-    public void Start() => _loops = Task.WhenAll(Task.Run(ReceiveAllAsync), Task.Run(MaintainAsync));
+    public void Start() => _loops = Task.WhenAll(
+        Task.Run(ReceiveAllAsync), Task.Run(MaintainAsync), Task.Run(() => _placing.RunAsync(_stopping)));
 
     public void Received(NodeId from, CatalogMessage message) => _inbox.Writer.TryWrite((from, message));
 
@@ -58,7 +79,23 @@ internal sealed class CatalogAgent : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private void Wake() => _wake.Writer.TryWrite(true);
+    private void Wake()
+    {
+        _wake.Writer.TryWrite(true);
+        _placing.Wake();
+    }
+
+    private void Applied()
+    {
+        // The steps of a move change no name, so there is nothing to announce or reconcile.
+        int changes = _host.Groups.CatalogMachine.State.Changes.Count;
+        if (Interlocked.Exchange(ref _appliedChanges, changes) != changes)
+        {
+            _wake.Writer.TryWrite(true);
+        }
+
+        _placing.Wake();
+    }
 
     private async Task ReceiveAllAsync()
     {
@@ -91,6 +128,12 @@ internal sealed class CatalogAgent : IAsyncDisposable
                 break;
             case FoundingReply reply:
                 _founder.Receive(from, reply);
+                break;
+            case StoreQuery query:
+                _host.Send(from, _survey.Answer(query));
+                break;
+            case StoreReport report:
+                _survey.Receive(from, report);
                 break;
         }
     }

@@ -9,8 +9,7 @@ namespace Replication.Hosting.Cataloging;
 
 /// <summary>Creates, lists and deletes the cluster's stores and logs. Thread-safe.</summary>
 internal sealed class CatalogCalls(
-    CatalogContext host, CatalogReplica replica, CatalogFounder founder, CatalogFollower follower,
-    CancellationToken stopping)
+    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogFollower follower, PlacedStores placed)
 {
     private CatalogState Applied => host.Groups.CatalogMachine.State;
 
@@ -46,6 +45,10 @@ internal sealed class CatalogCalls(
         }
     }
 
+    public static string ExplainPartitionDeletion(string group) =>
+        $"'{group}' is one partition, and cannot be deleted alone. Delete '{PartitionName.StoreOf(group)}' to delete "
+        + "all its partitions.";
+
     /// <summary>Tells whether a node is a member of one of this node's groups.</summary>
     public bool IsMember(NodeId node) => host.Nodes().Contains(node);
 
@@ -57,14 +60,24 @@ internal sealed class CatalogCalls(
         string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken cancellationToken)
     {
         Check(name, kind);
-        return RunAsync(token => CreateCheckedAsync(name, kind, approve, token), cancellationToken);
+        return client.RunAsync(token => CreateCheckedAsync(name, kind, approve, token), cancellationToken);
+    }
+
+    public Task<StoreInfo> CreateWithLayoutAsync(
+        string name, GroupKind kind, StoreLayout layout, CancellationToken cancellationToken)
+    {
+        Check(name, kind);
+        StoreLayout.Check(name, layout);
+        return layout.IsPlaced
+            ? client.RunAsync(token => placed.CreateAsync(name, kind, layout, token), cancellationToken)
+            : CreateAsync(name, kind, approve: null, cancellationToken);
     }
 
     public Task<IReadOnlyList<StoreInfo>> ListAsync(CancellationToken cancellationToken) =>
-        RunAsync<IReadOnlyList<StoreInfo>>(
+        client.RunAsync<IReadOnlyList<StoreInfo>>(
             async token =>
             {
-                await ReadAsync(mayFound: false, token).ConfigureAwait(false);
+                await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
                 GroupRecord[] hosted = [.. host.Groups.All.Select(group => group.Record)];
                 CatalogState state = replica.State;
                 IEnumerable<StoreInfo> others = hosted
@@ -73,7 +86,7 @@ internal sealed class CatalogCalls(
                     .Select(group => InfoOf(group) with { IsInCatalog = false });
                 return
                 [
-                    .. state.Groups.Values.Select(change => InfoOf(change.Group)).Concat(others)
+                    .. StoreListing.Of(state).Concat(others)
                         .OrderBy(store => store.Name, StringComparer.Ordinal),
                 ];
             },
@@ -82,17 +95,17 @@ internal sealed class CatalogCalls(
     public Task<bool> DeleteAsync(string name, GroupId id, CancellationToken cancellationToken)
     {
         CheckLength(name);
-        return RunAsync(token => DeleteCheckedAsync(name, id, token), cancellationToken);
+        return client.RunAsync(token => DeleteCheckedAsync(name, id, token), cancellationToken);
     }
 
     /// <summary>Records the epoch floors of this node's restore or recovery, so that they bind every member.</summary>
     public async Task ShareFloorsAsync(CancellationToken token)
     {
-        if (host.Groups.Catalog is { } catalog && IsVoterOf(catalog))
+        if (host.Groups.Catalog is { } catalog && CatalogContext.MembersOf(catalog).MayLead(host.Self))
         {
             foreach (GroupRecord floor in host.FindUnsharedFloors(replica.State))
             {
-                await ProposeAsync(catalog, floor, token).ConfigureAwait(false);
+                await ProposeAsync(floor, token).ConfigureAwait(false);
             }
         }
     }
@@ -101,28 +114,13 @@ internal sealed class CatalogCalls(
 
     private static CatalogException Conflict(string message) => new(CatalogError.NameConflict, message);
 
-    private async Task<T> RunAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        host.Changes.ThrowIfStopped();
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
-        try
-        {
-            return await call(either.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-        {
-            throw new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped.");
-        }
-    }
-
     private async Task<StoreInfo> CreateCheckedAsync(
         string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
     {
         if (host.Groups.Catalog is null)
         {
             // Founding ends the rollback to older releases, so a call that is bound to fail must not cause it.
-            await ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
             if (host.Groups.Catalog is null && FindAdoptable(name, kind) is null && approve is not null)
             {
                 await approve(host.FirstMembers()).ConfigureAwait(false);
@@ -131,18 +129,19 @@ internal sealed class CatalogCalls(
 
         while (true)
         {
-            HostedGroup catalog = (await ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
-            if (replica.State.Groups.TryGetValue(name, out CatalogChange? listed))
+            HostedGroup catalog = (await client.ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
+            if (replica.State.GroupsOf(name) is [var listed, ..])
             {
-                return await OpenAsync(listed.Group, kind, token).ConfigureAwait(false);
+                StoreListing.Require(StoreListing.InfoOf(listed), kind, new StoreLayout());
+                return await OpenAsync(listed.Group, token).ConfigureAwait(false);
             }
 
             await replica.ReconcileAsync(name, token).ConfigureAwait(false);
-            if (!replica.State.Groups.ContainsKey(name))
+            if (replica.State.GroupsOf(name) is [])
             {
                 GroupRecord group = FindAdoptable(name, kind)
                     ?? await NewGroupAsync(catalog, name, kind, approve, token).ConfigureAwait(false);
-                await ProposeAsync(catalog, group, token).ConfigureAwait(false);
+                await ProposeAsync(group, token).ConfigureAwait(false);
             }
         }
     }
@@ -165,7 +164,7 @@ internal sealed class CatalogCalls(
     private async Task<GroupRecord> NewGroupAsync(
         HostedGroup catalog, string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
     {
-        ThrowIfFull(Applied.Judge(new(new GroupRecord(default, name, kind), 0)), name);
+        CatalogClient.ThrowIfFull(Applied.Judge(new(new GroupRecord(default, name, kind), 0)), name);
         await follower.FollowAsync(token).ConfigureAwait(false);
         Membership members = new(CatalogContext.MembersOf(catalog).Members);
         await (approve?.Invoke(members) ?? Task.CompletedTask).ConfigureAwait(false);
@@ -174,14 +173,9 @@ internal sealed class CatalogCalls(
     }
 
     // Waits until the group serves on this node.
-    private async Task<StoreInfo> OpenAsync(GroupRecord listed, GroupKind kind, CancellationToken token)
+    private async Task<StoreInfo> OpenAsync(GroupRecord listed, CancellationToken token)
     {
         string name = listed.Name;
-        if (listed.Kind != kind)
-        {
-            throw Conflict($"'{name}' already exists as a {listed.Kind}. Choose another name, or delete it first.");
-        }
-
         await replica.ReconcileAsync(name, token).ConfigureAwait(false);
         if (host.Groups.Find(name) is not { } group || group.Id != listed.Id)
         {
@@ -193,37 +187,24 @@ internal sealed class CatalogCalls(
 
         if (CatalogContext.MembersOf(group).Find(host.Self) is not null)
         {
-            await WaitForLeaderAsync(group, token).ConfigureAwait(false);
+            await client.WaitForLeaderAsync(group, token).ConfigureAwait(false);
         }
 
         return InfoOf(listed);
     }
 
-    private async Task WaitForLeaderAsync(HostedGroup group, CancellationToken token)
-    {
-        // A read waits for a leader only briefly, and the first election of a group may take longer.
-        for (long start = host.Time.GetTimestamp(); ;)
-        {
-            try
-            {
-                await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
-                await group.Client.LeaveStepAsync();
-                return;
-            }
-            catch (QuorumUnavailableException)
-                when (host.Time.GetElapsedTime(start) < host.Definition.Options.ReadTimeout)
-            {
-                await Task.Delay(host.Definition.Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
-            }
-        }
-    }
-
     private async Task<bool> DeleteCheckedAsync(string name, GroupId id, CancellationToken token)
     {
-        HostedGroup? catalog = await ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
         GroupRecord? own = host.Groups.Find(name)?.Record;
         CatalogState state = replica.State;
-        GroupRecord? listed = state.Groups.GetValueOrDefault(name)?.Group;
+        CatalogChange[] groups = state.GroupsOf(name);
+        GroupRecord? listed = groups.FirstOrDefault()?.Group;
+        if (listed is null && state.Groups.ContainsKey(name))
+        {
+            throw Conflict(ExplainPartitionDeletion(name));
+        }
+
         if (listed is null && own is not null && !state.Removed.Contains(own.Id) && (id == default || id == own.Id))
         {
             throw Conflict(IsDefined(name)
@@ -232,80 +213,23 @@ internal sealed class CatalogCalls(
         }
 
         bool isDeleted = listed is not null && (id == default || id == listed.Id)
-            && await host.RemovalOfAsync(state, listed, token).ConfigureAwait(false) is var removal
-            && await ProposeAsync(catalog!, removal, token).ConfigureAwait(false);
+            && await (listed.IsPlaced ? placed.DeleteAsync(name, groups, token) : RemoveAsync(state, listed, token))
+                .ConfigureAwait(false);
         if (listed is not null)
         {
-            await ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
         }
 
         await replica.ReconcileAsync(name, token).ConfigureAwait(false);
         return isDeleted;
     }
 
-    // Returns once this node has applied every change that was committed before the call.
-    private async Task<HostedGroup?> ReadAsync(bool mayFound, CancellationToken token)
+    private async Task<bool> RemoveAsync(CatalogState state, GroupRecord listed, CancellationToken token)
     {
-        if (await founder.FindAsync(mayFound, token).ConfigureAwait(false) is not { } catalog)
-        {
-            return null;
-        }
-
-        // The catalog takes a new voter in shortly after the other groups.
-        long start = host.Time.GetTimestamp();
-        while (!IsVoterOf(catalog) && host.ReferenceGroups() is { Length: > 0 } groups && groups.All(IsVoterOf)
-            && host.Time.GetElapsedTime(start) < host.Definition.Options.ReadTimeout)
-        {
-            await Task.Delay(host.Definition.Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
-        }
-
-        if (!IsVoterOf(catalog))
-        {
-            throw new QuorumUnavailableException(
-                $"Node {host.Self} is a learner, a witness or not a member. Send catalog requests to a voter.",
-                RejectReason.NotLeader, catalog.Client.Status.Raft.Leader);
-        }
-
-        await WaitForLeaderAsync(catalog, token).ConfigureAwait(false);
-        return catalog;
+        GroupRecord removal = await host.RemovalOfAsync(state, listed, token).ConfigureAwait(false);
+        return await ProposeAsync(removal, token).ConfigureAwait(false);
     }
 
-    private bool IsVoterOf(HostedGroup group) => CatalogContext.MembersOf(group).MayLead(host.Self);
-
-    // Returns whether the change was made.
-    private async Task<bool> ProposeAsync(HostedGroup catalog, GroupRecord group, CancellationToken token)
-    {
-        ReplicatedStateMachine<CatalogMachine> machine =
-            new(catalog.Client, host.Groups.CatalogMachine, host.Definition.Options.SessionTimeout);
-        StateMachineResult result = await machine
-            .ProposeAsync(CatalogCodec.WriteChanges([new(group, host.Incarnation)]), default, token)
-            .ConfigureAwait(false);
-        await catalog.Client.LeaveStepAsync();
-        if (result.Outcome != WriteOutcome.Committed)
-        {
-            token.ThrowIfCancellationRequested();
-            bool isRejected = result.Outcome == WriteOutcome.Rejected;
-            throw new QuorumUnavailableException(
-                $"The catalog did not confirm the change of '{group.Name}': "
-                    + $"{(isRejected ? result.Reason : "it may still take effect")}. Repeat the call.",
-                isRejected ? result.Reason : RejectReason.NoQuorum, result.Leader);
-        }
-
-        var verdict = (CatalogVerdict)result.Result.Span[0];
-        ThrowIfFull(verdict, group.Name);
-        return verdict == CatalogVerdict.Accepted;
-    }
-
-    private static void ThrowIfFull(CatalogVerdict verdict, string name)
-    {
-        if (verdict is CatalogVerdict.TooManyGroups or CatalogVerdict.TooManyCreations)
-        {
-            throw new CatalogException(
-                CatalogError.LimitReached,
-                $"'{name}' was not created. " + (verdict == CatalogVerdict.TooManyGroups
-                    ? $"The catalog holds its limit of {CatalogState.MaxGroups} stores and logs; delete one first."
-                    : $"The catalog has reached its lifetime limit of {CatalogState.MaxCreations} creations. Restore a "
-                        + "backup into a new cluster to start a new catalog."));
-        }
-    }
+    private Task<bool> ProposeAsync(GroupRecord group, CancellationToken token) =>
+        client.ChangeAsync(group.Name, [new(group, host.Incarnation)], token);
 }

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Replication.Catalog;
+using Replication.Groups.Formats;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -17,18 +18,23 @@ internal sealed record CatalogContext(
 
     public int Incarnation => Definition.Directory.Incarnation;
 
+    /// <summary>Gets whether the catalog has recorded placement, which release 0.2 cannot read.</summary>
+    public bool UsesPlacement => Groups.CatalogMachine.Placement.Version > 0;
+
     /// <summary>Draws a group id. One that depended on the name or a counter could repeat after a recovery.</summary>
     public static GroupId NewId() => new(Random.Shared.NextInt64(1, long.MaxValue));
 
     public static Membership MembersOf(HostedGroup group) => group.Client.Status.Raft.Membership;
 
     /// <summary>Gets the groups whose members the catalog follows: those that are meant for the whole cluster, or all
-    /// if there are none. Only a member's view of a group is current.</summary>
+    /// if there are none and placement is not in use. Placed groups never count.
+    /// Only a member's view of a group is current.</summary>
     public HostedGroup[] ReferenceGroups()
     {
-        HostedGroup[] joined = [.. Groups.All.Where(group => MembersOf(group).Find(Self) is not null)];
+        HostedGroup[] joined =
+            [.. Groups.All.Where(group => !group.Record.IsPlaced && MembersOf(group).Find(Self) is not null)];
         HostedGroup[] wide = [.. joined.Where(group => group.Record is { Founders: null } or { IsFromCatalog: true })];
-        return wide.Length > 0 ? wide : joined;
+        return wide.Length > 0 || UsesPlacement ? wide : joined;
     }
 
     /// <summary>Gets the members that the catalog would start with; nobody if this node cannot tell yet.</summary>
@@ -45,8 +51,17 @@ internal sealed record CatalogContext(
     ];
 
     /// <summary>Tells whether a node is known to support the catalog. An unreachable one is not.</summary>
-    public bool Speaks(NodeId node) =>
-        node == Self || Definition.Transport.ProtocolVersionOf(node) >= CatalogMessage.ProtocolVersion;
+    public bool Speaks(NodeId node) => UsesPlacement
+        ? SpeaksPlacement(node)
+        : node == Self || Definition.Transport.ProtocolVersionOf(node) >= CatalogMessage.ProtocolVersion;
+
+    /// <summary>Tells whether a node is known to run release 0.3 or later.</summary>
+    public bool SpeaksPlacement(NodeId node) =>
+        node == Self || Definition.Transport.ProtocolVersionOf(node) >= GroupFormat.ProtocolOf(GroupFormat.Upgraded);
+
+    /// <summary>Tells whether the residency rules allow a store on a node.</summary>
+    public bool Allows(string store, NodeId node) =>
+        Definition.Transport is not IPlacementPolicy policy || policy.AllowsPlacement(store, node);
 
     public void Send(NodeId peer, CatalogPacket packet)
     {

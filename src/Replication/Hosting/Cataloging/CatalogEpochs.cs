@@ -14,6 +14,9 @@ internal static class CatalogEpochs
     {
         (int last, bool isRecorded) = state.LastEpochOf(group.Name);
         int first = Math.Max(last + 1, Math.Max(state.FloorOf(group.Name), host.Groups.Floors.Of(group.Name)));
+        first = state.ListFloors().Concat(host.Groups.Floors.List())
+            .Where(each => PartitionName.StoreOf(each.Store) == group.Name).Select(each => each.Floor)
+            .Append(first).Max();
         if (group.Kind != GroupKind.KeyValueStore || first == 1)
         {
             return group;
@@ -32,7 +35,7 @@ internal static class CatalogEpochs
             host.Logger.DeletedEpochUnknown(group.Name);
         }
 
-        return MayRecord(host, state) ? group with { Epoch = first } : group;
+        return group.IsPlaced || MayRecord(host, state) ? group with { Epoch = first } : group;
     }
 
     /// <summary>Creates the removal of a group, with the highest epoch that it has known.</summary>
@@ -76,6 +79,6 @@ internal static class CatalogEpochs
 
     // Release 0.2 cannot read epochs.
     private static bool MayRecord(CatalogContext host, CatalogState state) =>
-        state.Changes.Exists(change => change.Group.Epoch > 0)
+        host.UsesPlacement || state.Changes.Exists(change => change.Group.Epoch > 0)
         || host.Groups.Upgraded.FindMissing(host.Groups.Catalog!) is null;
 }

@@ -43,7 +43,8 @@ internal sealed class CatalogFollower(CatalogContext host)
         }
     }
 
-    private bool IsLeaving() => host.Groups.Catalog is { } catalog && host.Groups.Names.Count > 0
+    private bool IsLeaving() => host.Groups.Catalog is { } catalog
+        && host.Groups.All.Any(group => !group.Record.IsPlaced)
         && CatalogContext.MembersOf(catalog).Find(host.Self) is not null && host.ReferenceGroups().Length == 0;
 
     // Null if there is nothing to do, or nothing that could succeed now.
@@ -63,7 +64,8 @@ internal sealed class CatalogFollower(CatalogContext host)
         // therefore keeps a node that lags from undoing a newer change.
         RaftStatus status = catalog.Client.Status.Raft;
         Membership present = status.Membership;
-        if (present.IsJoint || status.CommitIndex < status.MembershipIndex || Wanted(present) is not { } wanted)
+        if (present.IsJoint || status.CommitIndex < status.MembershipIndex || host.IsRecovering()
+            || Wanted(present) is not { } wanted)
         {
             return true;
         }

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -46,7 +47,7 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         if (host.Groups.Catalog is { Record: var catalog })
         {
             int count = State.Changes.Count;
-            foreach (NodeId peer in host.Nodes().Where(node => node != host.Self))
+            foreach (NodeId peer in host.Nodes().Where(node => node != host.Self && MayTell(node)))
             {
                 host.Send(peer, new CatalogSync(catalog, count, count, []));
             }
@@ -74,11 +75,10 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         }
 
         // A page that brought nothing is a duplicate, and a reply would start a second transfer.
-        if (count != sync.Count && (hasGrown || sync.Page.Count == 0))
+        if (count != sync.Count && MayTell(from) && (hasGrown || sync.Page.Count == 0))
         {
             int start = Math.Min(count, sync.Count);
-            host.Send(from, new CatalogSync(
-                catalog, count, start, state.Changes.GetRange(start, Math.Min(PageChanges, count - start))));
+            host.Send(from, new CatalogSync(catalog, count, start, state.PageAt(start, PageChanges)));
         }
     }
 
@@ -91,22 +91,28 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
 
     /// <summary>Reconciles one name, so that its caller does not get the errors of others.</summary>
     public Task ReconcileAsync(string name, CancellationToken token) =>
-        ReconcileAsync(group => group.Name == name, token);
+        ReconcileAsync(group => PartitionName.StoreOf(group.Name) == name, token);
+
+    // A witness applies nothing, so only what it has heard shows that older releases are shut out.
+    private bool MayTell(NodeId peer) => !State.HasPlaced || host.SpeaksPlacement(peer);
 
     private async Task ReconcileAsync(Func<GroupRecord, bool> isWanted, CancellationToken token)
     {
         await _reconciling.WaitAsync(token).ConfigureAwait(false);
         try
         {
+            CatalogState state = State;
             CatalogPlan plan = CatalogPlan.Of(
-                State, host.Groups.All.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation);
+                state, host.Groups.All.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation);
             foreach (string name in plan.Conflicts.Except(_conflicts))
             {
                 host.Logger.CatalogNameConflict(name);
             }
 
             _conflicts = plan.Conflicts;
-            await Task.WhenAll(plan.Remove.Where(isWanted).Select(old => host.Changes.RemoveAsync(old.Name, old.Id)))
+            IEnumerable<GroupRecord> deleted =
+                plan.Remove.Concat(host.Records.Freed.Where(freed => state.Removed.Contains(freed.Id)));
+            await Task.WhenAll(deleted.Where(isWanted).Select(old => host.Changes.RemoveAsync(old.Name, old.Id)))
                 .WaitAsync(token).ConfigureAwait(false);
             await Task.WhenAll(plan.Create.Where(isWanted).Select(host.Changes.CreateListedAsync)).WaitAsync(token)
                 .ConfigureAwait(false);

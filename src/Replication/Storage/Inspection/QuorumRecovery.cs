@@ -1,6 +1,8 @@
 using System.Globalization;
 using System.Text;
+using Replication.Catalog;
 using Replication.Errors;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -16,14 +18,26 @@ namespace Replication.Storage.Inspection;
 /// </remarks>
 public sealed class QuorumRecovery
 {
-    private QuorumRecovery(DataDirectoryInspection found)
+    private QuorumRecovery(DataDirectoryInspection found, IFileSystem files)
     {
+        IEnumerable<GroupId> kept =
+            from replica in found.Groups
+            join record in GroupCatalog.Read(files) on replica.Id equals record.Id
+            where record.HasReplica
+                && PlacedRecovery.Keeps(found.Identity.NodeId, replica.Membership, replica.Last, record.AbsentAt)
+            select replica.Id;
+        GroupRecord[] placed = StoredCatalog.ListPlacedGroups(files);
+        LostGroups = [.. placed.ExceptBy(kept, group => group.Id).Select(group => group.Name)];
         Found = found;
         Incarnation = found.Incarnation + 1;
     }
 
     /// <summary>Gets what the directory held before.</summary>
     public DataDirectoryInspection Found { get; }
+
+    /// <summary>Gets the placed groups and partitions of which this node is not a voter with data. The recovery loses
+    /// them entirely: they stay unavailable until their store is deleted.</summary>
+    public IReadOnlyList<string> LostGroups { get; }
 
     /// <summary>Gets the incarnation that the cluster enters.</summary>
     public int Incarnation { get; }
@@ -106,9 +120,20 @@ public sealed class QuorumRecovery
             creation of a store, fencing tokens can go back: give a higher epoch (--epoch).
 
             """);
-        foreach (GroupInspection group in Found.Groups)
+        foreach (GroupInspection group in Found.Groups.Where(group => !LostGroups.Contains(group.Name)))
         {
             DescribeLoss(group, text);
+        }
+
+        if (LostGroups.Count > 0)
+        {
+            text.Append(CultureInfo.InvariantCulture, $"""
+
+                LOST ENTIRELY, because this node has no complete replica: {string.Join(", ", LostGroups)}.
+                These placed groups stay unavailable, even if their own nodes are intact. Before you recover, export
+                them from those nodes, or restore a backup instead.
+
+                """);
         }
 
         return text.ToString();
@@ -138,7 +163,7 @@ public sealed class QuorumRecovery
         }
 
         return found.Groups.Any(group => group.Last != LogId.Zero)
-            ? new QuorumRecovery(found)
+            ? new QuorumRecovery(found, directory.Files)
             : throw new DataDirectoryException(
                 "This directory holds no entry of any group: there is nothing to recover from it.");
     }

@@ -34,6 +34,20 @@ public sealed class CatalogCommandTests : ToolTestBase
     });
 
     [Fact]
+    public Task A_partitioned_store_is_one_name() => WithDevAsync(["--nodes=1"], async () =>
+    {
+        JsonNode store = await JsonAsync("store", "create", "p", "--partitions", "2", "--epoch", "5");
+
+        Assert.Equal((1, 2), ((int)store["replicas"]!, (int)store["partitions"]!));
+        Assert.Equal(5, (int)(await JsonAsync("store", "raise-epoch", "p", "--epoch", "2"))["epoch"]!);
+        await Task.WhenAll(
+            FailAsync(2, "from 1 to 1024", "store", "create", "q", "--partitions", "0"),
+            FailAsync(9, "fewer replicas", "store", "create", "q", "--replicas", "3"),
+            FailAsync(9, "cannot be deleted alone", "store", "delete", "p#0/2", "--yes"));
+        Assert.Matches($"p\\W+store\\W+{store["id"]}\\W+catalog\\W+1\\W+2", await SucceedAsync("store", "list"));
+    });
+
+    [Fact]
     public Task Cursors_and_epochs_identify_a_history() => WithDevAsync(["--nodes=1", "--logs=a,b"], async () =>
     {
         await SucceedAsync("store", "create", "s", "--epoch", "5");

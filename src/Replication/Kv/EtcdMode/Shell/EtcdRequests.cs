@@ -29,7 +29,7 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
     private LocalReplica Replica => store.Replica;
 
     /// <summary>Turns etcd mode on for good, and waits until this node has applied that.</summary>
-    /// <exception cref="NotSupportedException">The store has a custom engine.</exception>
+    /// <exception cref="NotSupportedException">The store has a custom engine, or is placed.</exception>
     /// <exception cref="KeyValueStoreException">It has an active-active link, or an upgrade is pending.</exception>
     public async ValueTask EnableAsync(CancellationToken cancellationToken)
     {
@@ -38,6 +38,11 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
             throw new NotSupportedException(
                 $"Store '{store.Name}' uses a custom engine, which has no revisions. The etcd API needs a store on the "
                 + "built-in engine.");
+        }
+
+        if (Replica.Group.Presence is not null)
+        {
+            throw new NotSupportedException(EtcdServing.ExplainPlaced(store.Name));
         }
 
         if (!IsEnabled)

@@ -6,6 +6,10 @@ namespace Replication.Kv.EtcdMode.Shell;
 /// <summary>Decides whether etcd clients may see a state.</summary>
 internal static class EtcdServing
 {
+    public static string ExplainPlaced(string store) =>
+        $"Store '{store}' is placed or partitioned, and etcd mode needs one group on every node. Use a store that was "
+        + "created without --replicas and --partitions.";
+
     public static bool MayServe(LocalReplica replica, StoreHead head) => FindObstacle(replica, head) is null;
 
     /// <summary>Gets the reason why they may not; null if they may.</summary>

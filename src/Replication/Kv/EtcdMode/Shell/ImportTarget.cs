@@ -25,6 +25,11 @@ internal sealed class ImportTarget(KeyValueStore store)
 
     public async ValueTask<ImportReply> RunAsync(ImportRequest request, CancellationToken cancellationToken)
     {
+        if (_replica.Group.Presence is not null)
+        {
+            return new(0, EtcdServing.ExplainPlaced(_replica.Group.Name));
+        }
+
         await _replica.RequireUpgradeAsync("an import from etcd", cancellationToken).ConfigureAwait(false);
         if (request.Page.Length > MaxPageBytes || request.ReadPage() is not { } page)
         {

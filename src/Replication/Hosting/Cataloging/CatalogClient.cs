@@ -1,0 +1,130 @@
+using Replication.Catalog;
+using Replication.Errors;
+using Replication.Placement;
+using Replication.Primitives;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Reads and writes the catalog's Raft group from any member that holds data. Thread-safe.</summary>
+internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder, CancellationToken stopping)
+{
+    public static void ThrowIfFull(CatalogVerdict verdict, string name)
+    {
+        if (verdict is CatalogVerdict.TooManyGroups or CatalogVerdict.TooManyCreations)
+        {
+            throw new CatalogException(
+                CatalogError.LimitReached,
+                $"'{name}' was not created. " + (verdict == CatalogVerdict.TooManyGroups
+                    ? $"The catalog holds at most {CatalogState.MaxGroups} stores, logs and partitions; delete some."
+                    : $"The catalog has reached its lifetime limit of {CatalogState.MaxCreations} creations. Restore a "
+                        + "backup into a new cluster to start a new catalog."));
+        }
+    }
+
+    /// <summary>Runs a call that also ends when the host stops.</summary>
+    public async Task<T> RunAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        host.Changes.ThrowIfStopped();
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, stopping);
+        try
+        {
+            return await call(either.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped.");
+        }
+    }
+
+    /// <summary>Returns once this node has applied every change that was committed before the call.</summary>
+    /// <returns>The catalog's group; null if there is none.</returns>
+    public async Task<HostedGroup?> ReadAsync(bool mayFound, CancellationToken token)
+    {
+        if (await founder.FindAsync(mayFound, token).ConfigureAwait(false) is not { } catalog)
+        {
+            return null;
+        }
+
+        // The catalog takes a new member in shortly after the other groups.
+        await WaitWhileAsync(
+            () => !Holds(catalog) && host.ReferenceGroups() is { Length: > 0 } groups && groups.All(Holds), token)
+            .ConfigureAwait(false);
+        if (!Holds(catalog))
+        {
+            throw new QuorumUnavailableException(
+                $"Node {host.Self} is a witness or not a member. Send catalog requests to a member that holds data.",
+                RejectReason.NotLeader, catalog.Client.Status.Raft.Leader);
+        }
+
+        await WaitForLeaderAsync(catalog, token).ConfigureAwait(false);
+        await WaitWhileAsync(host.IsRecovering, token).ConfigureAwait(false);
+        return !host.IsRecovering() ? catalog : throw new QuorumUnavailableException(
+            "The catalog has not recorded the quorum recovery yet. Repeat the call.", RejectReason.NoQuorum, host.Self);
+    }
+
+    public async Task WaitForLeaderAsync(HostedGroup group, CancellationToken token)
+    {
+        // A read waits for a leader only briefly, and the first election of a group may take longer.
+        for (long start = host.Time.GetTimestamp(); ;)
+        {
+            try
+            {
+                await group.Client.ReadIndexForManyAsync(mayUseLease: false, token).ConfigureAwait(false);
+                await group.Client.LeaveStepAsync();
+                return;
+            }
+            catch (QuorumUnavailableException)
+                when (host.Time.GetElapsedTime(start) < host.Definition.Options.ReadTimeout)
+            {
+                await Task.Delay(host.Definition.Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Makes all changes of a store, or none, and returns whether they were made.</summary>
+    public async Task<bool> ChangeAsync(string name, CatalogChange[] changes, CancellationToken token)
+    {
+        CatalogVerdict verdict =
+            await ExecuteAsync($"'{name}'", CatalogCodec.WriteChanges(changes), token).ConfigureAwait(false);
+        ThrowIfFull(verdict, name);
+        return verdict == CatalogVerdict.Accepted;
+    }
+
+    /// <summary>Returns whether the commands changed the placement. Every member must be upgraded.</summary>
+    public async Task<bool> ProposeAsync(IReadOnlyList<PlacementCommand> commands, CancellationToken token) =>
+        await ExecuteAsync("the placement", CatalogMachine.CommandOf(commands), token).ConfigureAwait(false)
+            == CatalogVerdict.Accepted;
+
+    private bool Holds(HostedGroup group) => CatalogContext.MembersOf(group).Find(host.Self) is { HoldsData: true };
+
+    // Gives up after the read timeout.
+    private async Task WaitWhileAsync(Func<bool> condition, CancellationToken token)
+    {
+        long start = host.Time.GetTimestamp();
+        while (condition() && host.Time.GetElapsedTime(start) < host.Definition.Options.ReadTimeout)
+        {
+            await Task.Delay(host.Definition.Options.HeartbeatInterval, host.Time, token).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<CatalogVerdict> ExecuteAsync(string subject, byte[] command, CancellationToken token)
+    {
+        HostedGroup catalog = host.Groups.Catalog!;
+        ReplicatedStateMachine<CatalogMachine> machine =
+            new(catalog.Client, host.Groups.CatalogMachine, host.Definition.Options.SessionTimeout);
+        StateMachineResult result = await machine.ProposeAsync(command, default, token).ConfigureAwait(false);
+        await catalog.Client.LeaveStepAsync();
+        if (result.Outcome != WriteOutcome.Committed)
+        {
+            token.ThrowIfCancellationRequested();
+            bool isRejected = result.Outcome == WriteOutcome.Rejected;
+            throw new QuorumUnavailableException(
+                $"The catalog did not confirm the change of {subject}: "
+                    + $"{(isRejected ? result.Reason : "it may still take effect")}. Repeat the call.",
+                isRejected ? result.Reason : RejectReason.NoQuorum, result.Leader);
+        }
+
+        return (CatalogVerdict)result.Result.Span[0];
+    }
+}

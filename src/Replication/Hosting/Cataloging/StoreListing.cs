@@ -1,0 +1,41 @@
+using Replication.Catalog;
+using Replication.Errors;
+using Replication.Primitives;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Describes the catalog's groups as users see them: one name for all partitions.</summary>
+internal static class StoreListing
+{
+    public static IEnumerable<StoreInfo> Of(CatalogState state) => state.Groups.Values
+        .Where(change => !PartitionName.TryParse(change.Group.Name, out PartitionName name) || name.Index == 0)
+        .Select(InfoOf);
+
+    /// <summary>Describes a store by the creation of its first group.</summary>
+    public static StoreInfo InfoOf(CatalogChange first) =>
+        new(PartitionName.StoreOf(first.Group.Name), first.Group.Kind!.Value, first.Group.Id, IsInCatalog: true)
+        {
+            Replicas = first.Replicas > 0 ? first.Replicas : null,
+            Partitions = PartitionName.TryParse(first.Group.Name, out PartitionName name) ? name.Count : null,
+        };
+
+    /// <exception cref="CatalogException">The store has another kind or layout.</exception>
+    public static void Require(StoreInfo store, GroupKind kind, StoreLayout layout)
+    {
+        if (store.Kind != kind)
+        {
+            throw new CatalogException(
+                CatalogError.NameConflict,
+                $"'{store.Name}' already exists as a {store.Kind}. Choose another name, or delete it first.");
+        }
+
+        if (!layout.Matches(store))
+        {
+            throw new CatalogException(
+                CatalogError.NameConflict,
+                $"'{store.Name}' already exists with another layout (replicas: {(object?)store.Replicas ?? "all"}, "
+                    + $"partitions: {(object?)store.Partitions ?? "none"}), which cannot be changed. Ask for that "
+                    + "layout, or create another name and copy the data with export and import.");
+        }
+    }
+}

@@ -1,0 +1,76 @@
+using System.Collections.Concurrent;
+using Replication.Catalog;
+using Replication.Groups;
+using Replication.Groups.Formats;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Asks all nodes about a store, which this node may not host, and answers their queries. Thread-safe.
+/// </summary>
+internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
+{
+    private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan MaxPause = TimeSpan.FromMilliseconds(100);
+
+    private readonly ConcurrentDictionary<long, ConcurrentDictionary<NodeId, StoreReport>> _rounds = [];
+
+    /// <summary>Repeats a query until a condition holds, given the reports so far and the time spent.</summary>
+    /// <returns>The latest report of each node that replied. All were made during the call.</returns>
+    public async Task<Dictionary<NodeId, StoreReport>> RunAsync(
+        string store, Func<Dictionary<NodeId, StoreReport>, TimeSpan, bool> isDone, CancellationToken token)
+    {
+        StoreQuery query = new(Random.Shared.NextInt64(), store);
+        ConcurrentDictionary<NodeId, StoreReport> received = _rounds[query.Round] = [];
+        try
+        {
+            long start = host.Time.GetTimestamp();
+            for (TimeSpan pause = FirstPause; ; pause = pause < MaxPause / 2 ? 2 * pause : MaxPause)
+            {
+                foreach (NodeId peer in host.Nodes().Where(node => node != host.Self && host.SpeaksPlacement(node)))
+                {
+                    host.Send(peer, query);
+                }
+
+                await Task.Delay(pause, host.Time, token).ConfigureAwait(false);
+                Dictionary<NodeId, StoreReport> reports = new(received.ToArray()) { [host.Self] = Answer(query) };
+                if (isDone(reports, host.Time.GetElapsedTime(start)))
+                {
+                    return reports;
+                }
+            }
+        }
+        finally
+        {
+            _rounds.TryRemove(query.Round, out _);
+        }
+    }
+
+    public void Receive(NodeId from, StoreReport report)
+    {
+        if (_rounds.TryGetValue(report.Round, out ConcurrentDictionary<NodeId, StoreReport>? received))
+        {
+            received[from] = report;
+        }
+    }
+
+    public StoreReport Answer(StoreQuery query)
+    {
+        ReplicaHostOptions options = host.Definition.Options;
+        IEnumerable<HostedGroup> groups = host.Groups.Names.Where(name => PartitionName.StoreOf(name) == query.Store)
+            .Select(host.Groups.Find).OfType<HostedGroup>();
+        return new StoreReport(
+            query.Round, options.HoldUpgrade || !options.StoreDefaults.EnableRevisions, runtime.IsDiskFull,
+            [.. groups.Select(ReportOf)]);
+    }
+
+    private static ReplicaReport ReportOf(HostedGroup group)
+    {
+        GroupStatus status = group.Client.Status;
+        bool isUpgrading = group.Gate is { Format: < GroupFormat.Upgraded, IsWilling: true };
+        return new ReplicaReport(
+            group.Id, status.Raft.CurrentTerm.Value, CatalogRecovery.HasReplayed(status) && !isUpgrading,
+            group.Duties?.Machine.PublishedHead?.HighestEpoch ?? 0);
+    }
+}

@@ -1,0 +1,106 @@
+using Replication.Catalog;
+using Replication.Errors;
+using Replication.Hosting.Cataloging;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+
+namespace Replication.Hosting.Placing;
+
+/// <summary>Reads and changes the cluster's placement from any node. Thread-safe.</summary>
+internal sealed class HostPlacement(
+    CatalogContext host, CatalogReplica replica, CatalogClient client, PlacementGate gate, PlacementAgent agent)
+{
+    private volatile ClusterView _view = new(CatalogState.Empty, PlacementState.Empty, Membership.None);
+
+    /// <summary>Gets what this node knows, without I/O. It is the same instance until something changes.</summary>
+    public ClusterView View
+    {
+        get
+        {
+            (ClusterView view, CatalogState catalog, PlacementState placement) = (_view, replica.State, agent.State);
+            Membership nodes = host.Groups.Catalog is { } group ? CatalogContext.MembersOf(group) : Membership.None;
+            bool isSame = view.Catalog.Changes.Count == catalog.Changes.Count
+                && view.Placement.Version == placement.Version
+                && (ReferenceEquals(view.Nodes, nodes) || view.Nodes.Equals(nodes));
+            return isSame ? view : _view = new ClusterView(catalog, placement, nodes);
+        }
+    }
+
+    /// <summary>Gets the health of the nodes and the progress of the moves.</summary>
+    public PlacementView Status => agent.View();
+
+    public bool IsPlaced(string group) =>
+        replica.State is { HasPlaced: true } state && state.Groups.GetValueOrDefault(group) is { Replicas: > 0 };
+
+    /// <summary>Tells whether a name is that of a placed group or of a partitioned store.</summary>
+    /// <remarks>A node that has just started may not have applied the creation again, so its replicas count too.
+    /// </remarks>
+    public bool IsPlacedName(string name) => host.Groups.Find(name)?.Record.IsPlaced
+        ?? (IsPlaced(name) || replica.State.GroupsOf(name) is [{ Replicas: > 0 }, ..]
+            || host.Records.Groups.Any(group => group.IsPlaced && PartitionName.StoreOf(group.Name) == name));
+
+    public bool IsReachable(NodeId node) => Status.Nodes.Any(each => each.Id == node && each.IsReachable);
+
+    /// <inheritdoc cref="CatalogContext.Allows"/>
+    public bool Allows(string store, NodeId node) => host.Allows(store, node);
+
+    /// <summary>Reads linearizably. Does not found the catalog.</summary>
+    public Task<ClusterView> ReadAsync(CancellationToken cancellationToken) => client.RunAsync(
+        async token =>
+        {
+            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            return View;
+        },
+        cancellationToken);
+
+    /// <summary>Requires that every member is upgraded, founds the catalog if there is none, and reads it.</summary>
+    /// <exception cref="CatalogException">A member is not ready.</exception>
+    public Task<ClusterView> FoundAsync(CancellationToken cancellationToken) => client.RunAsync(
+        async token =>
+        {
+            await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+            await gate.RequireAsync(token).ConfigureAwait(false);
+            await client.ReadAsync(mayFound: true, token).ConfigureAwait(false);
+            return View;
+        },
+        cancellationToken);
+
+    /// <summary>Returns whether a command changed anything, once <see cref="View"/> includes it.</summary>
+    public async Task<bool> ProposeAsync(PlacementCommand command, CancellationToken cancellationToken)
+    {
+        await FoundAsync(cancellationToken).ConfigureAwait(false);
+        bool isChanged = await client.RunAsync(token => client.ProposeAsync([command], token), cancellationToken)
+            .ConfigureAwait(false);
+        await ReadAsync(cancellationToken).ConfigureAwait(false);
+        return isChanged;
+    }
+
+    /// <summary>Changes the catalog's own members. Change the unplaced groups first, because it follows them.</summary>
+    public Task<Membership> ChangeCatalogMembersAsync(MembershipChange change, CancellationToken cancellationToken) =>
+        client.RunAsync(
+            async token =>
+            {
+                HostedGroup catalog = (await client.ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
+                return await new MembershipSteps(catalog.Client, host.Self, change, host.Time).RunAsync(token)
+                    .ConfigureAwait(false);
+            },
+            cancellationToken);
+
+    /// <exception cref="ArgumentException">The group is placed.</exception>
+    public void RefuseRemoval(string group)
+    {
+        // A quorum recovery can lose the creation of a group that this node has. Nothing else would remove that.
+        bool isOrphan = host.Incarnation > 1 && host.Groups.Find(group) is not null
+            && host.Groups.Catalog?.Client.Status is { } status && status.AppliedId == status.Raft.LastLogId
+            && !IsPlaced(group);
+        if (IsPlacedName(group) && !isOrphan)
+        {
+            throw new ArgumentException(
+                $"The cluster places '{group}', so it cannot be removed from one node. Drain the node to move its "
+                    + $"replicas away, or delete '{PartitionName.StoreOf(group)}' with DeleteStoreAsync.",
+                nameof(group));
+        }
+    }
+}

@@ -1,0 +1,209 @@
+using System.Threading.Channels;
+using Replication.Catalog;
+using Replication.Groups;
+using Replication.Groups.Proposals;
+using Replication.Groups.Shell;
+using Replication.Hosting.Cataloging;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using Replication.Transport;
+
+namespace Replication.Hosting.Placing;
+
+/// <summary>Steps a host's <see cref="PlacementAgent"/>, and carries out its actions in the background. Until the
+/// cluster uses placement, it has no timer.</summary>
+internal sealed class PlacementLoop : IPlacementNode
+{
+    private const int MaxProposals = 64;
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan RecoveryDelay = TimeSpan.FromMilliseconds(50);
+
+    private readonly CatalogContext _host;
+    private readonly HostRuntime _runtime;
+    private readonly CatalogReplica _replica;
+    private readonly CatalogClient _client;
+    private readonly Func<string, Func<CancellationToken, Task>, Task> _try;
+    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
+
+    // Senders repeat themselves, so a full queue may drop messages.
+    private readonly Channel<(NodeId From, PlacementMessage Message)> _inbox =
+        Channel.CreateBounded<(NodeId, PlacementMessage)>(1024);
+
+    // Only the loop uses these.
+    private readonly Dictionary<GroupId, Task> _changes = [];
+    private readonly List<Task> _proposals = [];
+
+    /// <summary>Creates the loop. <paramref name="tryAsync"/> runs named work, and logs its failure.</summary>
+    public PlacementLoop(
+        CatalogContext host, HostRuntime runtime, CatalogReplica replica, CatalogClient client,
+        Func<string, Func<CancellationToken, Task>, Task> tryAsync)
+    {
+        (_host, _runtime, _replica, _client, _try) = (host, runtime, replica, client, tryAsync);
+        ReplicaHostOptions options = host.Definition.Options;
+        PlacementSettings settings = new(options.ElectionTimeoutMax, options.ReplaceVoterAfter, options.MoveLeaderAfter)
+        {
+            IsAutomatic = options.SelfHealing == SelfHealingMode.On,
+            IsDryRun = options.SelfHealing == SelfHealingMode.DryRun,
+            MaxMoves = options.MaxConcurrentMoves,
+        };
+        Agent = new PlacementAgent(this, settings, host.Logger, runtime.Metrics);
+    }
+
+    public PlacementAgent Agent { get; }
+
+    public NodeId Id => _host.Self;
+
+    public ITransport Transport => _host.Definition.Transport;
+
+    public bool IsDiskFull => _runtime.IsDiskFull;
+
+    public PlacementState State => _host.Groups.CatalogMachine.Placement;
+
+    public GroupStatus? CatalogStatus => _host.Groups.Catalog?.Client.Status;
+
+    public int ReplicaCount => _host.Records.PlacedCount;
+
+    /// <summary>Asks for a step. Thread-safe.</summary>
+    public void Wake() => _wake.Writer.TryWrite(true);
+
+    /// <summary>Queues a message. Thread-safe.</summary>
+    public void Received(NodeId from, PlacementMessage message)
+    {
+        _inbox.Writer.TryWrite((from, message));
+        Wake();
+    }
+
+    /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        try
+        {
+            while (!_host.UsesPlacement && !_replica.State.HasPlaced && _inbox.Reader.Count == 0)
+            {
+                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
+            }
+
+            MonotonicClock clock = new(_host.Time);
+            TimeSpan never = Timeout.InfiniteTimeSpan;
+            using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
+            while (_runtime.Fault is null)
+            {
+                if (_host.IsRecovering())
+                {
+                    await _try("record the quorum recovery", token => _host.RecoverAsync(_client, token))
+                        .ConfigureAwait(false);
+                    timer.Change(RecoveryDelay, never);
+                }
+                else
+                {
+                    timer.Change(clock.Until(Step(clock.Now)) + MinDelay, never);
+                }
+
+                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (!stopping.IsCancellationRequested)
+        {
+            _runtime.Failed(error);
+        }
+        finally
+        {
+            await Task.WhenAll(_changes.Values.Concat(_proposals)).ConfigureAwait(false);
+        }
+    }
+
+    public GroupStatus? StatusOf(GroupId group) => _runtime.FindPlace(group)?.Group.Status;
+
+    public ReplicaRecord RecordOf(GroupId group) =>
+        _host.Records.Find(group) is { } record ? new(record.Generation, !record.IsFreed) : default;
+
+    public bool AllowsPlacement(string store, NodeId node) => _host.Allows(store, node);
+
+    public void ProposeToCatalog(IReadOnlyList<PlacementCommand> commands)
+    {
+        if (_proposals.Count < MaxProposals)
+        {
+            _proposals.Add(_try("record a move", token => _client.ProposeAsync(commands, token)));
+        }
+    }
+
+    public void Propose(GroupId group, Proposal proposal)
+    {
+        if (_runtime.FindPlace(group) is { } place)
+        {
+            proposal.Group = place.Group;
+            place.Loop.Inbox.Post(proposal);
+        }
+    }
+
+    public void TransferLeadership(GroupId group, NodeId target) => _runtime.TransferLeadership(group, target);
+
+    public void Found(PlacedGroup group)
+    {
+        if (FindCreation(group) is { } creation)
+        {
+            GroupRecord record = creation.Group with { Generation = PlacedGroup.FirstGeneration };
+            Change(group, "create", token => PlaceAsync(record, token));
+        }
+    }
+
+    public void Join(PlacedGroup group)
+    {
+        if (FindCreation(group) is { Group: var record })
+        {
+            record = record with { Generation = group.Generation, Founders = null, AbsentAt = group.SettledAt.Index };
+            Change(group, "create", token => PlaceAsync(record, token));
+        }
+    }
+
+    public void Free(PlacedGroup group) => Change(group, "free", token =>
+        _host.Changes.FreeAsync(group.Name, group.Id, group.Generation, group.SettledAt).WaitAsync(token));
+
+    private Instant Step(Instant now)
+    {
+        _proposals.RemoveAll(proposal => proposal.IsCompleted);
+        foreach (GroupId done in _changes.Where(change => change.Value.IsCompleted).Select(change => change.Key))
+        {
+            _changes.Remove(done);
+        }
+
+        for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
+        {
+            Agent.Received(arrival.From, arrival.Message);
+        }
+
+        return Agent.Step(now);
+    }
+
+    private CatalogChange? FindCreation(PlacedGroup group) =>
+        _replica.State.Groups.GetValueOrDefault(group.Name) is { } found && found.Group.Id == group.Id ? found : null;
+
+    private async Task<bool> PlaceAsync(GroupRecord record, CancellationToken token)
+    {
+        if (_host.Groups.Find(record.Name) is { } other && other.Id != record.Id)
+        {
+            // A deleted store may still have the name.
+            await _replica.ReconcileAsync(PartitionName.StoreOf(record.Name), token).ConfigureAwait(false);
+        }
+
+        return await _host.Changes.PlaceAsync(record).WaitAsync(token).ConfigureAwait(false);
+    }
+
+    private void Change(PlacedGroup group, string verb, Func<CancellationToken, Task<bool>> change)
+    {
+        if (!_changes.ContainsKey(group.Id))
+        {
+            _changes[group.Id] = _try($"{verb} its replica of '{group.Name}'", async token =>
+            {
+                // A change that had no effect waits for the timer, so that repeating it does not spin.
+                ReplicaRecord before = RecordOf(group.Id);
+                if (await change(token).ConfigureAwait(false) && RecordOf(group.Id) != before)
+                {
+                    Wake();
+                }
+            });
+        }
+    }
+}

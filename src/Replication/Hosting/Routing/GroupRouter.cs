@@ -1,0 +1,180 @@
+using Replication.Backup.Creating;
+using Replication.Errors;
+using Replication.Geo;
+using Replication.Hosting.Placing;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Transport.InMemory;
+
+namespace Replication.Hosting.Routing;
+
+/// <summary>Tells where a host's calls to a group go. Thread-safe.</summary>
+/// <remarks>Its view may be stale. That costs only a retry, because a replica refuses calls unless it is a member.
+/// </remarks>
+internal sealed class GroupRouter : IGroupAccess
+{
+    private static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly ReplicaHost _host;
+    private readonly ReplicaHostDefinition _definition;
+
+    public GroupRouter(ReplicaHost host, ReplicaHostDefinition definition)
+    {
+        (_host, _definition) = (host, definition);
+        (definition.Transport as InMemoryTransport)?.Owner = this;
+    }
+
+    public TimeProvider Time => _definition.TimeProvider;
+
+    /// <summary>Gets how long a call looks for a replica.</summary>
+    public TimeSpan CallTimeout => _definition.Options.WriteTimeout;
+
+    public ClusterView View => _host.Placement.View;
+
+    /// <summary>Gets the names that a policy can use. A name may appear twice.</summary>
+    public IEnumerable<string> StoreNames
+    {
+        get
+        {
+            foreach (string group in _host.Groups)
+            {
+                yield return IsUnplaced(group) ? group : PartitionName.StoreOf(group);
+            }
+
+            foreach (StoreView store in View.Stores)
+            {
+                yield return store.Info.Name;
+            }
+        }
+    }
+
+    IBackupSource IGroupAccess.Backups => _host.BackupSource;
+
+    public bool IsPlaced(string group) => _host.FindGroup(group)?.Record.IsPlaced ?? _host.Placement.IsPlaced(group);
+
+    /// <summary>Tells whether this node hosts a group that never moves.</summary>
+    public bool IsUnplaced(string group) => _host.FindGroup(group) is { Record.IsPlaced: false };
+
+    /// <summary>Tells whether another node may have to serve a name.</summary>
+    public bool MayRoute(string name) => _host.CatalogGroup is not null && name.Length > 0 && !IsUnplaced(name);
+
+    public bool Serves(string group) => _host.FindGroup(group) is { Client.IsServing: true };
+
+    public NodeId LeaderOf(string group) => _host.FindGroup(group)?.Client.Status.Raft.Leader ?? NodeId.None;
+
+    public int? PartitionCountOf(string name) => IsUnplaced(name) ? null : View.FindStore(name)?.Info.Partitions;
+
+    public async Task<int?> GetPartitionCountAsync(string name, CancellationToken token)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        await RefreshIfUnknownAsync(name, token).ConfigureAwait(false);
+        return PartitionCountOf(name);
+    }
+
+    /// <summary>Catches up with the catalog before a name is reported as unknown.</summary>
+    /// <exception cref="QuorumUnavailableException">The name may be that of a placed group.</exception>
+    public async Task RefreshIfUnknownAsync(string name, CancellationToken token)
+    {
+        if (_host.CatalogGroup is null || Knows(name))
+        {
+            return;
+        }
+
+        using CancellationTokenSource limit = new(RefreshTimeout, Time);
+        using CancellationTokenRegistration link = token.Register(limit.Cancel);
+        try
+        {
+            await _host.Placement.ReadAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+        catch (Exception e) when (e is QuorumUnavailableException or OperationCanceledException)
+        {
+            token.ThrowIfCancellationRequested();
+            if (!Knows(name)
+                && (View.Placement.Version > 0 || PartitionName.TryParse(name, out _) || _host.Groups.Any(IsPlaced)))
+            {
+                throw Unavailable($"Node {_host.NodeId} cannot read the catalog to look for '{name}'.");
+            }
+        }
+    }
+
+    public IKeyValueStore OpenStore(string group) =>
+        IsRouted(group) ? new RoutedStore(new(this, group)) : _host.KeyValueStore(group);
+
+    public IReplicatedLog OpenLog(string group) =>
+        IsRouted(group) ? new RoutedLog(new(this, group), default) : _host.ReplicatedLog(group);
+
+    public GroupLinks Links(string group) => !IsPlaced(group)
+        ? ((IGroupAccess)this).Links(group)
+        : new((message, token) =>
+            new RoutedCalls(this, group).RunAsync(at => at.Links(group).SendAsync(message, token), token));
+
+    public IBackupSource BackupSourceOf(string group) =>
+        (Find(group, attempt: 0) ?? throw Unreachable(group)).Backups;
+
+    /// <summary>Finds who serves a group; null if no replica can be reached now.</summary>
+    public IGroupAccess? Find(string group, int attempt)
+    {
+        if (Serves(group) || !IsPlaced(group))
+        {
+            return this;
+        }
+
+        ObjectDisposedException.ThrowIf(_host.IsStopping, _host);
+        if (View.FindGroup(group) is { IsLost: true })
+        {
+            throw Unavailable($"'{group}' was lost in a quorum recovery, and has no replica.");
+        }
+
+        if (_definition.Transport is not InMemoryTransport memory)
+        {
+            return _definition.Transport is IRoutingTransport network
+                ? network.Peers
+                : throw new NotSupportedException(
+                    $"Node {_host.NodeId} does not serve '{group}', and its transport cannot carry calls to other "
+                    + "nodes. Use GrpcTransport, or a ReplicationClient.");
+        }
+
+        GroupRouter[] replicas =
+        [
+            .. (View.FindGroup(group)?.Members ?? []).Select(member => memory.OwnerOf(member.Id)).OfType<GroupRouter>()
+                .Where(peer => !peer._host.IsStopping && peer.Serves(group))
+                .OrderBy(peer => peer.LeaderOf(group) != peer._host.NodeId),
+        ];
+        return replicas is [] ? null : replicas[attempt % replicas.Length];
+    }
+
+    /// <summary>Explains why this host does not have a group.</summary>
+    public ArgumentException Missing(string kind, string group) =>
+        PartitionCountOf(group) is int count
+            ? new PartitionedNameException(group, count)
+            : new ArgumentException(
+                _host.FindGroup(group) is null && IsPlaced(group)
+                    ? $"Group '{group}' is placed on other nodes. Use OpenStore or OpenLog, which work on any node."
+                    : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _host.Groups)}.",
+                nameof(group));
+
+    public QuorumUnavailableException Unreachable(string group) =>
+        Unavailable($"Node {_host.NodeId} cannot reach a replica of '{group}'.");
+
+    IKeyValueStore IGroupAccess.Store(string group) => Hosted(group)?.Store ?? throw Missing("key-value store", group);
+
+    IReplicatedLog IGroupAccess.Log(string group) => Hosted(group)?.Log ?? throw Missing("replicated log", group);
+
+    GroupLinks IGroupAccess.Links(string group) =>
+        Hosted(group)?.Links?.Operator ?? throw Missing("linkable group", group);
+
+    private static QuorumUnavailableException Unavailable(string problem) =>
+        new(problem + " Check that the other nodes are running, and retry.", RejectReason.NoQuorum, NodeId.None);
+
+    private HostedGroup? Hosted(string group) =>
+        _host.FindGroup(group) ?? (IsPlaced(group) ? throw GroupRemovedException.Moved(group) : null);
+
+    private bool Knows(string name) =>
+        _host.FindGroup(name) is not null || IsPlaced(name) || View.FindStore(name) is not null;
+
+    private bool IsRouted(string group)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(group);
+        return _host.FindGroup(group)?.Record.IsPlaced ?? PartitionCountOf(group) is null;
+    }
+}

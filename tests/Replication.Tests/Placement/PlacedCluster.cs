@@ -1,0 +1,103 @@
+using Replication.Hosting;
+using Replication.Placement;
+using Replication.Placement.Planning;
+using Replication.Primitives;
+using Replication.Tests.Catalog;
+using Replication.Tests.Hosting;
+using Replication.Transport;
+using static Replication.Tests.Catalog.CatalogCluster;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Placement;
+
+/// <summary>Helpers for tests of placed groups on real hosts in memory.</summary>
+internal static class PlacedCluster
+{
+    /// <summary>Starts nodes that define no group.</summary>
+    public static Task<HostCluster> StartAsync(
+        int nodes, Action<ReplicaHostOptions>? configure = null, Func<ITransport, ITransport>? wrap = null) =>
+        HostCluster.StartAsync(
+            options =>
+            {
+                CatalogCluster.Configure(options);
+                configure?.Invoke(options);
+            },
+            DefineNothing, founders: [.. Enumerable.Range(1, nodes).Select(Member)], wrap: wrap);
+
+    public static void DefineNothing(ReplicaHostDefinition definition)
+    {
+        definition.KeyValueStores.Clear();
+        definition.ReplicatedLogs.Clear();
+    }
+
+    /// <summary>Creates a store, and waits until every running node knows it and has its replicas.</summary>
+    public static async Task<StoreInfo> CreatePlacedAsync(
+        this HostCluster cluster, string name, int? replicas, int? partitions = null,
+        GroupKind kind = GroupKind.KeyValueStore, ReplicaHost? via = null)
+    {
+        StoreLayout layout = new() { Replicas = replicas, Partitions = partitions };
+        StoreInfo store = await RetryAsync(() => (via ?? cluster.First()).CreateStoreAsync(name, kind, layout));
+        await UntilAsync(() => cluster.Hosts.All(host => host.Placement.View is var view
+            && view.FindStore(name) is { } known && known.Info.Id == store.Id
+            && known.Groups.All(group => view.Placement.Find(group.Id) is { } placed
+                && (!placed.Nodes.Contains(host.NodeId) || host.FindGroup(group.Name)?.Id == group.Id))));
+        return store;
+    }
+
+    /// <summary>Starts a node, and adds it as a learner to the catalog and the unplaced groups.</summary>
+    public static async Task<ReplicaHost> AddNodeAsync(this HostCluster cluster, int id)
+    {
+        ReplicaHost via = cluster.First();
+        ReplicaHost added = await cluster.StartJoinerAsync(id);
+        MembershipChange change = new() { Learners = [Member(id)] };
+        foreach (string group in via.Groups.Where(group => !via.Placement.IsPlacedName(group)))
+        {
+            await RetryAsync(() => via.ChangeMembershipAsync(group, change));
+        }
+
+        await RetryAsync(() => via.Placement.ChangeCatalogMembersAsync(change, default));
+        await RetryAsync(() => added.Placement.ReadAsync(default));
+        return added;
+    }
+
+    /// <summary>Gets the running hosts that have a replica, in order of id.</summary>
+    public static ReplicaHost[] HostsOf(this HostCluster cluster, string group) =>
+        [.. cluster.Hosts.Where(host => host.FindGroup(group) is not null).OrderBy(host => host.NodeId)];
+
+    public static int[] NodesOf(this HostCluster cluster, string group) =>
+        [.. cluster.HostsOf(group).Select(host => host.NodeId.Value)];
+
+    public static async Task<PlacedGroup> PlacementOfAsync(this HostCluster cluster, string group) =>
+        (await ReadAsync(cluster)).Groups.Single(each => each.Name == group);
+
+    /// <summary>Returns once the catalog has recorded the start of a move.</summary>
+    public static Task StartMoveAsync(this HostCluster cluster, string group, int from, int to) =>
+        UntilAsync(async () => (await RequestMoveAsync(cluster, group, from, to)).IsOn(new(to)));
+
+    /// <summary>Moves a replica, and waits until the old node, if it runs, has freed it.</summary>
+    public static async Task MoveAsync(this HostCluster cluster, string group, int from, int to)
+    {
+        await UntilAsync(async () => (await RequestMoveAsync(cluster, group, from, to)).Nodes.Contains(new(to)));
+        await UntilAsync(() => !cluster.NodesOf(group).Contains(from)
+            && cluster.Node(to).FindGroup(group) is { Client.IsServing: true });
+    }
+
+    private static ReplicaHost First(this HostCluster cluster) => cluster.Hosts.MinBy(host => host.NodeId)!;
+
+    private static async Task<PlacementState> ReadAsync(HostCluster cluster) =>
+        (await RetryAsync(() => cluster.First().Placement.ReadAsync(default))).Placement;
+
+    private static async Task<PlacedGroup> RequestMoveAsync(HostCluster cluster, string group, int from, int to)
+    {
+        PlacementState state = await ReadAsync(cluster);
+        PlacedGroup placed = state.Groups.Single(each => each.Name == group);
+        if (placed.Move is null && !placed.IsOn(new(to)))
+        {
+            PlannedMove move = new(placed.Id, new(from), new(to), MoveCause.Balance);
+            StartMoves start = new(state.Decisions, [new MoveStart(move, placed.Generation)]);
+            await RetryAsync(() => cluster.First().Placement.ProposeAsync(start, default));
+        }
+
+        return placed;
+    }
+}
