@@ -338,3 +338,21 @@ tests:
             exp_annotations:
               summary: a cannot create, list or prune backups.
               runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail
+
+  - interval: 1m
+    input_series:
+      - {series: 'replication_placement_moving{otel_scope_replication_cluster_id="bad"}', values: 0 1x70}
+      - {series: 'replication_placement_replicas{otel_scope_replication_cluster_id="bad"}', values: 3 4x70}
+      - {series: 'replication_placement_moving{otel_scope_replication_cluster_id="busy"}', values: 4x70}
+      - {series: 'replication_placement_replicas{otel_scope_replication_cluster_id="busy"}', values: 3+1x70}
+      - {series: 'replication_placement_moving{otel_scope_replication_cluster_id="idle"}', values: 0x70}
+      - {series: 'replication_placement_replicas{otel_scope_replication_cluster_id="idle"}', values: 3x70}
+    alert_rule_test:
+      - {alertname: ReplicationMoveStuck, eval_time: 45m}
+      - alertname: ReplicationMoveStuck
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: warning, otel_scope_replication_cluster_id: bad}
+            exp_annotations:
+              summary: Replicas are moving in cluster bad, but no move ends.
+              runbook_url: docs/operate/troubleshooting.md#a-drain-or-rebalance-does-not-finish

@@ -187,3 +187,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot create, list or prune backups."
           runbook_url: docs/operate/troubleshooting.md#backups-are-overdue-or-fail
+
+      # The start and the end of a move each change the number of replicas on some node.
+      - alert: ReplicationMoveStuck
+        expr: |
+          max by (job, otel_scope_replication_cluster_id) (replication_placement_moving) > 0
+          unless on (job, otel_scope_replication_cluster_id) changes(replication_placement_replicas[30m]) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas are moving in cluster {{ $labels.otel_scope_replication_cluster_id }}, but no move ends."
+          runbook_url: docs/operate/troubleshooting.md#a-drain-or-rebalance-does-not-finish

@@ -17,4 +17,11 @@ public sealed record GroupMembership
 
     /// <summary>Gets the leader; none if the node that answered knows none.</summary>
     public required NodeId Leader { get; init; }
+
+    /// <summary>Gets whether the cluster chooses the members; see <see cref="ReplicationClient.Cluster"/>.</summary>
+    public bool IsPlaced { get; init; }
+
+    /// <summary>Tells whether the group is a partition of a store or log.</summary>
+    internal bool IsPartitionOf(string store) =>
+        IsPlaced && Group != store && Primitives.PartitionName.StoreOf(Group) == store;
 }

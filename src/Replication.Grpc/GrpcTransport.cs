@@ -11,6 +11,7 @@ using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Dashboard;
+using Replication.Grpc.Forwarding;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Health;
 using Replication.Grpc.Linking;
@@ -19,6 +20,7 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
+using Replication.Hosting.Routing;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
@@ -35,7 +37,7 @@ namespace Replication.Grpc;
 /// Clients are answered with status Unavailable until <see cref="Serve(ReplicaHost)"/> names the host. Callable from
 /// any thread.
 /// </remarks>
-public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy, ILivenessServer
+public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy, ILivenessServer, IRoutingTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -57,6 +59,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
     private readonly DashboardSlot _dashboard = new();
     private readonly PeerChannels _peerChannels;
     private readonly AccessGate? _gate;
+    private readonly CallForwarder _forwarder;
     private ITransportHandler? _handler;
     private IServedHost? _host;
     private CertificateMonitor? _certificateMonitor;
@@ -116,12 +119,15 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
         _peerChannels = new(options, _tls, identity.ClusterId, _time);
         SetMembers(members);
         _gate = options.Access.HasPolicy ? CreateGate() : null;
+        _forwarder = new(new(identity.NodeId, options, _tls, _reporter, _addresses, _time), _gate, _errors, _time);
     }
 
     /// <summary>Gets the current policy and the audit trail; null if the node has no policy.</summary>
     public AccessController? Access => _gate?.Access;
 
     internal NodeReporter Reporter => _reporter;
+
+    IGroupAccess? IRoutingTransport.Peers => _reporter.Host is null ? null : _forwarder.Peers;
 
     internal IEnumerable<string> Routes => _listener!.Routes;
 
@@ -216,7 +222,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
     internal Task<Survey> SurveyAsync(TimeSpan timeout, bool includeActivity, CancellationToken cancellationToken) =>
         new ClusterSurvey([], _peerChannels.Find, _time)
         {
-            Local = () => _reporter.Create(_ => true, includeActivity),
+            Local = () => _reporter.WithPlacement(_reporter.Create(_ => true, includeActivity), _ => true),
             Request = new() { IncludeActivity = includeActivity },
         }.RunAsync(timeout, cancellationToken);
 
@@ -241,8 +247,9 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             .Add(new HealthService(_health, IsReadyAsync, _time))
             .Add(new BackupService(() => _host?.Backups, _errors, _judge.Hello.Identity.ClusterId, needsOperator))
             .Add(new DiagnosticsService(_reporter, _errors, needsOperator, _time))
-            .Add(new KeyValueService(_keyValue, _time, _logger))
-            .Add(new HistoryService(_keyValue, _time, _logger))
+            .Add(new KeyValueService(_keyValue, _time, _logger) { Forwarder = _forwarder })
+            .Add(new RoutingService(_forwarder.Peers, _keyValue.Calls, _errors))
+            .Add(new HistoryService(_keyValue, _forwarder, _time, _logger))
             .Add(new LinkService(_keyValue.Calls, AuthorizeChange))
             .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new CatalogService(() => _host?.Catalog, _errors, AuthorizeChange, _membership.Placement))
@@ -250,6 +257,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             .Add(new LeaseService(_keyValue))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
+            .Add(new ClusterService(_membership, _errors))
             .Add(_membership);
         GrpcListener listener = new(
             _options.Listen,
@@ -259,7 +267,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             _options.StopGrace,
             filter: peers,
             limiter: _connections,
-            gate: _gate);
+            gate: _gate,
+            forwarder: _forwarder);
         _listener = listener;
         await listener.StartAsync(cancellationToken).ConfigureAwait(false);
         NodeIdentity self = _judge.Hello.Identity;
@@ -339,7 +348,9 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
     public ValueTask DisposeAsync() => new(_closed.Value);
 
     bool IPlacementPolicy.AllowsPlacement(string group, NodeId peer) =>
-        _gate is null || _membership.Placement.Allows(_gate.Access.Policy, group, peer);
+        _gate is null || (peer == _judge.Hello.Identity.NodeId
+            ? MemberPlacement.Allows(_gate.Access.Policy, group, _gate.Access.Region)
+            : _membership.Placement.Allows(_gate.Access.Policy, group, peer));
 
     ValueTask<ReadOnlyMemory<byte>> ILinkTransport.CallAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
@@ -374,6 +385,7 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
             await _listener.DisposeAsync().ConfigureAwait(false);
         }
 
+        _forwarder.Peers.Dispose();
         await (_gate?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
         _loggers.Dispose();
     }
@@ -404,16 +416,20 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
 
     private AccessGate CreateGate()
     {
-        RouteRules rules = new(() => _host?.Groups, new(group => _host?.FindLinks(group)?.Status))
+        RouteRules rules = new(
+            () => _reporter.Host?.Router.StoreNames ?? _host?.Groups, new(group => _host?.FindLinks(group)?.Status))
         {
             IsMember = certificate => !DiagnosticsService.MemberOf(_reporter, certificate).IsNone,
         };
         AccessGate gate = new(_options.Access, $"{_judge.Hello.Identity.NodeId}", rules, _loggers, _time);
         gate.SetCertificate(_certificates.Current.Certificate);
+        gate.Access.IsOrdinaryGroup = group => _reporter.Host?.Router.IsUnplaced(group) == true;
         gate.Access.ReplicaProblem = (group, allowed) => _membership.Placement.FindProblem(_host, group, allowed);
         if (_options.Access.AuditLog is { } log)
         {
-            gate.Access.Audit.AttachLog(log, () => _host?.FindLog(log)
+            gate.Access.Audit.AttachLog(log, () => (_reporter.Host is { } host && host.Router.IsPlaced(log)
+                    ? host.OpenLog(log)
+                    : _host?.FindLog(log))
                 ?? throw new Errors.ReplicationException($"This node is starting, or has no replicated log '{log}'."));
         }
 
@@ -425,7 +441,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
         _gate is null ? AuthorizeByCertificate(context) : (null, AuthorizeByCertificate(context).Node);
 
     // Plain text has no names: whoever reaches the port may write, and pose as a peer.
-    private (string? Refusal, NodeId Node) AuthorizeByCertificate(ServerCallContext context) => _options.UsesTls
+    private (string? Refusal, NodeId Node) AuthorizeByCertificate(ServerCallContext context) =>
+        _options.UsesTls && !ForwardedCall.IsFromHost(context)
         ? OperatorCertificate.Authorize(
             context.GetHttpContext().Connection.ClientCertificate, _judge.Hello.Identity.ClusterId)
         : (null, NodeId.None);

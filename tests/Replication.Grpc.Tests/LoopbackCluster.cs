@@ -35,6 +35,9 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
 
     public Func<int, IFileSystem> DiskOf { get; init; } = _ => new InMemoryFileSystem();
 
+    /// <summary>Gets how many of the nodes found the cluster. The others wait to be added.</summary>
+    public int Founders { get; init; } = members.Length;
+
     public Dictionary<int, GrpcTransport> Transports { get; } = [];
 
     public ReplicaHost this[int node] => _hosts[node];
@@ -62,7 +65,16 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
             ClusterMember self = members[node - 1];
             if (_disks.TryAdd(node, DiskOf(node)))
             {
-                DataDirectory.Initialize(_disks[node], ClusterId, self.NodeId, members, Guid.NewGuid());
+                ClusterMember[] founders = members[..Founders];
+                if (node <= Founders)
+                {
+                    DataDirectory.Initialize(_disks[node], ClusterId, self.NodeId, founders, Guid.NewGuid());
+                }
+                else
+                {
+                    DataDirectory.InitializeToJoin(
+                        _disks[node], ClusterId, self.NodeId, [.. founders, self], Guid.NewGuid());
+                }
             }
 
             DataDirectory directory = DataDirectory.Open(_disks[node], ClusterId, self.NodeId);

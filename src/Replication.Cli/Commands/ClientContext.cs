@@ -32,6 +32,7 @@ internal sealed class ClientContext
             : throw new FormatException("a duration from 10ms to 10min is expected"));
 
     private IReadOnlyList<string>? _groups;
+    private (string Name, int? Count) _partitions;
 
     private ClientContext(ParseResult parsed)
     {
@@ -52,7 +53,7 @@ internal sealed class ClientContext
 
     public TimeSpan Timeout => Arguments.GetValue(TimeoutOption) ?? TimeSpan.FromSeconds(10);
 
-    public SessionToken Session => Arguments.GetValue(StoreOptions.Session) ?? SessionToken.Empty;
+    public SessionTokens Session => Arguments.GetValue(StoreOptions.Session) ?? SessionTokens.None;
 
     /// <summary>Gets or sets the exit code of a command that ends without an error message.</summary>
     public ExitCode ExitCode { get; set; }
@@ -102,8 +103,8 @@ internal sealed class ClientContext
                     remedy = $"'{other}' is a group of another kind. {remedy}";
                 }
 
-                throw new NodeException(
-                    ExitCode.BadSetting, $"{e.Message} The groups are: {string.Join(", ", groups)}. {remedy}", e);
+                string names = string.Join(", ", groups.Select(PartitionName.StoreOf).Distinct());
+                throw new NodeException(ExitCode.BadSetting, $"{e.Message} The groups are: {names}. {remedy}", e);
             }
         });
     }
@@ -111,6 +112,7 @@ internal sealed class ClientContext
     public static NodeException Failure(NodeSettings settings, ReplicationException error) => new(
         ExitCode.NotDone,
         error.Message + (settings.Change.Endpoints.Count > 0 || error is AccessDeniedException or CatalogException
+            or ClusterException
             ? ""
             : " The default endpoints are those of 'replication dev': start it, or give --endpoints."),
         error);
@@ -143,6 +145,19 @@ internal sealed class ClientContext
     {
         await GetGroupsAsync();
         return Client.KeyValueStore(StoreName ?? "kv");
+    }
+
+    /// <summary>Connects, and gets the number of partitions; null for any other name. It makes no further call for a
+    /// group that the node has.</summary>
+    public async Task<int?> CountPartitionsAsync(string name)
+    {
+        if (_partitions.Name != name)
+        {
+            bool isGroup = (_groups ?? await GetGroupsAsync()).Contains(name);
+            _partitions = (name, isGroup ? null : await Client.GetPartitionCountAsync(name, default));
+        }
+
+        return _partitions.Count;
     }
 
     public async Task<IReadOnlyList<string>> GetGroupsAsync()

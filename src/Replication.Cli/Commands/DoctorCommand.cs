@@ -84,7 +84,8 @@ internal static class DoctorCommand
     {
         foreach (Finding finding in diagnosis.Findings)
         {
-            WriteLine($"{NameOf(finding.Severity)}: {NameOf(finding.Kind)}{Scope(finding.Nodes, finding.Groups)}");
+            string scope = Scope(finding.Nodes, Amounts.Stores(finding.Groups, diagnosis.Placed.Contains));
+            WriteLine($"{NameOf(finding.Severity)}: {NameOf(finding.Kind)}{scope}");
             WriteLine($"  Evidence: {finding.Evidence}");
             WriteLine($"  Remedy:   {finding.Remedy}");
             WriteLine("");
@@ -93,7 +94,8 @@ internal static class DoctorCommand
         foreach (SkippedCheck check in diagnosis.Skipped)
         {
             string label = check.IsExpected ? "note" : "not checked";
-            WriteLine($"{label}{Scope(check.Nodes, check.Groups)}: {check.Reason}");
+            string scope = Scope(check.Nodes, Amounts.Stores(check.Groups, diagnosis.Placed.Contains));
+            WriteLine($"{label}{scope}: {check.Reason}");
         }
 
         DataComparison[] equal = [.. diagnosis.Comparisons.Where(c => c is { Equal.Count: > 0, Mismatches.Count: 0 })];
@@ -136,11 +138,11 @@ internal static class DoctorCommand
         }),
     });
 
-    private static string Scope(IReadOnlyList<int> nodes, IReadOnlyList<string> groups)
+    private static string Scope(IReadOnlyList<int> nodes, string[] groups)
     {
         string names = string.Join(", ", groups.Take(MaxListedGroups))
-            + (groups.Count > MaxListedGroups ? $" and {groups.Count - MaxListedGroups} more" : "");
-        return (nodes.Count > 0 ? $" on {Amounts.Nodes(nodes)}" : "") + (groups.Count > 0 ? $" in {names}" : "");
+            + (groups.Length > MaxListedGroups ? $" and {groups.Length - MaxListedGroups} more" : "");
+        return (nodes.Count > 0 ? $" on {Amounts.Nodes(nodes)}" : "") + (groups.Length > 0 ? $" in {names}" : "");
     }
 
     private static string NameOf(Enum value) => JsonNamingPolicy.KebabCaseLower.ConvertName($"{value}");

@@ -28,7 +28,7 @@ internal static class MembersCommand
         {
             using ReplicationClient client = NewClient(settings, AnswerTimeout);
             using ReplicationClient patient = NewClient(settings, members.Timeout);
-            foreach (string group in members.Groups.Count > 0 ? members.Groups : await client.GetGroupsAsync())
+            foreach (string group in Choose(await client.ListMembersAsync(), members))
             {
                 Write(isJson, await Terminal.WithProgressAsync($"Waiting for '{group}'", members.IsChange
                     ? ChangeAsync(patient, client, group, settings) : client.GetMembersAsync(group)));
@@ -40,6 +40,31 @@ internal static class MembersCommand
         {
             throw ClientContext.Failure(settings, e);
         }
+    }
+
+    private static string[] Choose(GroupMembership[] all, MemberSettings members)
+    {
+        string[] placed = [.. all.Where(group => group.IsPlaced).Select(group => group.Group)];
+        string[] chosen = members.Groups.Count == 0
+            ? [.. all.Where(group => !(group.IsPlaced && members.IsChange)).Select(group => group.Group)]
+            : [
+                .. members.Groups.SelectMany(
+                    name => all.Where(group => group.IsPartitionOf(name)).Select(g => g.Group).DefaultIfEmpty(name)),
+            ];
+        if (members.IsChange && placed.Length > 0)
+        {
+            const string Remedy = "Use 'replication node' and 'replication rebalance' to move their replicas.";
+            if (chosen.Length == 0 || chosen.Intersect(placed).Any())
+            {
+                throw new NodeException(
+                    ExitCode.NotDone,
+                    $"Nothing was changed: the cluster chooses the members of placed stores and logs. {Remedy}");
+            }
+
+            Console.Error.WriteLine($"Placed stores and logs keep their nodes. {Remedy}");
+        }
+
+        return chosen;
     }
 
     private static async Task<GroupMembership> ChangeAsync(

@@ -18,31 +18,40 @@ namespace Replication.Cli.Commands;
 /// <summary>Shows every member's own view of its groups.</summary>
 internal static class StatusCommand
 {
-    public static Command Create() =>
-        ClientContext.Define(new Command("status", "Show each node's role, progress and size."), ExecuteAsync);
+    private static readonly Option<bool> Details = CommandLine.Flag("--details", "show a row for each partition");
+
+    public static Command Create() => ClientContext.Define(
+        new Command("status", "Show each node's role, progress and size.") { Details }, ExecuteAsync);
 
     private static async Task ExecuteAsync(ClientContext context)
     {
-        SurveyedNode[] nodes = await Terminal.WithProgressAsync("Querying nodes", SurveyAsync(context));
+        (SurveyedNode[] nodes, PlacedStoreStatus[] placed) =
+            await Terminal.WithProgressAsync("Querying nodes", SurveyStoresAsync(context));
+        bool hasDetails = context.Arguments.GetValue(Details);
+        string LabelOf(Replica replica) =>
+            hasDetails || replica.Status.Group == context.StoreName ? replica.Status.Group : replica.Store;
         IEnumerable<Replica> GroupsOf(SurveyedNode node) => (node.Report?.Groups ?? [])
-            .Where(group => context.StoreName is null || group.Status.Group == context.StoreName)
+            .Where(group => Survey.Matches(group, context.StoreName))
             .Select(group => new Replica(node.Id, group));
-        RemoteGroupStatus[] views = [.. nodes.SelectMany(GroupsOf).Select(replica => replica.Status)];
-        if (context.StoreName is { } name && nodes.All(node => node.Error is null && !GroupsOf(node).Any()))
+        Replica[] views = [.. nodes.SelectMany(GroupsOf)];
+        if (context.StoreName is { } name && views is [] && placed is [] && nodes.All(node => node.Error is null))
         {
             throw new NodeException(ExitCode.BadSetting, $"There is no store '{name}'. Omit --store to list all.");
         }
 
         if (context.IsJson)
         {
-            Array.ForEach(nodes, node => WriteJson(node, GroupsOf(node)));
+            Array.ForEach(nodes, node => ReportLine.Write(JsonOf(node, GroupsOf(node), placed)));
         }
         else
         {
             Terminal.WriteTable(
                 ["Node", "Address", "Store", "Role", "Term", "Commit", "Applied", "Keys", "Size"],
-                nodes.SelectMany(node => GroupsOf(node).DefaultIfEmpty().Select(group => Row(node, group))));
-            WriteRegionLosses(views);
+                nodes.SelectMany(node => GroupsOf(node).GroupBy(LabelOf)
+                    .Select(same => same.Key == same.First().Status.Group ? Row(node, same.First()) : Sum(node, same))
+                    .DefaultIfEmpty(Row(node, null))));
+            PlacedStoreStatus.Write(placed);
+            WriteRegionLosses(views, LabelOf);
             EncryptionText.Write(nodes);
             foreach (Finding finding in BackupRules.Check(new([.. nodes])))
             {
@@ -56,16 +65,41 @@ internal static class StatusCommand
             .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
                 group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
             .. EncryptionText.Problems(nodes),
-            .. views.GroupBy(group => group.Group)
+            .. views.Where(replica => !replica.IsPlaced).Select(replica => replica.Status).GroupBy(view => view.Group)
                 .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader))
                 .Select(replicas => $"No leader of '{replicas.Key}' responded."),
-            .. nodes.Where(node => node.Report is { Groups: [_, ..] all } && !all.Any(g => g.Status.Leader?.NodeId > 0))
+            .. Amounts.Stores(placed.SelectMany(store => store.Unavailable), _ => true)
+                .Select(store => $"No leader of {store} responded."),
+            .. nodes.Where(KnowsNoLeader)
                 .Select(node => $"Node {node.Id} knows no leader: it is isolated, refused or not added; see its log."),
         ];
         if (problems.Length > 0)
         {
             throw new NodeException(ExitCode.NotDone, string.Join(' ', problems));
         }
+    }
+
+    private static bool KnowsNoLeader(SurveyedNode node) => node.Report is { Groups: var all }
+        && all.Any(group => !new Replica(node.Id, group).IsMoving)
+        && !all.Any(group => group.Status.Leader?.NodeId > 0);
+
+    // Moves transfer leadership all the time, and nodes do not respond at the same instant. So a placed group counts
+    // as unavailable only if its leader is missing twice.
+    private static async Task<(SurveyedNode[], PlacedStoreStatus[])> SurveyStoresAsync(ClientContext context)
+    {
+        SurveyedNode[] nodes = await SurveyAsync(context);
+        PlacedStoreStatus[] stores = PlacedStoreStatus.Of(new(nodes), context.StoreName);
+        string[] missing = [.. stores.SelectMany(store => store.Unavailable)];
+        if (missing is [] || nodes.Any(node => node.Error is not null))
+        {
+            return (nodes, stores);
+        }
+
+        await Task.Delay(TimeSpan.FromSeconds(1));
+        nodes = await SurveyAsync(context);
+        return (nodes, Array.ConvertAll(
+            PlacedStoreStatus.Of(new(nodes), context.StoreName),
+            store => store with { Unavailable = [.. store.Unavailable.Intersect(missing)] }));
     }
 
     private static async Task<SurveyedNode[]> SurveyAsync(ClientContext context)
@@ -105,14 +139,28 @@ internal static class StatusCommand
         $"{group?.KeyCount}", group?.DataBytes is { } bytes ? Amounts.Bytes(bytes) : "",
     ];
 
-    private static void WriteRegionLosses(IEnumerable<RemoteGroupStatus> groups)
+    private static string[] Sum(SurveyedNode node, IGrouping<string, Replica> partitions) =>
+    [
+        $"{node.Id}", AddressOf(node), partitions.Key,
+        node.Error is not null ? "faulted" : partitions.Any(replica => replica.Status.Damage is not null) ? "damaged"
+            : $"leads {partitions.Count(replica => replica.Status.Role == RaftRole.Leader)} of {partitions.Count()}",
+        "-", "-", "-",
+        partitions.First().KeyCount is null ? "" : $"{partitions.Sum(replica => replica.KeyCount)}",
+        partitions.First().DataBytes is null ? "" : Amounts.Bytes(partitions.Sum(replica => replica.DataBytes ?? 0)),
+    ];
+
+    private static void WriteRegionLosses(IEnumerable<Replica> replicas, Func<Replica, string> labelOf)
     {
-        // The leader's membership is the newest, and its commit rule applies.
+        // The leader's membership is the newest, and its commit rule applies. A store is as safe as its worst partition.
         string[][] rows =
         [
-            .. groups.GroupBy(group => group.Group).SelectMany(
-                views => views.MaxBy(view => (view.Term, view.Role == RaftRole.Leader, view.CommitIndex))!.RegionLosses,
-                (views, loss) => Row(views.Key, loss)),
+            .. from views in replicas.GroupBy(replica => replica.Status.Group)
+               let newest = views.Select(replica => replica.Status)
+                   .MaxBy(view => (view.Term, view.Role == RaftRole.Leader, view.CommitIndex))!
+               from loss in newest.RegionLosses
+               group loss by (Label: labelOf(views.First()), loss.Region) into same
+               select Row(same.Key.Label, new RegionLoss(
+                   same.Key.Region, same.Max(each => each.Outcome), same.Any(each => each.MayLoseWrites))),
         ];
         if (rows.Length > 0)
         {
@@ -136,7 +184,7 @@ internal static class StatusCommand
             : loss.Outcome == RegionLossOutcome.SurvivesIfCaughtUp ? "kept, if caught up" : "may be lost",
     ];
 
-    private static void WriteJson(SurveyedNode node, IEnumerable<Replica> groups) => ReportLine.Write(new()
+    private static JsonObject JsonOf(SurveyedNode node, IEnumerable<Replica> groups, PlacedStoreStatus[] all) => new()
     {
         ["node"] = node.Id,
         ["address"] = AddressOf(node),
@@ -161,14 +209,23 @@ internal static class StatusCommand
                 ["outcome"] = JsonNamingPolicy.CamelCase.ConvertName($"{loss.Outcome}"),
                 ["mayLoseWrites"] = loss.MayLoseWrites,
             }),
+            ["store"] = group.Store,
         }),
-    });
+        ["placed"] = all.ToJsonArray(store => store.ToJson()),
+    };
 
     private sealed class Replica(int node, GroupReport report)
     {
         public RemoteGroupStatus Status { get; } = RemoteStatus.Read(report.Status);
 
-        public string Role => Status.Role == RaftRole.Follower
+        public string Store => Survey.StoreOf(report);
+
+        public bool IsPlaced => report.Members.Placed;
+
+        public bool IsMoving => IsPlaced
+            && !Survey.MembersOf(report).Any(member => member.NodeId == node && member.Role == MemberRole.Voter);
+
+        public string Role => IsMoving ? "moving" : Status.Role == RaftRole.Follower
             && report.Members.Members.Any(member => member.NodeId == node && member.Role == MemberRole.Learner)
                 ? "learner"
                 : $"{Status.Role}".ToLowerInvariant();

@@ -12,8 +12,9 @@ namespace Replication.Grpc.Api;
 internal static class MemberConversions
 {
     /// <summary>Says who belongs to a group, as one node knows it.</summary>
-    public static GroupMembers ToApi(this in RaftStatus status, string group, NodeHint? leader) => new()
+    public static GroupMembers ToApi(this in RaftStatus status, string group, NodeHint? leader, bool isPlaced) => new()
     {
+        Placed = isPlaced,
         Group = group,
         Members = { status.Membership.Members.Select(ToApi) },
         Outgoing = { status.Membership.Outgoing.Select(ToApi) },
@@ -57,7 +58,7 @@ internal static class MemberConversions
     }
 
     // The numbers of the roles are equal on both sides (a test compares them).
-    private static Member ToApi(RaftMember member) => new()
+    public static Member ToApi(RaftMember member) => new()
     {
         NodeId = member.Id.Value,
         Address = member.Address,
@@ -66,7 +67,7 @@ internal static class MemberConversions
         Region = member.Region,
     };
 
-    private static Member ToApi(ClusterMember member) => new()
+    public static Member ToApi(ClusterMember member) => new()
     {
         NodeId = member.NodeId.Value,
         Address = member.Address.OriginalString,
@@ -75,10 +76,10 @@ internal static class MemberConversions
         Region = member.Region,
     };
 
-    private static RaftMember ToRaft(Member member) =>
+    public static RaftMember ToRaft(Member member) =>
         new(new NodeId(member.NodeId), PriorityOf(member), (MemberRole)member.Role, member.Address, member.Region);
 
-    private static ClusterMember ToCluster(Member member) =>
+    public static ClusterMember ToCluster(Member member) =>
         Uri.TryCreate(member.Address, UriKind.Absolute, out Uri? address)
             ? new ClusterMember(new NodeId(member.NodeId), address, PriorityOf(member))
             {

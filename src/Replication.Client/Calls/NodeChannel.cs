@@ -23,7 +23,7 @@ internal sealed class NodeChannel : IDisposable
 
     public NodeChannel(DnsEndPoint address, NodeChannelOptions options)
     {
-        _time = options.Time;
+        (_time, RouteReceived) = (options.Time, options.RouteReceived);
         Address = new UriBuilder(options.Tls is null ? "http" : "https", address.Host, address.Port).Uri;
         Http = new NodeHttpHandler(options);
         _channel = GrpcChannel.ForAddress(Address, new GrpcChannelOptions
@@ -41,6 +41,12 @@ internal sealed class NodeChannel : IDisposable
     public Uri Address { get; }
 
     public NodeHttpHandler Http { get; }
+
+    public Action<Api.V1.GroupRoute?>? RouteReceived { get; }
+
+    public CallInvoker Invoker => field ??= _channel.CreateCallInvoker();
+
+    public Api.V1.Routing.RoutingClient Routing => new(_channel);
 
     public KeyValueClient KeyValue { get; }
 
@@ -63,6 +69,8 @@ internal sealed class NodeChannel : IDisposable
     public Api.V1.NodeDiagnostics.NodeDiagnosticsClient Diagnostics => new(_channel);
 
     public Api.V1.Catalog.CatalogClient Catalog => new(_channel);
+
+    public Api.V1.ClusterNodes.ClusterNodesClient Cluster => new(_channel);
 
     public HealthClient Health { get; }
 

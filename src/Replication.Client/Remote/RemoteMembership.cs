@@ -25,6 +25,14 @@ internal sealed class RemoteMembership(RemoteCaller caller)
         return [.. response.Groups.Select(members => members.Group)];
     }
 
+    /// <summary>Lists the members of all groups, as one node knows them.</summary>
+    public async Task<GroupMembership[]> ListAsync(CancellationToken cancellationToken)
+    {
+        GetMembersResponse response =
+            await CallAsync(GetMembers, new GetMembersRequest(), "all groups", cancellationToken).ConfigureAwait(false);
+        return [.. response.Groups.Select(Read)];
+    }
+
     public async Task<GroupMembership> GetMembersAsync(string group, CancellationToken cancellationToken)
     {
         GetMembersRequest request = new() { Group = group };
@@ -33,7 +41,7 @@ internal sealed class RemoteMembership(RemoteCaller caller)
         if (LeaderElsewhere(response.NodeId, response.Groups[0]) is { } leader)
         {
             // It is the one to be asked now, and knows best.
-            caller.MoveTo(leader.Address);
+            caller.MoveTo(group, leader.Address);
             response = await CallAsync(GetMembers, request, group, cancellationToken).ConfigureAwait(false);
         }
 
@@ -65,6 +73,7 @@ internal sealed class RemoteMembership(RemoteCaller caller)
         Group = members.Group,
         Members = members.ToMembership(),
         IsChanging = members.Changing,
+        IsPlaced = members.Placed,
         Leader = new NodeId(members.Leader?.NodeId ?? 0),
     };
 

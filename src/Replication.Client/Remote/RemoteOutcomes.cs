@@ -107,6 +107,16 @@ internal static class RemoteOutcomes
             throw denial;
         }
 
+        if ((ClusterError?)error?.ClusterError is { } refusal and not ClusterError.None)
+        {
+            throw new ClusterException(Enum.IsDefined(refusal) ? refusal : ClusterError.None, detail ?? "");
+        }
+
+        if (error is { Partitions: > 0 })
+        {
+            throw new PartitionedNameException(error.Group, error.Partitions);
+        }
+
         switch (error?.Reason)
         {
             case WireReason.StoreError:

@@ -78,6 +78,7 @@ internal sealed class ClusterSurvey(
     {
         Survey survey = new([.. reached]);
         HashSet<int> current = [.. survey.Groups.SelectMany(Survey.MembersOf).Select(member => member.NodeId)];
+        current.UnionWith(survey.Placement.Nodes.Select(node => node.Id.Value));
         HashSet<GroupReport> newest = new(survey.Groups, ReferenceEqualityComparer.Instance);
         return survey.Nodes.OrderByDescending(node => node.Report!.Groups.Count(newest.Contains))
             .SelectMany(node => node.Report!.Members).DistinctBy(member => member.NodeId)

@@ -1,4 +1,7 @@
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
+using Replication.Hosting;
+using PartitionName = Replication.Primitives.PartitionName;
 
 namespace Replication.Grpc.Surveys;
 
@@ -6,15 +9,29 @@ namespace Replication.Grpc.Surveys;
 /// <param name="Nodes">The members and the other nodes that responded, in order of their ids.</param>
 internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
 {
-    /// <summary>Gets the newest view of each group, which is its leader's if that responded. Sorted by name.</summary>
-    public IReadOnlyList<GroupReport> Groups { get; } =
+    /// <summary>Gets the newest copy of the placement; empty if the cluster has no placed group.</summary>
+    public ClusterPlacement Placement { get; } = Nodes.Select(node => node.Report?.Placement).OfType<PlacementReport>()
+        .MaxBy(copy => (copy.Version, copy.Nodes.Count(node => node.Reachable)))?.ToPlacement() ?? new();
+
+    /// <summary>Gets the newest view of each group, which is its leader's if that responded. A placed group has one
+    /// without a leader if none of its nodes reported it. Sorted by name.</summary>
+    public IReadOnlyList<GroupReport> Groups => field ??=
     [
-        .. Nodes.SelectMany(node => node.Report?.Groups ?? [])
-            .GroupBy(group => group.Status.Group).OrderBy(views => views.Key, StringComparer.Ordinal)
-            .Select(views => views.MaxBy(view => (
-                view.Members.Members.Count > 0, view.Status.Term, view.Status.Role == GroupStatus.Types.Role.Leader,
-                view.Status.CommitIndex))!),
+        .. Unreported().UnionBy(NewestViews(), view => view.Status.Group)
+            .OrderBy(view => view.Status.Group, StringComparer.Ordinal),
     ];
+
+    /// <summary>Gets the name that users know a group by: that of its store or log if it is a partition.</summary>
+    public static string StoreOf(GroupReport group) =>
+        group.Members.Placed ? PartitionName.StoreOf(group.Status.Group) : group.Status.Group;
+
+    /// <summary>Tells whether a group has a name, or is a partition of it. Null matches all groups.</summary>
+    public static bool Matches(GroupReport group, string? name) =>
+        name is null || name == group.Status.Group || name == StoreOf(group);
+
+    /// <summary>Tells whether a member is the target of a move, which is expected to be behind.</summary>
+    public static bool IsArriving(GroupReport group, Member member) =>
+        group.Members.Placed && member.Role == Member.Types.Role.Learner;
 
     /// <summary>Lists a group's members, including those that a change is removing.</summary>
     public static IEnumerable<Member> MembersOf(GroupReport group) =>
@@ -28,8 +45,33 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
         NodeReport? report = node.Report?.Clone();
         report?.Groups.Clear();
         report?.Groups.AddRange(node.Report!.Groups.Where(group => isVisible(group.Status.Group)));
+        report?.Placement = report.Placement?.ToPlacement().ToApi(isVisible);
         return node with { Report = report };
     })]);
+
+    private IEnumerable<GroupReport> NewestViews() =>
+        Nodes.SelectMany(node => node.Report?.Groups ?? []).GroupBy(group => group.Status.Group)
+            .Select(views => views.MaxBy(view => (
+                view.Members.Members.Count > 0, view.Status.Term, view.Status.Role == GroupStatus.Types.Role.Leader,
+                view.Status.CommitIndex))!);
+
+    // A replica that is left over from an earlier placement says nothing about the group.
+    private IEnumerable<GroupReport> Unreported()
+    {
+        ILookup<string, int> reporters = Nodes
+            .SelectMany(node => node.Report?.Groups ?? [], (node, view) => (node.Id, View: view))
+            .Where(replica => replica.View.Members.Members.Count > 0)
+            .ToLookup(replica => replica.View.Status.Group, replica => replica.Id);
+        ILookup<string, int> targets = Placement.Moves.ToLookup(move => move.Group, move => move.To.Value);
+        return Placement.Groups
+            .Where(placed => !placed.Nodes.Select(node => node.Value).Concat(targets[placed.Group])
+                .Intersect(reporters[placed.Group]).Any())
+            .Select(placed => new GroupReport
+            {
+                Status = new() { Group = placed.Group },
+                Members = Placement.MembersOf(placed),
+            });
+    }
 }
 
 /// <summary>One node of a <see cref="Survey"/>.</summary>

@@ -47,9 +47,25 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
                 PrimaryEndpoints = { e.Primary.Select(endpoint => endpoint.OriginalString) },
             },
             e.Message),
+        ClusterException e => ErrorDetails.ToException(new CallFailure
+        {
+            Code = (int)StatusCode.FailedPrecondition,
+            Message = e.Message,
+            Error = new() { Group = group, NodeId = self.Value, ClusterError = (ClusterErrorCode)e.Error },
+        }),
         WriteFailedException e => Refusal(group, (RejectReason)e.Reason, (WriteOutcome)e.Outcome, default, e),
         LogTrimmedException { FirstPosition: long first } => ErrorDetails.ToException(
             new() { Group = group, NodeId = self.Value, Reason = RejectReason.LogTrimmed, FirstPosition = first },
+            error.Message),
+        GroupRemovedException { IsMoved: true } => ErrorDetails.ToException(
+            new ReplicationError
+            {
+                Group = group,
+                NodeId = self.Value,
+                Reason = RejectReason.NotLeader,
+                Outcome = outcome,
+                Moved = true,
+            },
             error.Message),
         GroupRemovedException => Of(group, RejectReason.UnknownGroup, outcome, error.Message),
         StorageFailedException or StorageCorruptedException =>

@@ -28,6 +28,8 @@ internal interface IServedHost
 
     CatalogCalls? Catalog => null;
 
+    Hosting.Scaling.ClusterCalls? Cluster => null;
+
     /// <summary>Finds a store; null if this host has none of that name.</summary>
     IServedStore? FindStore(string group);
 

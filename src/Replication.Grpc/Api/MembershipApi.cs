@@ -62,7 +62,9 @@ internal sealed class MembershipApi(
         }
     }
 
-    private NodeId Authorize(ServerCallContext context)
+    public string? RefusalOf(ClusterMember member) => refusalOfMember(member);
+
+    public NodeId Authorize(ServerCallContext context)
     {
         (string? refusal, NodeId caller) = authorize(context);
         return refusal is null ? caller : throw new RpcException(new Status(StatusCode.PermissionDenied, refusal));
@@ -95,8 +97,15 @@ internal sealed class MembershipApi(
     {
         IServedHost host = HostOf(request.Group, context);
         IEnumerable<GroupStatus> groups = request.Group.Length == 0 ? host.Statuses : [host.StatusOf(request.Group)];
-        groups = groups.Where(group => Sees(context, group.Name));
-        return new GetMembersResponse { NodeId = self.Value, Groups = { groups.Select(MembersOf) } };
+        IEnumerable<GroupMembers> listed = groups.Select(MembersOf);
+        if (request.Group.Length == 0 && host.Cluster?.Describe(plans: false) is { } placement)
+        {
+            // A replica that is arriving or leaving may not know the members.
+            listed = groups.Where(group => !group.IsInTransit).Select(MembersOf)
+                .UnionBy(placement.Groups.Select(placement.MembersOf), members => members.Group);
+        }
+
+        return new() { NodeId = self.Value, Groups = { listed.Where(members => Sees(context, members.Group)) } };
     }
 
     private async Task<ChangeMembersResponse> ChangeAsync(ChangeMembersRequest request, ServerCallContext context)
@@ -147,7 +156,7 @@ internal sealed class MembershipApi(
     }
 
     private GroupMembers MembersOf(GroupStatus status) =>
-        status.Raft.ToApi(status.Name, addresses.Find(status.Raft.Leader));
+        status.Raft.ToApi(status.Name, addresses.Find(status.Raft.Leader), status.IsPlaced);
 
     private static bool Sees(ServerCallContext context, string group) => Caller.Of(context)?.Sees(group) != false;
 

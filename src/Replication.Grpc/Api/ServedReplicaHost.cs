@@ -37,6 +37,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public CatalogCalls Catalog => host.Catalog;
 
+    public Hosting.Scaling.ClusterCalls Cluster => host.ClusterCalls;
+
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 
     public IServedStore? FindStore(string group) =>
@@ -86,7 +88,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
         public bool MergesKeys => store.MergesKeys;
 
-        public byte[] ProbeKey => store.Replica.Head?.Geo.Source?.Prefix is [_, ..] prefix ? prefix : [0];
+        public byte[] ProbeKey => KeyOwnership.AnyKey(
+            store.Replica.Head?.Geo.Source?.Prefix is [_, ..] prefix ? prefix : [0], store.Limits.Partition);
 
         public IKeyValueStore Inner => store;
 

@@ -49,7 +49,7 @@ internal sealed partial class DashboardFeed : IAsyncDisposable
             // The error of a failed node may name any of its groups.
             Nodes =
             [
-                .. state.Nodes.Where(node => node.IsSelf || members.Contains(node.Id))
+                .. state.Nodes.Where(node => node.IsSelf || members.Contains(node.Id) || node.Placement is not null)
                     .Select(node => isAdmin ? node : node with { Error = null }),
             ],
             Links = [.. state.Links.Where(link => viewer.Sees(link.Group))],

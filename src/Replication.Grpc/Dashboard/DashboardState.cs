@@ -47,6 +47,9 @@ internal sealed record NodeView(int Id, Condition Health, string Status)
 {
     public bool IsSelf { get; init; }
 
+    /// <summary>Gets <c>active</c> or <c>draining</c> in a cluster with placed groups; otherwise null.</summary>
+    public string? Placement { get; init; }
+
     public string? Address { get; init; }
 
     public string? Region { get; init; }
@@ -61,6 +64,9 @@ internal sealed record NodeView(int Id, Condition Health, string Status)
 internal sealed record GroupView(string Name, Condition Health, string Status, IReadOnlyList<ReplicaView> Replicas)
 {
     public string? Kind { get; init; }
+
+    /// <summary>Gets the store or log that it is a partition of; null if none.</summary>
+    public string? Store { get; init; }
 
     public string? GeoRole { get; init; }
 
@@ -93,9 +99,10 @@ internal sealed record LinkView(
     public string? Error { get; init; }
 }
 
-/// <summary>A named consumer of a log. Its position is the last one that it committed.</summary>
+/// <summary>A named consumer of a log. Its position is the last one that it committed; a partitioned log has
+/// none.</summary>
 internal sealed record ConsumerView(
-    string Group, string Name, Condition Health, string Status, long Position, long Lag, string? Instance);
+    string Group, string Name, Condition Health, string Status, long? Position, long Lag, string? Instance);
 
 internal sealed record SourceView(string Name, Condition Health, string Status)
 {

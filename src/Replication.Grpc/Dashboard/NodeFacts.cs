@@ -12,8 +12,12 @@ internal static class NodeFacts
             : new("node", null, Condition.Critical, $"Node {report.NodeId} failed"),
         .. report.Members.Where(peer => peer.NodeId != report.NodeId)
             .Select(peer => Connection(peer.NodeId, isConnected(peer.NodeId))),
-        .. report.Groups.SelectMany(Of),
+        .. report.Groups.Where(group => !IsInTransit(group, report.NodeId)).SelectMany(Of),
     ];
+
+    // A replica that is arriving or leaving may know no leader although the group has one.
+    private static bool IsInTransit(GroupReport group, int self) => group.Members.Placed
+        && !group.Members.Members.Any(member => member.NodeId == self && member.Role == Member.Types.Role.Voter);
 
     private static Fact Connection(int peer, bool isUp) => isUp
         ? new($"peer {peer}", null, Condition.Ok, $"Connected to node {peer}") { StartsQuietly = true }

@@ -1,5 +1,6 @@
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
+using Replication.Hosting;
 using MemberRole = Replication.Grpc.Api.V1.Member.Types.Role;
 
 namespace Replication.Grpc.Dashboard;
@@ -14,15 +15,23 @@ internal static class SurveyView
 
     public static DashboardState Of(Survey survey, int self)
     {
-        NodeView[] nodes = [.. survey.Nodes.Select(node => ViewOf(node, self))];
+        NodeView[] nodes = [.. survey.Nodes.Select(node => ViewOf(node, self, survey))];
         HashSet<int> up = [.. nodes.Where(node => node.Health == Condition.Ok).Select(node => node.Id)];
         return new($"Node {self}")
         {
             ClusterId = IdOf(survey.Find(self)?.Report?.ClusterId),
             Nodes = nodes,
-            Groups = [.. survey.Groups.Select(group => ViewOf(group, up))],
-            Links = [.. survey.Groups.SelectMany(group => group.Links, ViewOf)],
-            Consumers = [.. survey.Groups.SelectMany(group => group.Log?.Consumers ?? [], ViewOf)],
+            Groups = [.. survey.Groups.Select(group => WithPlacement(ViewOf(group, up), group, survey))],
+            Links =
+            [
+                .. survey.Groups.SelectMany(group => group.Links, ViewOf)
+                    .GroupBy(link => (link.Group, link.Name)).Select(Sum),
+            ],
+            Consumers =
+            [
+                .. survey.Groups.SelectMany(group => group.Log?.Consumers ?? [], ViewOf)
+                    .GroupBy(consumer => (consumer.Group, consumer.Name)).Select(Sum),
+            ],
             Backup = BackupView.Of(survey),
         };
     }
@@ -46,7 +55,7 @@ internal static class SurveyView
     private static Guid? IdOf(string? text) => Guid.TryParse(text, out Guid id) && id != Guid.Empty ? id : null;
 
     // A node that refuses to report is running.
-    private static NodeView ViewOf(SurveyedNode node, int self)
+    private static NodeView ViewOf(SurveyedNode node, int self, Survey survey)
     {
         (Condition health, string status, string? error) =
             node.State == NodeState.Unreachable ? (Condition.Critical, "Unreachable", node.Error)
@@ -55,6 +64,8 @@ internal static class SurveyView
         return new(node.Id, health, status)
         {
             IsSelf = node.Id == self,
+            Placement = survey.Placement.Nodes.Where(listed => listed.Id.Value == node.Id)
+                .Select(listed => listed.IsDraining ? "draining" : "active").FirstOrDefault(),
             Address = node.Address,
             Region = node.Region is "" ? null : node.Region,
             Version = node.Report?.Version,
@@ -100,6 +111,11 @@ internal static class SurveyView
 
     private static ReplicaView ViewOf(GroupReport group, Member member, int? leader, bool isActive)
     {
+        if (Survey.IsArriving(group, member))
+        {
+            return new(member.NodeId, NameOf(member.Role), Condition.Idle, null);
+        }
+
         // A new leader assumes that a peer has nothing until it hears from it.
         PeerReport? peer = PeerOf(group, member);
         long? lag = peer is { MatchIndex: > 0 } ? Math.Max(0, group.Status.CommitIndex - peer.MatchIndex) : null;
@@ -130,7 +146,7 @@ internal static class SurveyView
             (LinkRole.Standby, LinkRole.Unspecified) when group.Links.Count == 1 => "in",
             _ => "none",
         };
-        return new(group.Status.Group, link.Name, health, status, direction, link.PeerEndpoints)
+        return new(Survey.StoreOf(group), link.Name, health, status, direction, link.PeerEndpoints)
         {
             PeerId = IdOf(link.PeerClusterId),
             Lag = link.HasLag ? link.Lag : null,
@@ -148,7 +164,49 @@ internal static class SurveyView
             : consumer.Lag >= LaggingRecords ? (Condition.Warning, "Lagging")
             : instance is null ? (Condition.Idle, "Inactive")
             : (Condition.Ok, "Active");
-        return new(group.Status.Group, consumer.Name, health, status, position, consumer.Lag, instance);
+        return new(Survey.StoreOf(group), consumer.Name, health, status, position, consumer.Lag, instance);
+    }
+
+    private static GroupView WithPlacement(GroupView view, GroupReport group, Survey survey)
+    {
+        if (!group.Members.Placed)
+        {
+            return view;
+        }
+
+        ClusterPlacement placement = survey.Placement;
+        MoveInfo? move = placement.Moves.FirstOrDefault(each => each.Group == view.Name);
+        GroupPlacement? placed = placement.Groups.FirstOrDefault(each => each.Group == view.Name);
+        bool isUnreported = group.Kind == GroupReport.Types.Kind.Unspecified;
+        (Condition health, string status) =
+            isUnreported && view.Status == "No leader"
+                && view.Replicas.Any(replica => survey.Find(replica.Node)?.State == NodeState.Denied)
+                ? (Condition.Idle, "Not reported")
+            : view.Replicas.Count == 0 ? (Condition.Critical, "No replica")
+            : view.Health != Condition.Ok ? (view.Health, view.Status)
+            : move?.Obstacle is not null ? (Condition.Warning, "Move stuck")
+            : placed?.Nodes.Count < placed?.Replicas ? (Condition.Warning, "Under-replicated")
+            : (Condition.Ok, move is null ? view.Status : "Moving");
+        string store = Survey.StoreOf(group);
+        return view with { Health = health, Status = status, Store = store == view.Name ? null : store };
+    }
+
+    // The partitions of a store share one row. One unknown value could be the highest.
+    private static LinkView Sum(IGrouping<(string, string), LinkView> links) => links.MaxBy(link => link.Health)! with
+    {
+        Lag = links.Any(link => link.Lag is null) ? null : links.Sum(link => link.Lag),
+        Rpo = links.Any(link => link.Rpo is null) ? null : links.Max(link => link.Rpo),
+    };
+
+    private static ConsumerView Sum(IGrouping<(string, string), ConsumerView> partitions)
+    {
+        string[] instances = [.. partitions.Select(consumer => consumer.Instance).OfType<string>().Distinct()];
+        return partitions.MaxBy(consumer => consumer.Health)! with
+        {
+            Position = partitions.Skip(1).Any() ? null : partitions.First().Position,
+            Lag = partitions.Sum(consumer => consumer.Lag),
+            Instance = instances.Length > 1 ? $"{instances.Length} instances" : instances.FirstOrDefault(),
+        };
     }
 
     private static PeerReport? PeerOf(GroupReport group, Member member) =>

@@ -1,3 +1,4 @@
+using Replication.Primitives;
 using static System.FormattableString;
 
 namespace Replication.Grpc.Doctor;
@@ -21,6 +22,21 @@ internal static class Amounts
         < 1 << 30 => Invariant($"{bytes / (1 << 20):0.#} MiB"),
         _ => Invariant($"{bytes / (1 << 30):0.#} GiB"),
     };
+
+    /// <summary>Names groups. The partitions of one store or log share an entry.</summary>
+    public static string[] Stores(IEnumerable<string> groups, Func<string, bool> isPlaced) =>
+    [
+        .. groups.Distinct()
+            .Select(group => isPlaced(group) && PartitionName.TryParse(group, out var name) ? name : new(group, 0, 0))
+            .GroupBy(name => (name.Store, name.Count), name => name.Index)
+            .Select(store => store.Key.Store + store.Count() switch
+            {
+                int count when count >= store.Key.Count => "",
+                1 => $" (partition {store.First()})",
+                <= 8 => $" (partitions {string.Join(", ", store.Order())})",
+                int count => $" ({count} of {store.Key.Count} partitions)",
+            }),
+    ];
 
     public static string Nodes(IEnumerable<int> ids) =>
         ids.Order().ToArray() is var all && all.Length == 1 ? $"node {all[0]}" : $"nodes {string.Join(", ", all)}";

@@ -15,6 +15,9 @@ internal sealed record Diagnosis(
     /// <summary>Gets whether every check that applies was made.</summary>
     public bool IsComplete => Skipped.All(check => check.IsExpected);
 
+    /// <summary>Gets the names of the placed groups.</summary>
+    public IReadOnlySet<string> Placed { get; init; } = new HashSet<string>();
+
     /// <summary>Applies all rules. Results that differ only in their group are merged.</summary>
     public static Diagnosis Of(
         Survey before, Survey after, IReadOnlyList<GroupHealth> groups, IReadOnlyList<DataComparison> comparisons,
@@ -23,6 +26,7 @@ internal sealed record Diagnosis(
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
             .Concat(groups.SelectMany(GroupRules.Check))
             .Concat(groups.SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
+            .Concat(PlacementRules.Check(before, after, groups))
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(BackupRules.Check(after))
             .Concat(comparisons.SelectMany(DataRules.Check))
@@ -33,6 +37,9 @@ internal sealed record Diagnosis(
             .Concat(comparisons.SelectMany(DataRules.Skipped))
             .GroupBy(check => (check.Reason, Amounts.Nodes(check.Nodes)))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(check => check.Groups)] });
-        return new(after.Nodes.Count, groups.Count, [.. findings], [.. omissions], comparisons);
+        return new(after.Nodes.Count, groups.Count, [.. findings], [.. omissions], comparisons)
+        {
+            Placed = after.Placement.Groups.Select(group => group.Group).ToHashSet(),
+        };
     }
 }

@@ -15,19 +15,20 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
     /// </exception>
     public async Task<Diagnosis> RunAsync(CancellationToken cancellationToken = default)
     {
+        cluster.Request.IncludePlan = true;
         Survey before = await SurveyAsync(cancellationToken).ConfigureAwait(false);
-        if (options.Group is { } name && !before.Groups.Any(group => group.Status.Group == name))
+        if (options.Group is { } name && !before.Groups.Any(group => Survey.Matches(group, name)))
         {
             throw new ArgumentException(
                 $"There is no store '{name}'. The groups are: "
-                    + $"{string.Join(", ", before.Groups.Select(group => group.Status.Group))}.");
+                    + $"{string.Join(", ", before.Groups.Select(Survey.StoreOf).Distinct())}.");
         }
 
         await Task.Delay(options.Sample, time, cancellationToken).ConfigureAwait(false);
         Survey after = await SurveyAsync(cancellationToken).ConfigureAwait(false);
         GroupHealth[] groups =
         [
-            .. after.Groups.Where(group => options.Group is null || group.Status.Group == options.Group)
+            .. after.Groups.Where(group => Survey.Matches(group, options.Group))
                 .Select(group => new GroupHealth(before, after, group)),
         ];
         List<DataComparison> comparisons = [];
@@ -42,6 +43,11 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
             {
                 comparisons.Add(await CompareAsync(after, group, cancellationToken).ConfigureAwait(false));
             }
+        }
+
+        if (after.Placement.Groups.Count > 0 && comparisons.Any(comparison => comparison.Failures.Count > 0))
+        {
+            await RepeatForMovedAsync(after, comparisons, cancellationToken).ConfigureAwait(false);
         }
 
         return Diagnosis.Of(before, after, groups, comparisons, skipped, options.Horizon);
@@ -78,6 +84,23 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
             : throw new ReplicationException(
                 $"Cannot reach {string.Join(", ", survey.Nodes.Select(node => node.Address))}. "
                     + survey.Nodes[0].Error);
+    }
+
+    // A replica may have moved away between the survey and its turn.
+    private async Task RepeatForMovedAsync(
+        Survey old, List<DataComparison> comparisons, CancellationToken cancellationToken)
+    {
+        Survey now = await SurveyAsync(cancellationToken).ConfigureAwait(false);
+        foreach (GroupReport view in now.Groups.Where(view => view.Members.Placed))
+        {
+            int index = comparisons.FindIndex(comparison => comparison.Group == view.Status.Group);
+            if (index >= 0 && comparisons[index] is { Mismatches: [], Damaged.Count: 0, Failures: var failures }
+                && failures.Keys.Except(view.Members.Members.Select(member => member.NodeId)).Any())
+            {
+                comparisons[index] =
+                    await CompareAsync(now, new(old, now, view), cancellationToken).ConfigureAwait(false);
+            }
+        }
     }
 
     private async Task<DataComparison> CompareAsync(

@@ -40,6 +40,12 @@ internal enum FindingKind
     BackupSettings,
     LostBackup,
     MixedEncryption,
+    NoCatalogQuorum,
+    UnderReplicated,
+    StuckMove,
+    BlockedDrain,
+    MisplacedReplica,
+    Imbalance,
 }
 
 internal enum Severity

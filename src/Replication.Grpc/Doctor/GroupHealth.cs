@@ -18,7 +18,8 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets the newest view in the first survey; null for a new group.</summary>
     public GroupReport? Earlier => _earlier;
 
-    public IEnumerable<Member> Members => Survey.MembersOf(view);
+    /// <summary>Gets the members, without the target of a move.</summary>
+    public IEnumerable<Member> Members => Survey.MembersOf(view).Where(member => !Survey.IsArriving(view, member));
 
     /// <summary>Gets whether the group had a leader in either survey, or is newer than the first.</summary>
     public bool HasLeader => _earlier is null || KnowsLeader(view) || KnowsLeader(_earlier);
@@ -45,7 +46,8 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <returns>Null if it has that entry, or if nothing is known.</returns>
     public (long Reached, long Committed, TimeSpan Age)? LagOf(Member member)
     {
-        if (_earlier is null || !Survey.MembersOf(_earlier).Any(known => known.NodeId == member.NodeId)
+        if (_earlier is not { Status.CommitIndex: > 0 }
+            || !Survey.MembersOf(_earlier).Any(old => old.NodeId == member.NodeId && !Survey.IsArriving(_earlier, old))
             || after.Find(member.NodeId) is not { } node || node.Group(Name) is not { } replica)
         {
             return null;

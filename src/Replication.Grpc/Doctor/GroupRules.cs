@@ -23,9 +23,12 @@ internal static class GroupRules
                 FindingKind.NoLeader, Severity.Critical,
                 group.Members.Any()
                     ? $"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}"
+                    : group.View.Members.Placed ? "No node holds a replica, so all calls fail."
                     : "The nodes that responded have not been added to the group.",
                 "Bring a majority of the voters back and check the network between them. If a majority is lost for "
-                    + "good, run 'replication recover-quorum'. Add a new node with 'replication members'.");
+                    + (group.View.Members.Placed
+                        ? "good, restore the store from a backup."
+                        : "good, run 'replication recover-quorum'. Add a new node with 'replication members'."));
         }
     }
 
@@ -50,6 +53,7 @@ internal static class GroupRules
             $"{state} {DescribeVoters(group)}{ruleText}",
             working.Length < group.Members.Count()
                 ? "Repair or replace the members that do not work. Until then, restart no other node."
+                : group.View.Members.Placed ? "Keep the data in a store with at least three replicas, on as many nodes."
                 : "Add voters with 'replication members'. Use at least three, and one more than a commit rule needs.");
     }
 

@@ -49,7 +49,9 @@ internal static class NodeRules
                 isHeard
                     ? "Check the node's advertised address, and the network and TLS settings of this machine."
                     : "Start the node, or check its log, its address and the network. If it is lost for good, replace "
-                        + "it with 'replication members'.");
+                        + (groups.Any(group => group.View.Members.Placed)
+                            ? "it with 'replication node add', 'drain' and 'remove'."
+                            : "it with 'replication members'."));
         }
     }
 
@@ -80,7 +82,8 @@ internal static class NodeRules
     private static bool IsOutside(Survey survey, int node) =>
         survey.Groups.Any(
             group => Survey.MembersOf(group).Any() && survey.Find(node)?.Group(group.Status.Group) != null)
-        && !survey.Groups.SelectMany(Survey.MembersOf).Any(member => member.NodeId == node);
+        && !survey.Groups.SelectMany(Survey.MembersOf).Any(member => member.NodeId == node)
+        && !survey.Placement.Nodes.Any(listed => listed.Id.Value == node);
 
     private static IEnumerable<Finding> Disk(SurveyedNode node)
     {

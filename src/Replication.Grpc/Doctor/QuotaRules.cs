@@ -32,8 +32,9 @@ internal static class QuotaRules
     // Measured where the group is newest, within one term: a replica that catches up grows faster than the data does.
     private static Growth? GrowthOf(Survey before, Survey after, GroupReport group)
     {
-        SurveyedNode now = after.Nodes.First(node => ReferenceEquals(node.Group(group.Status.Group), group));
-        if (before.Find(now.Id) is not { State: NodeState.Reported } then
+        SurveyedNode? now = after.Nodes.FirstOrDefault(node => ReferenceEquals(node.Group(group.Status.Group), group));
+        if (now is null
+            || before.Find(now.Id) is not { State: NodeState.Reported } then
             || then.Group(group.Status.Group) is not { } earlier || earlier.IsSeeding
             || earlier.Status.Term != group.Status.Term)
         {

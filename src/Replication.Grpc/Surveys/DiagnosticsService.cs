@@ -35,9 +35,15 @@ internal sealed class DiagnosticsService(NodeReporter reporter, ApiErrors errors
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         Caller? caller = Caller.Of(context);
         NodeId member = caller is null ? NodeId.None : MemberOf(reporter, CertificateOf(context));
-        return reporter.Create(
-            group => caller?.Sees(group.Name) != false || group.Raft.Membership.Find(member) is not null,
-            request.IncludeActivity) ?? throw errors.Starting("", WriteOutcome.Unspecified);
+
+        // Every member knows all placed groups from the catalog.
+        NodeReport? report = reporter.Create(
+            group => caller?.Sees(group.Name) != false || group.Raft.Membership.Find(member) is not null
+                || (group.IsPlaced && !member.IsNone),
+            request.IncludeActivity);
+        return reporter.WithPlacement(
+                report, name => !member.IsNone || caller?.Sees(name) != false, request.IncludePlan)
+            ?? throw errors.Starting("", WriteOutcome.Unspecified);
     }
 
     public override async Task HashData(

@@ -106,6 +106,13 @@ internal sealed class NodeReporter(
         return report;
     }
 
+    /// <summary>Adds this node's copy of the placement to its report.</summary>
+    public NodeReport? WithPlacement(NodeReport? report, Func<string, bool> isVisible, bool plans = false)
+    {
+        report?.Placement = Host?.ClusterCalls.Describe(plans)?.ToApi(isVisible);
+        return report;
+    }
+
     private static PeerReport Describe(PeerStatus peer) => new()
     {
         NodeId = peer.Peer.Value,
@@ -133,7 +140,7 @@ internal sealed class NodeReporter(
             Kind = group.Store is not null ? GroupReport.Types.Kind.Store
                 : group.Log is not null ? GroupReport.Types.Kind.Log
                 : GroupReport.Types.Kind.StateMachine,
-            Members = status.Raft.ToApi(status.Name, leader),
+            Members = status.Raft.ToApi(status.Name, leader, status.IsPlaced),
             CommitRule = status.CommitRule.ToString(),
             EtcdUrl = EtcdUrls.GetValueOrDefault(status.Name, ""),
             Revision = geo?.Revision ?? 0,

@@ -58,13 +58,14 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
     {
         // A node that was removed, or is not added yet, has no leader to miss.
         PerStatus(MetricNames.HasLeader, null, "1 if this node knows a leader.",
-            status => status.Raft.Membership.Find(metrics.Node) is null ? null : status.Raft.Leader.IsNone ? 0 : 1);
+            status => status.Raft.Membership.Find(metrics.Node) is null || status.IsInTransit ? null
+                : status.Raft.Leader.IsNone ? 0 : 1);
         PerStatus(MetricNames.IsLeader, null, "1 if this node leads.",
             status => status.Raft.Role == RaftRole.Leader ? 1 : 0);
         PerStatus(MetricNames.SpareVoters, "{node}", "Leader: how many more voters can fail.",
             status => status.Raft.Role == RaftRole.Leader ? SpareVoters(status) : null);
         PerStatus(MetricNames.ApplyLag, "{entry}", "How far the applied entry is behind the commit index.",
-            status => status.Raft.CommitIndex - status.AppliedId.Index);
+            status => status.IsInTransit ? null : status.Raft.CommitIndex - status.AppliedId.Index);
         PerPeer(MetricNames.FollowerLag, "{entry}", "Leader: committed entries that a member lacks.",
             (status, peer) => Math.Max(0, status.Raft.CommitIndex.Value - peer.MatchIndex.Value));
         PerPeer(MetricNames.FollowerActive, null, "Leader: 1 if a member responded within the election timeout.",
@@ -94,6 +95,9 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
             from hosted in groups()
             let status = hosted.Client.Status
             from peer in status.Peers
+
+            // The target of a move is expected to be behind.
+            where !status.IsPlaced || status.Raft.Membership.IsVoter(peer.Peer)
             select new Measurement<long>(
                 read(status, peer), Instruments.Group(hosted.Name), new(MetricNames.PeerId, peer.Peer.Value)));
 }

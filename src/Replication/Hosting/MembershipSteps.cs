@@ -18,6 +18,10 @@ internal sealed class MembershipSteps(GroupClient group, NodeId self, Membership
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
     private LogIndex _knownIndex;
 
+    /// <summary>Gets a function that derives the wanted members from the present ones, in place of the change. It must
+    /// leave its own result unchanged.</summary>
+    public Func<Membership, RaftMember[]>? Choose { get; init; }
+
     /// <summary>Makes the change.</summary>
     /// <param name="cancellationToken">Gives up between two steps.</param>
     /// <returns>The members after it.</returns>
@@ -107,7 +111,9 @@ internal sealed class MembershipSteps(GroupClient group, NodeId self, Membership
         return [.. members.Values];
     }
 
-    private RaftMember[] Wanted(Membership present)
+    private RaftMember[] Wanted(Membership present) => Choose?.Invoke(present) ?? Changed(present);
+
+    private RaftMember[] Changed(Membership present)
     {
         SortedDictionary<NodeId, RaftMember> members = MembersById(present);
         foreach (ClusterMember voter in change.Voters)

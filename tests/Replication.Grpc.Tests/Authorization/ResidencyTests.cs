@@ -59,6 +59,21 @@ public sealed class ResidencyTests : GuardedNodeTest
     }
 
     [Fact]
+    public async Task A_new_node_must_be_allowed_to_hold_every_unplaced_group()
+    {
+        Assert.True(await ReloadAsync(Policy + KeptInEurope));
+        await using GatewayServer listener = new(Secure(new(), 2, "us"), "kv");
+        await listener.StartAsync(new GatewayTests.Reader(_ => Local));
+
+        await DeniedAsync(
+            () => As("root").Cluster.AddNodeAsync(new(new(2), listener.Address!) { Region = "eu" }),
+            "placement in region 'us'");
+
+        Assert.All(Cluster[1].ListGroups(), group => Assert.Single(group.Status.Raft.Membership.Members));
+        await AuditedAsync(audited => audited.Operation == "ClusterNodes/AddNode +2");
+    }
+
+    [Fact]
     public async Task A_link_copies_only_what_its_region_may_store_and_stops_after_a_reload()
     {
         await using Site eu = await StartAsync("eu", Open + KeptInEurope), us = await StartAsync("us", Open);

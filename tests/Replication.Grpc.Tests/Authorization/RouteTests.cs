@@ -65,11 +65,12 @@ public sealed class RouteTests : GuardedNodeTest
 
         // The streams have no calls here, and the lease has no keys. StoreAccessTests covers both.
         Assert.Equal(
-            "Catalog/ListStores GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession "
+            "Catalog/ListStores ClusterNodes/GetPlacement "
+            + "GeoLinks/Locate History/Hold History/WatchMany KeyValue/CloseSession "
             + "KeyValue/GetOutcome "
             + "KeyValue/OpenSession KeyValue/Pipeline KeyValue/PipelineMany KeyValue/Status Leases/Get Leases/Grant "
             + "Leases/KeepAlive Leases/Revoke LinkAdmin/GetStatus Log/GetInfo Membership/GetMembers "
-            + "NodeDiagnostics/GetReport",
+            + "NodeDiagnostics/GetReport Routing/Locate",
             string.Join(' ', open.Order(StringComparer.Ordinal)));
         Assert.Equal(revision, (await Local.GetAsync("secret")).ModRevision);
     }

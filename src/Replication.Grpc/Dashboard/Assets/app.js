@@ -100,11 +100,11 @@ function lostBanner() {
 }
 
 function drawTopology() {
-  const group = state.groups.find(each => each.name === selected);
-  const model = state.isGateway ? gatewayModel(state) : clusterModel(state, group ? [group] : state.groups);
+  const groups = state.groups.filter(each => each.name === selected || each.store === selected);
+  const model = state.isGateway ? gatewayModel(state) : clusterModel(state, groups.length ? groups : state.groups);
   byId('topology').hidden = model.regions.length === 0;
-  render(byId('focus'), group
-    ? [html('bdi', {}, group.name), html('button', { type: 'button', 'data-group': group.name }, 'Show all')]
+  render(byId('focus'), groups.length
+    ? [html('bdi', {}, selected), html('button', { type: 'button', 'data-group': selected }, 'Show all')]
     : state.groups.length > 1 && 'All groups. Select one below to see it alone.');
   if (model.regions.length > 0) drawDiagram(byId('diagram'), model);
 }

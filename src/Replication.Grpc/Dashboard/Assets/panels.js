@@ -1,6 +1,6 @@
 // The summary, the tables and the events.
 import { html } from './dom.js';
-import { bytes, capitalize, clock, count, duration, exact, highest, host, plural, rank } from './format.js';
+import { bytes, capitalize, clock, count, duration, exact, highest, host, plural, rank, worst } from './format.js';
 
 export const pageSize = 12;
 
@@ -15,12 +15,14 @@ export function verdict(state) {
   const withStatus = status => state.groups.filter(group => group.status === status);
   const problems = [
     ...[...Map.groupBy(lost, group => group.status)].map(([status, groups]) =>
-      `${status} in ${list(groups.map(group => group.name))}.`),
+      `${status} in ${list([...new Set(groups.map(group => group.store ?? group.name))])}.`),
     ...state.nodes.filter(isBad)
       .map(node => `Node ${node.id} ${node.status === 'Failed' ? 'has failed' : 'is unreachable'}.`),
     !state.nodes.some(isBad) && sentence(withStatus('Degraded'), 'A replica does not respond to the leader of'),
     sentence(withStatus('Lagging'), 'A replica lags in'),
     sentence(withStatus('Joining'), 'This node waits to be added to'),
+    sentence(withStatus('Under-replicated'), 'Replicas are missing in'),
+    sentence(withStatus('Move stuck'), 'A replica cannot move in'),
     ...byStatus(state.links, 'Link'),
     ...byStatus(state.consumers, 'Consumer'),
     ...byStatus(state.sources, 'Source'),
@@ -52,12 +54,12 @@ export function summary(state, { health, status }) {
 
 export function groupTable(groups, selected, limit) {
   const columns = ['Name', 'Status', '~Leader', 'Replicas', '#Lag', '#~Keys', '#~Size', '#~Term', '#~Commit index'];
-  return table('groups', columns, groups, limit,
+  return table('groups', columns, storesOf(groups, selected), limit,
     group => [
       [
         html('button', { type: 'button', class: 'name', 'data-group': group.name,
           'aria-pressed': group.name === selected }, named(group.name)),
-        html('small', {}, [group.kind, group.geoRole].filter(Boolean).join(' · ')),
+        html('small', {}, [group.kind, group.note, group.geoRole].filter(Boolean).join(' · ')),
       ],
       pill(group),
       group.leader == null ? '–' : `Node ${group.leader}`,
@@ -71,6 +73,35 @@ export function groupTable(groups, selected, limit) {
       exact(group.term),
       exact(group.commitIndex),
     ]);
+}
+
+// The partitions of a store share one row. Selecting it adds a row for each.
+function storesOf(groups, selected) {
+  return [...Map.groupBy(groups, group => group.store ?? group.name)].map(([name, parts]) => {
+    if (parts[0].store == null) return parts[0];
+    const { health, status } = worst([...parts.filter(part => part.status === 'Moving'), ...parts]);
+    const affected = parts.filter(part => part.status === status).length;
+    const total = key => parts.some(part => part[key] == null) ? null : parts.reduce((sum, part) => sum + part[key], 0);
+    const byNode = Map.groupBy(parts.flatMap(part => part.replicas), replica => replica.node);
+    const isOpen = name === selected || parts.some(part => part.name === selected);
+    return {
+      name,
+      health,
+      status: affected < parts.length ? `${status}: ${affected} of ${parts.length}` : status,
+      kind: parts.find(part => part.kind)?.kind,
+      note: plural(parts.length, 'partition'),
+      geoRole: [...new Set(parts.map(part => part.geoRole).filter(Boolean))].join(' and '),
+      keyCount: total('keyCount'),
+      dataBytes: total('dataBytes'),
+      replicas: [...byNode].sort(([a], [b]) => a - b).map(([node, same]) => ({
+        node,
+        health: worst(same).health,
+        role: same.some(replica => replica.role === 'leader') ? 'leader' : 'follower',
+        lag: highest(same.map(replica => replica.lag)),
+      })),
+      details: isOpen ? parts.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true })) : [],
+    };
+  });
 }
 
 export function linkTable(links, limit) {
@@ -129,7 +160,7 @@ function table(id, headings, items, limit, cells) {
   return [
     html('table', {},
       html('thead', {}, html('tr', {}, headings.map((text, i) => html('th', styles[i], text.replace(/[#~]/g, ''))))),
-      html('tbody', {}, worstFirst(items).slice(0, limit).map(item =>
+      html('tbody', {}, worstFirst(items).slice(0, limit).flatMap(item => [item, ...item.details ?? []]).map(item =>
         html('tr', {}, cells(item).map((cell, i) => html('td', styles[i], cell)))))),
     items.length > limit &&
       html('button', { type: 'button', class: 'more', 'data-more': id }, `Show more (${exact(items.length - limit)})`),
@@ -146,7 +177,7 @@ function list(names, total = names.length) {
 }
 
 function sentence(items, start, end = '') {
-  return items.length > 0 && `${start} ${list([...new Set(items.map(item => item.name))])}${end}.`;
+  return items.length > 0 && `${start} ${list([...new Set(items.map(item => item.store ?? item.name))])}${end}.`;
 }
 
 function byStatus(items, noun) {

@@ -2,10 +2,11 @@
 import { capitalize, count, duration, highest, host, plural, worst } from './format.js';
 
 export function clusterModel(state, groups) {
-  const names = new Set(groups.map(group => group.name));
+  const names = new Set(groups.map(group => group.store ?? group.name));
   const replicas = groups.flatMap(group => group.replicas.map(replica => ({ ...replica, group })));
   const byNode = Map.groupBy(replicas, replica => replica.node);
-  const nodes = state.nodes.filter(node => byNode.has(node.id) || (node.isSelf && groups.length === 0));
+  const nodes = state.nodes.filter(node => byNode.has(node.id) || (node.isSelf && groups.length === 0)
+    || (node.placement && groups === state.groups));
   const followers = replicas.filter(replica => replica.group.leader != null && replica.role !== 'leader');
   const links = state.links.filter(link => names.has(link.group));
   return {
@@ -55,7 +56,8 @@ function nodeBox(node, replicas, groupCount) {
     health: isUp && replicas.length ? worst(replicas).health : node.health,
     isSelf: node.isSelf,
     isLeader: isUp && led > 0,
-    badge: isUp ? role : node.status,
+    badge: !isUp ? node.status
+      : node.placement === 'draining' ? 'Draining' : node.placement && replicas.length === 0 ? 'Empty' : role,
     lines: [
       host(node.address ?? ''),
       [lag != null && `Lag ${count(lag)}`, node.uptime != null && `Up ${duration(node.uptime)}`]

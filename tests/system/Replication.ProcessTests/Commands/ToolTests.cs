@@ -126,6 +126,7 @@ public sealed class ToolTests : ToolTestBase
 
         await SucceedAsync(["put", "a", "b", .. Identity("client")]);
         await FailAsync(9, "operator", ["transfer-leader", "1", .. Identity("client")]);
+        await FailAsync(9, "operator", ["rebalance", .. Identity("client")]);
         await SucceedAsync(["transfer-leader", "1", .. Identity("operator")]);
     }
 

@@ -78,6 +78,22 @@ public sealed partial class DashboardBrowserTests(Browser browser) : IClassFixtu
     }
 
     [Fact]
+    public async Task A_partitioned_store_has_one_row_that_opens()
+    {
+        await _tool.ServeAsync($"dev --json --port {_ports[0]} --nodes 1 --data-directory data --http {Http(1)}");
+        await _tool.RunAsync($"store create orders --partitions 2 --endpoints {Address(1)} --timeout 1min");
+        await OpenAsync(1);
+        await Expect(Page.Locator("#groups .name")).ToHaveTextAsync(["kv", "orders"]);
+
+        await Page.Locator("#groups [data-group=orders]").ClickAsync();
+
+        await Expect(Page.Locator("#groups .name")).ToHaveTextAsync(["kv", "orders", "orders#0/2", "orders#1/2"]);
+        await Expect(Page.Locator(".node .badge")).ToHaveTextAsync("Leads 2");
+        await LookAsync("partitions");
+        Assert.Empty(_problems);
+    }
+
+    [Fact]
     public async Task A_viewer_signs_in_with_a_token_and_pages_through_the_stores_that_it_may_see()
     {
         string[] visible = [.. Enumerable.Range(0, 14).Select(i => $"store-{i:00}")];

@@ -120,10 +120,11 @@ public sealed class PodTests(ITestOutputHelper output)
 
         (await added.ExecAsync("join", "5")).AssertSuccess();
         added = await RestartAsync(runner, added, 3);
-        (await nodes[0].ExecAsync("members", "--add", $"5={PodRunner.AddressOf(3)}")).AssertSuccess();
+        (await nodes[0].ExecAsync("node", "add", $"5={PodRunner.AddressOf(3)}")).AssertSuccess();
         await added.UntilReadyAsync();
 
-        (await nodes[0].ExecAsync("members", "--remove", "5")).AssertSuccess();
+        (await nodes[0].ExecAsync("node", "drain", "5")).AssertSuccess();
+        (await nodes[0].ExecAsync("node", "remove", "5")).AssertSuccess();
         await added.TerminateAsync();
         await AssertValueAsync(nodes[0], "second-value");
     }

@@ -45,6 +45,7 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
     public async Task Prometheus_scrapes_every_metric_that_the_rules_and_the_Grafana_dashboard_use()
     {
         Process standby = await StartServersAsync();
+        await UntilAsync(() => _tool.RunAsync($"store create placed --replicas 1 --endpoints {Address(0)}"));
         StartPrometheus();
         string grafana = await File.ReadAllTextAsync(Sample("grafana.json"));
         string[] used = [.. MetricOrLabel().Matches(Rules + grafana).Select(match => match.Value).Distinct()];
@@ -66,11 +67,12 @@ public sealed partial class PrometheusTests : IAsyncLifetime, IDisposable
         Assert.All(rules, rule => Assert.Null(rule!["lastError"]));
 
         // A former leader must stop exporting its followers, or their last values would keep an alert firing.
+        const string Followers = "replication_raft_follower_active{replication_group_name!='(catalog)'}";
         for (int leader = 1; leader <= 2; leader++)
         {
             await _tool.RunAsync($"transfer-leader {leader} --endpoints {Address(0)},{Address(1)}");
             await UntilAsync(async () => Assert.Equal(
-                $"{3 - leader}", $"{Assert.Single(await QueryAsync("replication_raft_follower_active"))!
+                $"{3 - leader}", $"{Assert.Single(await QueryAsync(Followers))!
                     ["metric"]!["replication_peer_id"]}"));
         }
 

@@ -1,0 +1,197 @@
+using System.CommandLine;
+using Replication.Cli.Output;
+using Replication.Cli.Settings;
+using Replication.Errors;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Parsing;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Cli.Commands;
+
+/// <summary>Adds, drains, removes and lists a cluster's nodes, and balances its replicas.</summary>
+internal static class ScalingCommands
+{
+    private static readonly Argument<string> Member = CommandLine.Argument("NODE", SettingText.LearnerForm, text =>
+    {
+        // The default scheme depends on other options, so the text is read again later.
+        _ = SettingText.Member(text);
+        return text;
+    });
+
+    private static readonly Argument<int> Id =
+        CommandLine.Argument("ID", "the id of the node", text => SettingText.Node(text).Value);
+
+    private static readonly Option<bool> Cancel = CommandLine.Flag("--cancel", "withdraw the request");
+    private static readonly Option<bool> NoWait = CommandLine.Flag("--no-wait", "start, and do not wait for the moves");
+    private static readonly Option<bool> DryRun = CommandLine.Flag("--dry-run", "list the moves, and change nothing");
+
+    private static readonly Option<bool> Status =
+        CommandLine.Flag("--status", "show where the replicas are and which ones move, and change nothing");
+
+    public static Command Node() => new("node", "Add, drain, remove and list the nodes of a cluster.")
+    {
+        Define(new("add", "Add a running node that was initialized with --join true.") { Member }, AddAsync)
+            .WithSettings("ChangeTimeout", "RegionPriorities"),
+        Define(new("drain", "Move all placed replicas off a live or dead node.") { Id, Cancel, NoWait }, DrainAsync),
+        Define(new("remove", "Remove a drained node.") { Id }, RemoveAsync).WithSettings("ChangeTimeout"),
+        Define(new("list", "List the nodes with their roles and replicas."), ListAsync),
+    };
+
+    public static Command Rebalance() => Define(
+        new("rebalance", "Spread the placed replicas evenly over the nodes.") { DryRun, Status, Cancel, NoWait },
+        RebalanceAsync);
+
+    private static Command Define(Command command, Func<ClientContext, Task> action) => ClientContext.Define(
+        command,
+        async context =>
+        {
+            Option<bool>[] modes = [.. command.Options.OfType<Option<bool>>().Where(context.Arguments.GetValue)];
+            if (modes.Length > 1)
+            {
+                throw new FormatException($"{modes[0].Name} and {modes[1].Name} cannot be combined. Give one of them.");
+            }
+
+            await context.GetGroupsAsync();
+            await action(context);
+        },
+        hasStore: false);
+
+    private static async Task AddAsync(ClientContext context)
+    {
+        NodeSettings settings = context.Settings;
+        string text = context.Arguments.GetRequiredValue(Member);
+        ClusterMember member = settings.Ranked([SettingText.Member(text, settings.DefaultScheme)])[0];
+        await ChangeAsync(context, $"Adding node {member.NodeId}", cluster => cluster.AddNodeAsync(member));
+        ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
+        ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == member.NodeId);
+        string advice = node is { IsDraining: true }
+            ? $" It is draining; 'replication node drain {node.Id} --cancel' lets it hold replicas."
+            : node is { Replicas: 0 } && placement.Groups.Count > 0
+                ? " Run 'replication rebalance' to give it replicas."
+            : "";
+        context.Print(
+            $"Node {member.NodeId} is in the cluster.{advice}",
+            node is null ? new() { ["node"] = member.NodeId.Value } : PlacementText.JsonOf(node));
+    }
+
+    private static async Task RemoveAsync(ClientContext context)
+    {
+        (NodeId node, bool isRemoved) = (new(context.Arguments.GetValue(Id)), false);
+        IReadOnlyList<ClusterNode> before = await context.Client.Cluster.ListNodesAsync();
+        await ChangeAsync(
+            context, $"Removing node {node}", async cluster => isRemoved = await cluster.RemoveNodeAsync(node));
+        isRemoved |= before.Any(each => each.Id == node);
+        context.Print(
+            isRemoved ? $"Node {node} is removed. You can stop it now." : $"Node {node} is not in the cluster.",
+            new() { ["node"] = node.Value, ["removed"] = isRemoved });
+        if (before.Count == 3 && before.Any(each => each.Id == node && each.Role != MemberRole.Learner))
+        {
+            await Console.Error.WriteLineAsync("Warning: with two nodes, the cluster tolerates no failure.");
+        }
+    }
+
+    private static async Task ChangeAsync(ClientContext context, string work, Func<ClusterAdmin, Task> change)
+    {
+        using ReplicationClient patient =
+            new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
+        try
+        {
+            await Terminal.WithProgressAsync(work, change(patient.Cluster));
+        }
+        catch (QuorumUnavailableException e)
+        {
+            throw new NodeException(
+                ExitCode.NotDone,
+                $"{work} did not finish. {e.Message} A new voter must define the same --stores and --logs as the "
+                    + "others, and catch up. Run the command again to continue.",
+                e);
+        }
+    }
+
+    private static async Task ListAsync(ClientContext context) =>
+        PlacementText.WriteNodes(await ReadAsync(context), context.IsJson);
+
+    private static async Task DrainAsync(ClientContext context)
+    {
+        (ClusterAdmin cluster, NodeId node) = (context.Client.Cluster, new(context.Arguments.GetValue(Id)));
+        if (context.Arguments.GetValue(Cancel))
+        {
+            await cluster.CancelDrainAsync(node);
+            Print("active", "It gets its share in the next 'replication rebalance'.");
+        }
+        else if (context.Arguments.GetValue(NoWait))
+        {
+            await cluster.StartDrainAsync(node);
+            Print("draining", "Follow it with 'replication rebalance --status'.");
+        }
+        else
+        {
+            await FollowAsync(cluster, progress => cluster.DrainNodeAsync(node, progress));
+            Print("drained", $"Remove it with 'replication node remove {node}'.");
+        }
+
+        void Print(string state, string advice) =>
+            context.Print($"Node {node} is {state}. {advice}", new() { ["node"] = node.Value, ["state"] = state });
+    }
+
+    private static async Task RebalanceAsync(ClientContext context)
+    {
+        ClusterAdmin cluster = context.Client.Cluster;
+        if (context.Arguments.GetValue(DryRun))
+        {
+            PlacementText.WritePlan(await cluster.PlanRebalanceAsync(), context.IsJson);
+        }
+        else if (context.Arguments.GetValue(Status))
+        {
+            PlacementText.WritePlacement(await ReadAsync(context), context.IsJson);
+        }
+        else if (context.Arguments.GetValue(Cancel))
+        {
+            await cluster.CancelRebalanceAsync();
+            context.Print("The rebalance is canceled. Completed moves stay.", new() { ["state"] = "canceled" });
+        }
+        else if (context.Arguments.GetValue(NoWait))
+        {
+            await cluster.StartRebalanceAsync();
+            context.Print("The rebalance has started. Follow it with --status.", new() { ["state"] = "started" });
+        }
+        else
+        {
+            (ClusterPlacement end, long moved) =
+                await FollowAsync(cluster, progress => cluster.RebalanceAsync(progress));
+            context.Print(
+                end.Groups.Count == 0 ? PlacementText.NothingPlaced : $"The cluster is balanced. Moves: {moved}.",
+                new() { ["state"] = "balanced", ["moved"] = moved });
+            foreach (ClusterNode node in end.Nodes.Where(node => node is { IsReachable: false, IsDraining: false }))
+            {
+                await Console.Error.WriteLineAsync(
+                    $"Warning: node {node.Id} is unreachable and was left out. If it is lost, drain it.");
+            }
+        }
+    }
+
+    private static async Task<(ClusterPlacement End, long Moved)> FollowAsync(
+        ClusterAdmin cluster, Func<IProgress<ClusterPlacement>, Task<ClusterPlacement>> run)
+    {
+        long before = (await cluster.GetPlacementAsync()).CompletedMoves;
+        using ProgressLine<ClusterPlacement> progress = new(now =>
+            $"Moves: {now.CompletedMoves - before} done, {now.Moves.Count} running, {now.Pending.Count} waiting"
+            + (now.Blocked.Count > 0 ? $", {now.Blocked.Count} blocked" : ""));
+        ClusterPlacement end = await run(progress);
+        return (end, end.CompletedMoves - before);
+    }
+
+    private static async Task<ClusterPlacement> ReadAsync(ClientContext context)
+    {
+        ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
+        if (!placement.IsCurrent)
+        {
+            await Console.Error.WriteLineAsync("Warning: no majority confirmed this, so it may be out of date.");
+        }
+
+        return placement;
+    }
+}

@@ -1,0 +1,104 @@
+using Grpc.Core;
+using Replication.Errors;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Serving;
+using Replication.Hosting;
+using Replication.Hosting.Scaling;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using Members = Replication.Raft.Members.Membership;
+
+namespace Replication.Grpc.Api;
+
+/// <summary>Serves <c>replication.v1.ClusterNodes</c>, under the same rules as membership changes.</summary>
+internal sealed class ClusterService(MembershipApi membership, ApiErrors errors) : ClusterNodes.ClusterNodesBase
+{
+    public override Task<PlacementReport> GetPlacement(GetPlacementRequest request, ServerCallContext context) =>
+        RunAsync(async cluster =>
+        {
+            Caller? caller = Caller.Of(context);
+            Task<ClusterPlacement> read = request.Stale
+                ? cluster.ReadStaleAsync(context.WorkToken())
+                : cluster.ReadAsync(request.PlanRebalance, context.WorkToken());
+            return (await read.ConfigureAwait(false)).ToApi(group => caller?.Sees(group) != false);
+        });
+
+    public override Task<AddNodeResponse> AddNode(AddNodeRequest request, ServerCallContext context) =>
+        ChangeAsync(context, async cluster =>
+        {
+            ClusterMember node = errors.Validate("", WriteOutcome.Unspecified, () => NodeOf(request));
+            TimeSpan patience = (context.Deadline - TimeProvider.System.GetUtcNow().UtcDateTime) * 0.7;
+            await cluster.AddAsync(node, ApproveAsync, patience, context.WorkToken()).ConfigureAwait(false);
+            return new AddNodeResponse();
+
+            Task ApproveAsync(string group, Members members) => Caller.Of(context) is { } admin
+                ? membership.Placement.DemandAsync(
+                    admin, group, members, new() { Learners = [node] }, "ClusterNodes/AddNode", context.WorkToken())
+                : Task.CompletedTask;
+        });
+
+    public override Task<RemoveNodeResponse> RemoveNode(RemoveNodeRequest request, ServerCallContext context) =>
+        ChangeAsync(context, async cluster => new RemoveNodeResponse
+        {
+            Removed = await cluster.RemoveAsync(IdOf(request.NodeId), context.WorkToken()).ConfigureAwait(false),
+        });
+
+    public override Task<DrainNodeResponse> DrainNode(DrainNodeRequest request, ServerCallContext context) =>
+        ChangeAsync(context, async cluster =>
+        {
+            await cluster.SetDrainingAsync(IdOf(request.NodeId), !request.Cancel, context.WorkToken())
+                .ConfigureAwait(false);
+            return new DrainNodeResponse();
+        });
+
+    public override Task<RebalanceResponse> Rebalance(RebalanceRequest request, ServerCallContext context) =>
+        ChangeAsync(context, async cluster =>
+        {
+            await cluster.SetRebalancingAsync(!request.Cancel, context.WorkToken()).ConfigureAwait(false);
+            return new RebalanceResponse();
+        });
+
+    private NodeId IdOf(int id) => errors.Validate("", WriteOutcome.Unspecified, () => ClusterAdmin.Checked(new(id)));
+
+    private ClusterMember NodeOf(AddNodeRequest request)
+    {
+        ClusterMember node =
+            MemberConversions.ToCluster(request.Node ?? throw new ArgumentException("The request names no node."));
+        ClusterAdmin.Check(node);
+        return membership.RefusalOf(node) is { } refusal ? throw new ArgumentException(refusal) : node;
+    }
+
+    private Task<T> ChangeAsync<T>(ServerCallContext context, Func<ClusterCalls, Task<T>> change)
+    {
+        NodeId caller = membership.Authorize(context);
+        return RunAsync(async cluster =>
+            caller.IsNone || await cluster.IsMemberAsync(caller, context.WorkToken()).ConfigureAwait(false)
+                ? await change(cluster).ConfigureAwait(false)
+                : throw new RpcException(new Status(
+                    StatusCode.PermissionDenied,
+                    $"Node {caller} is not a member. Use the certificate of an operator or of a current member.")));
+    }
+
+    private async Task<T> RunAsync<T>(Func<ClusterCalls, Task<T>> call)
+    {
+        try
+        {
+            return await call(membership.Host?.Cluster ?? throw errors.Starting("", WriteOutcome.Unspecified))
+                .ConfigureAwait(false);
+        }
+        catch (Exception e) when (errors.Explain(e, "", WriteOutcome.Unspecified) is { } explained)
+        {
+            throw explained;
+        }
+        catch (CatalogException e)
+        {
+            throw ErrorDetails.ToException(new CallFailure
+            {
+                Code = (int)StatusCode.FailedPrecondition,
+                Message = e.Message,
+                Error = new ReplicationError { CatalogError = (CatalogErrorCode)e.Error },
+            });
+        }
+    }
+}

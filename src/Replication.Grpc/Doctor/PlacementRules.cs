@@ -1,0 +1,102 @@
+using Replication.Grpc.Surveys;
+using Replication.Hosting;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>The rules about placed replicas and their moves. A state must show in both surveys. Pure.</summary>
+internal static class PlacementRules
+{
+    public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups)
+    {
+        HashSet<string> names = [.. groups.Select(group => group.Name)];
+        return FindingsOf(after, names).IntersectBy(FindingsOf(before, names).Select(KeyOf), KeyOf);
+
+        static (string, string) KeyOf(Finding finding) => (finding.Evidence, string.Concat(finding.Groups));
+    }
+
+    private static IEnumerable<Finding> FindingsOf(Survey survey, HashSet<string> names) =>
+        Quorum(survey).Concat(Copies(survey)).Concat(Moves(survey.Placement)).Concat(Balance(survey.Placement, names))
+            .Where(finding => finding.Groups.All(names.Contains));
+
+    // A node that only the surveyor cannot reach still works.
+    private static bool Works(Survey survey, NodeId node) =>
+        survey.Find(node.Value) is { State: not NodeState.Unreachable }
+        || survey.Placement.Nodes.Any(listed => listed.Id == node && listed.IsReachable);
+
+    private static IEnumerable<Finding> Quorum(Survey survey)
+    {
+        ClusterNode[] voters = [.. survey.Placement.Nodes.Where(node => node.Role != MemberRole.Learner)];
+        int[] down = [.. voters.Where(node => !Works(survey, node.Id)).Select(node => node.Id.Value)];
+        if (down.Length > 0 && 2 * down.Length >= voters.Length)
+        {
+            yield return new(
+                FindingKind.NoCatalogQuorum, Severity.Critical,
+                $"Working voters of the catalog: {voters.Length - down.Length} of {voters.Length}. No replica can "
+                    + "move, and no store can be created or deleted.",
+                "Bring a majority of the voters back. 'replication node list' shows them.")
+            { Nodes = down };
+        }
+    }
+
+    private static IEnumerable<Finding> Copies(Survey survey) =>
+        from placed in survey.Placement.Groups
+        let down = placed.Nodes.Where(node => !Works(survey, node)).Select(node => node.Value).ToArray()
+        let working = placed.Nodes.Count - down.Length
+        where working > 0 && working < placed.Replicas
+        select new Finding(
+            FindingKind.UnderReplicated, Severity.Warning,
+            $"Working replicas: {working} of {placed.Replicas}."
+                + (down.Length > 0 ? $" No response from {Amounts.Nodes(down)}." : ""),
+            down.Length > 0
+                ? "Start the node. If it is lost for good, replace its replicas with 'replication node drain'."
+                : "Add nodes with 'replication node add'. The missing replicas are then created automatically.")
+        { Nodes = down, Groups = [placed.Group] };
+
+    private static IEnumerable<Finding> Moves(ClusterPlacement placement)
+    {
+        foreach (MoveInfo move in placement.Moves.Where(move => move.Obstacle is not null))
+        {
+            yield return new(
+                FindingKind.StuckMove, Severity.Warning, $"A move to node {move.To} cannot proceed. {move.Obstacle}",
+                "Remove the cause, and the move continues. To give up on its target, drain that node.")
+            { Groups = [move.Group] };
+        }
+
+        foreach (MoveInfo move in placement.Blocked.Concat(placement.Pending))
+        {
+            bool isDrain = placement.Nodes.Any(node => node.Id == move.From && node.IsDraining);
+            if (isDrain && move.Obstacle is not null)
+            {
+                yield return new(
+                    FindingKind.BlockedDrain, Severity.Warning, $"Node {move.From} cannot be drained. {move.Obstacle}",
+                    $"Remove the cause, or run 'replication node drain {move.From} --cancel'.")
+                { Nodes = [move.From.Value], Groups = [move.Group] };
+            }
+            else if (move.Reason == MoveReason.Residency)
+            {
+                yield return new(
+                    FindingKind.MisplacedReplica, Severity.Warning,
+                    $"A residency rule forbids the replica on node {move.From}.",
+                    move.Obstacle ?? "Run 'replication rebalance'.")
+                { Nodes = [move.From.Value], Groups = [move.Group] };
+            }
+        }
+    }
+
+    private static IEnumerable<Finding> Balance(ClusterPlacement placement, HashSet<string> names)
+    {
+        int moves = placement.Pending.Count(
+            move => move.Reason is MoveReason.Balance or MoveReason.RegionSpread && names.Contains(move.Group));
+        int[] loads = [.. placement.Nodes.Where(n => !n.IsDraining && !n.Member.IsWitness).Select(n => n.Replicas)];
+        if (moves > 0 && placement is { IsRebalancing: false, Moves: [] } && loads.Length > 0)
+        {
+            yield return new(
+                FindingKind.Imbalance, Severity.Warning,
+                $"The nodes hold {loads.Min()} to {loads.Max()} placed replicas each. Moving {moves} would spread "
+                    + "the stores more evenly over nodes and regions.",
+                "Run 'replication rebalance'. Add --dry-run to see the moves first.");
+        }
+    }
+}

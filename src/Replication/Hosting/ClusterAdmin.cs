@@ -1,0 +1,163 @@
+using Replication.Errors;
+using Replication.Hosting.Scaling;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting;
+
+/// <summary>Adds, drains and removes a cluster's nodes, and balances its placed replicas. Thread-safe.</summary>
+/// <remarks>Every call is idempotent: after a <see cref="QuorumUnavailableException"/> or a cancellation, repeat it at
+/// any node. A drain or a rebalance continues without its caller, so a cancellation token stops only the wait.
+/// </remarks>
+public sealed class ClusterAdmin
+{
+    private const int MaxRounds = 5;
+
+    private readonly IClusterCalls _calls;
+    private readonly MoveWatcher _watcher;
+
+    internal ClusterAdmin(IClusterCalls calls, TimeProvider time) => (_calls, _watcher) = (calls, new(calls, time));
+
+    /// <summary>Adds a node to the catalog and to the groups that are on every node. It joins as a learner. Learners
+    /// are promoted if that gives three or five voters and makes no region's loss worse.</summary>
+    /// <remarks>Placed replicas move to the node in the next rebalance.</remarks>
+    /// <param name="node">A running node that was initialized to join.</param>
+    /// <param name="cancellationToken">Stops the call between two steps.</param>
+    /// <exception cref="ArgumentException">The node is a witness, or its description is invalid.</exception>
+    /// <exception cref="ClusterException">The node does not respond, its id is taken, or the cluster is full.
+    /// </exception>
+    public Task AddNodeAsync(ClusterMember node, CancellationToken cancellationToken = default)
+    {
+        Check(node);
+        return _calls.AddAsync(node, cancellationToken);
+    }
+
+    /// <summary>Moves all placed replicas off a node, which may be dead, and waits until it has none.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="progress">Receives the placement several times a second.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The placement afterwards.</returns>
+    /// <exception cref="ClusterException">The node is unknown, or the drain is blocked or was canceled.</exception>
+    public async Task<ClusterPlacement> DrainNodeAsync(
+        NodeId node, IProgress<ClusterPlacement>? progress = null, CancellationToken cancellationToken = default)
+    {
+        await StartDrainAsync(node, cancellationToken).ConfigureAwait(false);
+        return await _watcher.WaitAsync(node, progress, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Starts to drain a node, without waiting for the moves.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <exception cref="ClusterException">The node is unknown.</exception>
+    public Task StartDrainAsync(NodeId node, CancellationToken cancellationToken = default) =>
+        _calls.SetDrainingAsync(Checked(node), true, cancellationToken);
+
+    /// <summary>Lets a node hold replicas again. It gets its share back in the next rebalance.</summary>
+    /// <inheritdoc cref="StartDrainAsync"/>
+    public Task CancelDrainAsync(NodeId node, CancellationToken cancellationToken = default) =>
+        _calls.SetDrainingAsync(Checked(node), false, cancellationToken);
+
+    /// <summary>Removes a node that holds no placed replicas. A learner takes over its vote, if one fits.</summary>
+    /// <param name="node">The node. Stop it afterwards.</param>
+    /// <param name="cancellationToken">Stops the call between two steps.</param>
+    /// <returns>False if the node was not in the cluster.</returns>
+    /// <exception cref="ClusterException">The node holds replicas, or the cluster cannot run without it.</exception>
+    public Task<bool> RemoveNodeAsync(NodeId node, CancellationToken cancellationToken = default) =>
+        _calls.RemoveAsync(Checked(node), cancellationToken);
+
+    /// <summary>Lists the <see cref="ClusterPlacement.Nodes"/>.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    public async Task<IReadOnlyList<ClusterNode>> ListNodesAsync(CancellationToken cancellationToken = default) =>
+        (await GetPlacementAsync(cancellationToken).ConfigureAwait(false)).Nodes;
+
+    /// <summary>Reads the placement. Without a majority, <see cref="ClusterPlacement.IsCurrent"/> is false.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    public async Task<ClusterPlacement> GetPlacementAsync(CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            return await _calls.ReadAsync(balance: false, cancellationToken).ConfigureAwait(false);
+        }
+        catch (QuorumUnavailableException)
+        {
+            return await _calls.ReadStaleAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Tells what a rebalance would do, and changes nothing.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    public async Task<RebalancePlan> PlanRebalanceAsync(CancellationToken cancellationToken = default)
+    {
+        ClusterPlacement placement =
+            await _watcher.ReadCurrentAsync(balance: true, cancellationToken).ConfigureAwait(false);
+        return new(placement.Pending, placement.Blocked);
+    }
+
+    /// <summary>Spreads the placed replicas evenly over the reachable nodes, and waits for the moves.</summary>
+    /// <inheritdoc cref="WaitForMovesAsync"/>
+    /// <exception cref="ClusterException">The remaining moves are blocked, or the rebalance was canceled.</exception>
+    public async Task<ClusterPlacement> RebalanceAsync(
+        IProgress<ClusterPlacement>? progress = null, CancellationToken cancellationToken = default)
+    {
+        // A rebalance ends early if it misses a node, such as one that has only just connected.
+        for (int round = 1; ; round++)
+        {
+            await StartRebalanceAsync(cancellationToken).ConfigureAwait(false);
+            ClusterPlacement placement = await WaitForMovesAsync(progress, cancellationToken).ConfigureAwait(false);
+            if (placement.WasRebalanceCanceled)
+            {
+                throw new ClusterException(ClusterError.Canceled, "The rebalance was canceled.");
+            }
+
+            if ((await PlanRebalanceAsync(cancellationToken).ConfigureAwait(false)).Moves is not [var left, ..])
+            {
+                return placement;
+            }
+
+            if (round == MaxRounds)
+            {
+                throw new ClusterException(
+                    ClusterError.Blocked,
+                    $"'{left.Group}' did not move to node {left.To}. "
+                        + (left.Obstacle ?? "Check that all nodes can reach each other, then rebalance again."));
+            }
+        }
+    }
+
+    /// <summary>Starts a rebalance, without waiting for the moves.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    public Task StartRebalanceAsync(CancellationToken cancellationToken = default) =>
+        _calls.SetRebalancingAsync(true, cancellationToken);
+
+    /// <summary>Ends a rebalance, and undoes its unfinished moves. Drains and self-healing continue.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    public Task CancelRebalanceAsync(CancellationToken cancellationToken = default) =>
+        _calls.SetRebalancingAsync(false, cancellationToken);
+
+    /// <summary>Waits until all drains, a requested rebalance and the moves in progress have finished.</summary>
+    /// <param name="progress">Receives the placement several times a second.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The placement afterwards.</returns>
+    /// <exception cref="ClusterException">The remaining moves are blocked.</exception>
+    public Task<ClusterPlacement> WaitForMovesAsync(
+        IProgress<ClusterPlacement>? progress = null, CancellationToken cancellationToken = default) =>
+        _watcher.WaitAsync(NodeId.None, progress, cancellationToken);
+
+    internal static NodeId Checked(NodeId node) => node.Value > 0
+        ? node
+        : throw new ArgumentException($"The node id is {node.Value}; it must be at least 1.", nameof(node));
+
+    internal static void Check(ClusterMember node)
+    {
+        ArgumentNullException.ThrowIfNull(node);
+        if (node.IsWitness)
+        {
+            throw new ArgumentException(
+                $"Node {node.NodeId} is a witness, which holds no replicas. Add it with 'replication members --add'.",
+                nameof(node));
+        }
+
+        // The constructor checks the id, the priority and the region.
+        _ = new Raft.Members.Membership([node.InGroup()]);
+    }
+}

@@ -1,0 +1,174 @@
+using Replication.Errors;
+using Replication.Hosting.Cataloging;
+using Replication.Hosting.Placing;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting.Scaling;
+
+/// <summary>Runs the calls of <see cref="ClusterAdmin"/> on a host. Thread-safe.</summary>
+internal sealed class ClusterCalls(
+    CatalogContext host, HostPlacement placement, PlacementDescription description, NodeChanges changes,
+    CatalogClient client) : IClusterCalls
+{
+    /// <summary>Gets this node's copy of the placement; null if it knows no placed group.</summary>
+    /// <param name="plans">Whether to plan a rebalance.</param>
+    public ClusterPlacement? Describe(bool plans) =>
+        placement.View.Placement.Count == 0 ? null : description.Create(changes.Nodes, plans, plans);
+
+    public Task<ClusterPlacement> ReadAsync(bool balance, CancellationToken token) => RunAsync(
+        _ => Task.FromResult(
+            description.Create(changes.Nodes, plans: true, balance) with { IsCurrent = true }),
+        token);
+
+    public Task<ClusterPlacement> ReadStaleAsync(CancellationToken token) =>
+        Task.Run(() => description.Create(changes.Nodes, plans: false, balance: false), token);
+
+    public Task<bool> IsMemberAsync(NodeId node, CancellationToken token) =>
+        RunAsync(_ => Task.FromResult(changes.Nodes.Find(node) is not null), token);
+
+    public Task AddAsync(ClusterMember node, CancellationToken token) =>
+        AddAsync(node, (_, _) => Task.CompletedTask, TimeSpan.MaxValue, token);
+
+    /// <inheritdoc cref="NodeChanges.AddAsync"/>
+    public Task AddAsync(
+        ClusterMember node, Func<string, Membership, Task> approve, TimeSpan patience, CancellationToken token) =>
+        RunAsync(
+            async either =>
+            {
+                if (host.Groups.Catalog is null && host.ReferenceGroups() is [])
+                {
+                    await placement.FoundAsync(either).ConfigureAwait(false);
+                }
+
+                if (changes.Nodes.Find(node.NodeId) is null)
+                {
+                    // An empty node with that id would take over the votes of the old one.
+                    if (placement.View.Placement.ReplicasOn(node.NodeId) > 0)
+                    {
+                        throw new ClusterException(
+                            ClusterError.NodeNotEmpty,
+                            $"Node {node.NodeId} has left the cluster, and its replicas are not replaced yet. Wait "
+                                + "for that, or add a node with an id that was never used.");
+                    }
+
+                    // The mark of a node that was just removed may still be there.
+                    await MarkAsync(node.NodeId, false, either).ConfigureAwait(false);
+                }
+
+                await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
+                return true;
+            },
+            token);
+
+    public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => RunAsync(
+        async either =>
+        {
+            ThrowIfNotEmpty(node);
+            changes.CheckRemoval(node);
+            if (placement.View.Placement.Version > 0 && changes.Nodes.Find(node) is not null)
+            {
+                // After the mark, neither a move nor a new store can choose the node.
+                await MarkAsync(node, true, either).ConfigureAwait(false);
+                ThrowIfNotEmpty(node);
+            }
+
+            return await changes.RemoveAsync(node, either).ConfigureAwait(false);
+        },
+        token);
+
+    public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) => RunAsync(
+        either => changes.Nodes.Find(node) is not null || placement.View.Placement.ReplicasOn(node) > 0
+            ? MarkAsync(node, isDraining, either)
+            : throw new ClusterException(
+                ClusterError.UnknownNode,
+                $"Node {node} is not in the cluster. Its nodes are "
+                    + $"{string.Join(", ", changes.Nodes.Members.Select(member => member.Id))}."),
+        token);
+
+    public Task SetRebalancingAsync(bool isRebalancing, CancellationToken token) => RunAsync(
+        async either =>
+        {
+            // A cluster that has never placed a group keeps its format.
+            if (placement.View.Placement.Version > 0)
+            {
+                await placement.ProposeAsync(isRebalancing ? new RequestRebalance() : new CancelRebalance(), either)
+                    .ConfigureAwait(false);
+            }
+
+            return true;
+        },
+        token);
+
+    /// <summary>Refuses a membership change that would bypass the placement.</summary>
+    public async Task CheckDirectChangeAsync(string group, MembershipChange change, CancellationToken token)
+    {
+        ArgumentNullException.ThrowIfNull(group);
+        if (placement.IsPlacedName(group))
+        {
+            throw new ClusterException(
+                ClusterError.Refused,
+                $"The cluster chooses the members of '{group}'. To move its replicas, add or drain a node with "
+                    + "'replication node', and run 'replication rebalance'.");
+        }
+
+        // The catalog follows these groups, so a node that leaves them leaves the cluster.
+        if (change.Removed.Count > 0 && placement.View.Placement.Version > 0
+            && host.ReferenceGroups().Any(each => each.Name == group))
+        {
+            await placement.ReadAsync(token).ConfigureAwait(false);
+            foreach (NodeId node in change.Removed)
+            {
+                ThrowIfNotEmpty(node);
+            }
+        }
+    }
+
+    private void ThrowIfNotEmpty(NodeId node)
+    {
+        if (placement.View.Placement.ReplicasOn(node) is > 0 and int count)
+        {
+            throw new ClusterException(
+                ClusterError.NodeNotEmpty,
+                $"Node {node} still holds {count} placed replica{(count == 1 ? "" : "s")}. Drain it first, also if it "
+                    + $"is dead: run 'replication node drain {node}', or call DrainNodeAsync.");
+        }
+    }
+
+    // Returns whether the mark changed.
+    private async Task<bool> MarkAsync(NodeId node, bool isDraining, CancellationToken token)
+    {
+        // The first placement command needs every node. Until then, an unreachable one has nothing to drain.
+        PlacementState state = placement.View.Placement;
+        if (state.Draining.Contains(node) == isDraining || (state.Version == 0 && !description.IsReachable(node)))
+        {
+            return false;
+        }
+
+        await placement.ProposeAsync(new SetDraining(node, isDraining), token).ConfigureAwait(false);
+        return true;
+    }
+
+    // Makes a call once this node knows the current nodes and placement.
+    private Task<T> RunAsync<T>(Func<CancellationToken, Task<T>> call, CancellationToken token) => client.RunAsync(
+        async either =>
+        {
+            ClusterView view = await placement.ReadAsync(either).ConfigureAwait(false);
+            if (!view.HasCatalog && host.ReferenceGroups() is [var first, ..])
+            {
+                await client.WaitForLeaderAsync(first, either).ConfigureAwait(false);
+            }
+
+            // Planning must not occupy a socket thread or an executor.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            return changes.Nodes.Find(host.Self) is { HoldsData: true }
+                ? await call(either).ConfigureAwait(false)
+                : throw new QuorumUnavailableException(
+                    $"Node {host.Self} is a witness or not a member. Send the request to another node.",
+                    RejectReason.NotLeader, NodeId.None);
+        },
+        token);
+}

@@ -1,0 +1,76 @@
+using Replication.Hosting.Placing;
+using Replication.Placement;
+using Replication.Placement.Planning;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting.Scaling;
+
+/// <summary>Describes what a node knows of the placement. Thread-safe.</summary>
+internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostPlacement placement)
+{
+    /// <summary>Tells whether this node is in contact with another. Nodes report to each other only while there are
+    /// placed groups.</summary>
+    public bool IsReachable(NodeId node) => IsReachable(placement.Status, node);
+
+    /// <param name="nodes">The cluster's nodes.</param>
+    /// <param name="plans">Whether to list the moves that have not started.</param>
+    /// <param name="balance">Whether those include a rebalance that was not requested.</param>
+    public ClusterPlacement Create(Membership nodes, bool plans, bool balance)
+    {
+        PlacementView view = placement.Status;
+        PlacementState state = view.State;
+        PlacementPlan plan = plans && state.Count > 0 ? view.Plan(balance || state.IsRebalancing) : new([], []);
+        var replicas = state.Groups.SelectMany(group => group.Holders).CountBy(node => node).ToDictionary();
+        return new()
+        {
+            Nodes =
+            [
+                .. nodes.Members.Select(member => new ClusterNode(ClusterMember.Of(member), member.Role)
+                {
+                    IsDraining = state.Draining.Contains(member.Id),
+                    IsReachable = IsReachable(view, member.Id),
+                    Replicas = replicas.GetValueOrDefault(member.Id),
+                }),
+            ],
+            Groups =
+            [
+                .. state.Groups.OrderBy(group => group.Store, StringComparer.Ordinal).ThenBy(IndexOf).Select(
+                    group => new GroupPlacement(group.Name, [.. group.Nodes.Order()]) { Replicas = group.Replicas }),
+            ],
+            Moves =
+            [
+                .. from running in view.Moves
+                   let move = running.Group.Move!
+                   select Describe(running.Group.Id, move.From, move.To, move.Cause, running.Obstacle),
+            ],
+            Pending = [.. plan.Moves.Select(m => Describe(m.Group, m.From, m.To, m.Cause, view.ObstacleOf(m)))],
+            Blocked = [.. plan.Blocked.Select(m => Describe(m.Group, m.From, NodeId.None, m.Cause, m.Obstacle))],
+            CompletedMoves = state.CompletedMoves,
+            IsRebalancing = state.IsRebalancing,
+            WasRebalanceCanceled = state.WasRebalanceCancelled,
+            Version = state.Version + (host.Groups.Catalog?.Client.Status.Raft.CommitIndex.Value ?? 0),
+        };
+
+        MoveInfo Describe(GroupId id, NodeId source, NodeId target, MoveCause cause, string? obstacle) =>
+            new(state.Find(id)!.Name, source, target, ReasonOf(source, cause)) { Obstacle = obstacle };
+    }
+
+    private static int IndexOf(PlacedGroup group) => PartitionName.TryParse(group.Name, out var name) ? name.Index : 0;
+
+    private static MoveReason ReasonOf(NodeId source, MoveCause cause) => cause switch
+    {
+        _ when source.IsNone => MoveReason.MissingReplica,
+        MoveCause.DeadNode => MoveReason.DeadNode,
+        MoveCause.Drain => MoveReason.Drain,
+        MoveCause.Residency => MoveReason.Residency,
+        MoveCause.RegionSpread => MoveReason.RegionSpread,
+        _ => MoveReason.Balance,
+    };
+
+    private bool IsReachable(PlacementView view, NodeId node) => node == host.Self
+        || (host.Definition.Transport.IsConnectedTo(node)
+            && (view.State.Count == 0 || view.HealthOf(node).IsReachable));
+}

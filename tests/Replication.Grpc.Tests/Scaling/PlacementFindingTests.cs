@@ -1,0 +1,127 @@
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Dashboard;
+using Replication.Grpc.Doctor;
+using Replication.Grpc.Surveys;
+using Replication.Grpc.Tests.Doctor;
+using Replication.Hosting;
+using MemberRole = Replication.Raft.Members.MemberRole;
+
+namespace Replication.Grpc.Tests.Scaling;
+
+public sealed class PlacementFindingTests
+{
+    private const string Partition = "orders#1/2";
+
+    private static readonly MoveInfo Move = new(Partition, new(3), new(4), MoveReason.Balance);
+
+    private static readonly ClusterPlacement Still = new()
+    {
+        Nodes =
+        [
+            .. Enumerable.Range(1, 4).Select(id => new ClusterNode(
+                new(new(id), new($"http://127.0.0.1:{id}")), id < 4 ? MemberRole.Voter : MemberRole.Learner)),
+        ],
+        Groups = [new(Partition, [new(1), new(2), new(3)]) { Replicas = 3 }],
+    };
+
+    [Fact]
+    public async Task An_empty_node_is_an_imbalance_until_the_rebalance()
+    {
+        await using GrowingCluster cluster = await GrowingCluster.StartAsync(4, node => node.KeyValueStores.Clear());
+        await cluster.CreateAsync(partitions: 4);
+        await cluster.AddAsync(4);
+
+        Assert.Equal(4, (await cluster.Client.ExpectAsync([FindingKind.Imbalance])).Nodes);
+        await LoopbackCluster.UntilAsync(
+            async () => (await cluster.Admin.RebalanceAsync()).Nodes.All(node => node.Replicas == 3));
+
+        Assert.Equal(4, (await cluster.Client.ExpectHealthyAsync(Checkup.Quick with { Group = "orders" })).Groups);
+        Assert.Equal(4, (await cluster.Client.GetGroupsAsync()).Count);
+    }
+
+    [Fact]
+    public void The_target_of_a_move_is_no_finding_although_it_is_behind()
+    {
+        Survey survey = SurveyOf(Still with { Moves = [Move], Pending = [Move] });
+
+        Assert.Empty(KindsOf(survey, survey));
+        GroupView view = Assert.Single(SurveyView.Of(survey, 1).Groups);
+        Assert.Equal((Condition.Ok, "Moving", "orders"), (view.Health, view.Status, view.Store));
+    }
+
+    [Fact]
+    public void A_partition_that_no_responding_node_hosts_is_unavailable()
+    {
+        Survey survey = SurveyOf(Still, 1, 2, 3);
+
+        Assert.Equal(
+            [FindingKind.NoLeader, FindingKind.UnreachableNode, FindingKind.NoCatalogQuorum], KindsOf(survey, survey));
+        GroupView view = Assert.Single(SurveyView.Of(survey, 4).Groups);
+        Assert.Equal(("No quorum", null), (view.Status, view.KeyCount));
+    }
+
+    [Fact]
+    public void Problems_of_the_placement_count_only_if_they_last()
+    {
+        MoveInfo stuck = Move with { Obstacle = "No room." };
+        ClusterNode[] draining = [.. Still.Nodes.Select(node => node with { IsDraining = node.Id == Move.From })];
+        (FindingKind Kind, ClusterPlacement State)[] cases =
+        [
+            (FindingKind.StuckMove, Still with { Moves = [stuck] }),
+            (FindingKind.BlockedDrain, Still with { Nodes = draining, Blocked = [stuck] }),
+            (FindingKind.MisplacedReplica, Still with { Pending = [Move with { Reason = MoveReason.Residency }] }),
+            (FindingKind.Imbalance, Still with { Pending = [Move] }),
+            (FindingKind.UnderReplicated, Still with { Groups = [Still.Groups[0] with { Replicas = 5 }] }),
+        ];
+
+        Assert.All(cases, each => Assert.Equal([each.Kind], KindsOf(SurveyOf(each.State), SurveyOf(each.State))));
+        Assert.All(cases, each => Assert.Empty(KindsOf(SurveyOf(Still), SurveyOf(each.State))));
+    }
+
+    [Fact]
+    public void Partitions_are_named_by_their_store() => Assert.Equal(
+        ["a", "b (partitions 2, 10)", "own#0/1"],
+        Amounts.Stores(["a#0/2", "a#1/2", "b#10/12", "b#2/12", "own#0/1"], name => name != "own#0/1"));
+
+    private static FindingKind[] KindsOf(Survey before, Survey after)
+    {
+        GroupHealth[] groups = [.. after.Groups.Select(group => new GroupHealth(before, after, group))];
+        return [.. Diagnosis.Of(before, after, groups, [], [], default).Findings.Select(each => each.Kind).Distinct()];
+    }
+
+    private static Survey SurveyOf(ClusterPlacement placement, params int[] down) => new(
+    [
+        .. Enumerable.Range(1, 4).Select(id => down.Contains(id)
+            ? new SurveyedNode(id, "", NodeState.Unreachable)
+            : new SurveyedNode(id, "", NodeState.Reported) { Report = ReportOf(placement, id) }),
+    ]);
+
+    // Node 1 leads. During a move, node 4 is a learner that has nothing yet.
+    private static NodeReport ReportOf(ClusterPlacement placement, int id)
+    {
+        GroupReport group = new()
+        {
+            Kind = GroupReport.Types.Kind.Store,
+            Members = placement.MembersOf(placement.Groups[0]),
+            Status = id == 4 ? new() { Group = Partition } : new()
+            {
+                Group = Partition,
+                Role = id == 1 ? GroupStatus.Types.Role.Leader : GroupStatus.Types.Role.Follower,
+                Leader = new() { NodeId = 1 },
+                CommitIndex = 9,
+                Applied = new() { Index = 9 },
+            },
+        };
+        NodeReport report =
+            new() { NodeId = id, MaxIndexBytes = long.MaxValue, Placement = placement.ToApi(_ => true) };
+        if (placement.Moves.Count > 0)
+        {
+            group.Members.Members.Add(new Member { NodeId = 4, Role = Member.Types.Role.Learner });
+            group.Peers.Add(new PeerReport { NodeId = 4, NeedsSnapshot = true });
+        }
+
+        report.Groups.AddRange(id < 4 || placement.Moves.Count > 0 ? [group] : []);
+        return report;
+    }
+}

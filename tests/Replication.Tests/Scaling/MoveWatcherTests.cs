@@ -1,0 +1,76 @@
+using Replication.Errors;
+using Replication.Hosting;
+using Replication.Hosting.Scaling;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Tests.Scaling;
+
+public sealed class MoveWatcherTests
+{
+    private static readonly ClusterNode Node =
+        new(new(new(1), new("http://127.0.0.1:1")), MemberRole.Voter) { IsDraining = true, Replicas = 1 };
+
+    private static readonly MoveInfo Move = new("a", Node.Id, new(2), MoveReason.Drain);
+    private static readonly ClusterPlacement Copying = new() { Nodes = [Node], Moves = [Move] };
+    private static readonly ClusterPlacement Stuck = Copying with { Moves = [Move with { Obstacle = "No majority." }] };
+    private static readonly ClusterPlacement Done = new() { Nodes = [Node with { Replicas = 0 }] };
+
+    [Fact]
+    public async Task A_drain_outlasts_a_slow_copy_an_election_and_a_short_obstacle() =>
+        Assert.Same(Done, await Play(Copying, Copying, null, Copying, Stuck, Done).DrainNodeAsync(Node.Id));
+
+    [Fact]
+    public async Task A_drain_that_stays_stuck_says_why()
+    {
+        var error = await Assert.ThrowsAsync<ClusterException>(() => Play(Stuck, Stuck, Done).DrainNodeAsync(Node.Id));
+
+        Assert.Contains("'a': No majority.", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_cancellation_by_another_caller_is_no_success()
+    {
+        ClusterPlacement ended = new() { Nodes = [Node with { IsDraining = false }], WasRebalanceCanceled = true };
+
+        var drain = await Assert.ThrowsAsync<ClusterException>(() => Play(ended).DrainNodeAsync(Node.Id));
+        var rebalance = await Assert.ThrowsAsync<ClusterException>(() => Play(ended).RebalanceAsync());
+
+        Assert.Equal((ClusterError.Canceled, ClusterError.Canceled), (drain.Error, rebalance.Error));
+    }
+
+    [Fact]
+    public async Task Without_a_quorum_the_placement_is_stale_and_a_wait_fails()
+    {
+        Assert.Same(Done, await Play(null, Done).GetPlacementAsync());
+        await Assert.ThrowsAsync<QuorumUnavailableException>(() => Play(null, null, Done).WaitForMovesAsync());
+    }
+
+    private static ClusterAdmin Play(params ClusterPlacement?[] states)
+    {
+        Script script = new(states);
+        return new(script, script);
+    }
+
+    /// <summary>Returns one state per read, 20 s apart. Null stands for a lost quorum.</summary>
+    private sealed class Script(ClusterPlacement?[] states) : TimeProvider, IClusterCalls
+    {
+        private int _reads;
+
+        public override long GetTimestamp() => _reads * 20 * TimestampFrequency;
+
+        public Task<ClusterPlacement> ReadAsync(bool balance, CancellationToken token) =>
+            Task.FromResult(states[_reads++] ?? throw new QuorumUnavailableException("", default, default));
+
+        public Task<ClusterPlacement> ReadStaleAsync(CancellationToken token) => ReadAsync(false, token);
+
+        public Task AddAsync(ClusterMember node, CancellationToken token) => throw new NotSupportedException();
+
+        public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => throw new NotSupportedException();
+
+        public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) => Task.CompletedTask;
+
+        public Task SetRebalancingAsync(bool isRebalancing, CancellationToken token) => Task.CompletedTask;
+    }
+}

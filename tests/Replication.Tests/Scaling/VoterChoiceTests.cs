@@ -1,0 +1,84 @@
+using Replication.Groups;
+using Replication.Hosting.Scaling;
+using Replication.Raft.Members;
+using Replication.Raft.Quorums;
+
+namespace Replication.Tests.Scaling;
+
+/// <summary>A letter is a node's region: upper case for a voter, lower case for a learner, W for a witness.</summary>
+public sealed class VoterChoiceTests
+{
+    [Theory]
+    [InlineData("Aa", "Aa")]
+    [InlineData("Aaa", "AAA")]
+    [InlineData("AAAa", "AAAa")]
+    [InlineData("AAAaaa", "AAAAAa")]
+    [InlineData("AAAAa", "AAAAA")]
+    [InlineData("ABCaa", "ABCaa")]
+    [InlineData("ABCaab", "ABCAaB")]
+    [InlineData("ABWab", "ABWAB")]
+    [InlineData("AAAAAAAaa", "AAAAAAAaa")]
+    [InlineData("AAAaaa", "AAAaAA", 4)]
+    [InlineData("AAAaa", "AAAaa", 4)]
+    public void Learners_are_promoted_to_an_odd_number_of_votes(string before, string after, int unfit = 0) =>
+        Assert.Equal(after, TextOf(ChoiceOf(before, unfit).Grow(Parse(before))));
+
+    [Theory]
+    [InlineData("AAAa", "AAA")]
+    [InlineData("aAAAA", "AAAA")]
+    [InlineData("AAAAA", "AAAa")]
+    [InlineData("AAAAA", "aAAA", 2)]
+    [InlineData("AAA", "AA")]
+    [InlineData("CABac", "ABaC")]
+    [InlineData("CABa", "ABA")]
+    [InlineData("BAABCa", "AaBCa")]
+    [InlineData("AAAAAAAa", "AAAAAAA")]
+    [InlineData("ABWa", "BWA")]
+    [InlineData("Aa", "A")]
+    [InlineData("A", null)]
+    [InlineData("AW", null)]
+    public void The_first_node_is_replaced_or_the_votes_stay_odd(string before, string? after, int unfit = 0) =>
+        Assert.Equal(after, TextOf(ChoiceOf(before, unfit).Remove(Parse(before), new(1))));
+
+    [Fact]
+    public void A_removal_that_breaks_the_commit_rule_is_refused() =>
+        Assert.Null(new VoterChoice([], CopyRule.Parse("regions=2")).Remove(Parse("BAA"), new(1)));
+
+    [Fact]
+    public void Random_clusters_settle_in_one_step_and_survive_the_regions_that_they_did()
+    {
+        Random random = new(1);
+        for (int round = 0; round < 3000; round++)
+        {
+            string text = "A" + new string(random.GetItems("ABCDabcdab".AsSpan(), random.Next(1, 9)));
+            (VoterChoice choice, RaftMember[] before) = (ChoiceOf(text, random.Next(12)), Parse(text));
+            RaftMember[] grown = choice.Grow(before);
+            RaftMember[] shrunk = choice.Remove(before, before[^1].Id)!;
+
+            Assert.True(grown.SequenceEqual(before) || grown.Count(member => member.Votes) is 3 or 5, text);
+            Assert.Equal(TextOf(grown), TextOf(choice.Grow(grown)));
+            Assert.Equal(shrunk, choice.Remove(shrunk, before[^1].Id));
+            Assert.Empty(Survived(before).Except(Survived(grown)));
+            Assert.Empty(Survived(before).Intersect(Survived(before[..^1])).Except(Survived(shrunk)));
+        }
+    }
+
+    private static IEnumerable<string> Survived(RaftMember[] members) =>
+        RegionLoss.Evaluate(new(members), CopyRule.Majority)
+            .Where(loss => loss.Outcome == RegionLossOutcome.Survives).Select(loss => loss.Region);
+
+    private static VoterChoice ChoiceOf(string text, int unfit) =>
+        new([.. Parse(text).Select(member => member.Id).Where(id => id.Value != unfit)], CopyRule.Majority);
+
+    private static RaftMember[] Parse(string text) =>
+    [
+        .. text.Select((letter, index) => new RaftMember(
+            new(index + 1),
+            Role: letter == 'W' ? MemberRole.Witness : char.IsUpper(letter) ? MemberRole.Voter : MemberRole.Learner,
+            Region: $"{char.ToUpperInvariant(letter)}")),
+    ];
+
+    private static string? TextOf(RaftMember[]? members) => members is null
+        ? null
+        : string.Concat(members.Select(member => member.Votes ? member.Region : member.Region.ToLowerInvariant()));
+}
