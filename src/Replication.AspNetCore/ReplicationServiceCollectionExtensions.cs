@@ -44,6 +44,9 @@ public static class ReplicationServiceCollectionExtensions
         services.AddSingleton(provider =>
             new ReplicationNode(PollingClockOf(provider), OptionsOf(provider).Host.ReadTimeout));
         services.AddSingleton(provider => provider.GetRequiredService<ReplicationNode>().Host);
+        services.AddSingleton<PartitionedLogOpener>(provider => async (name, token) =>
+            await (await provider.GetRequiredService<ReplicationNode>().GetHostAsync(token).ConfigureAwait(false))
+                .OpenPartitionedLogAsync(name, token).ConfigureAwait(false));
         services.AddHostedService<NodeLifetime>();
         services.AddHealthChecks()
             .AddTypeActivatedCheck<NodeHealthCheck>("replication-live", null, tags: ["live"], args: false)

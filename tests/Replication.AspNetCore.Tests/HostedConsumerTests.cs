@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Replication.Hosting;
 using Replication.Log;
+using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -46,6 +48,24 @@ public sealed class HostedConsumerTests : Applications
         IHost app = BuildWith(services => services.AddLogConsumer<Handler>("events").AddLogConsumer<Handler>(log));
 
         Assert.Contains(message, (await Assert.ThrowsAsync<InvalidOperationException>(() => app.StartAsync())).Message);
+    }
+
+    [Fact]
+    public async Task A_partitioned_log_is_consumed_once_it_exists()
+    {
+        IHost app = BuildWith(services => services.AddScoped(_ => new Handler(_handled))
+            .AddPartitionedLogConsumer<Handler>("p", configure: options => options.MaxRetryDelay = options.RetryDelay));
+        await app.StartAsync();
+        ReplicaHost host = await app.Services.GetRequiredService<ReplicationNode>().WaitForStartAsync();
+        await host.CreateStoreAsync("p", GroupKind.ReplicatedLog, new StoreLayout { Partitions = 2 });
+        await using var producer = (await host.OpenPartitionedLogAsync("p")).CreateProducer();
+
+        await producer.EnqueueAsync("a", "0"u8.ToArray());
+        await producer.EnqueueAsync("users/ada", "1"u8.ToArray());
+        await producer.FlushAsync();
+
+        await Waiting.UntilAsync(() => Task.FromResult(_handled.Distinct().Count() == 2));
+        await app.StopAsync();
     }
 
     private IHost BuildWith(Action<IServiceCollection> register) => Build("", (services, section) => register(services

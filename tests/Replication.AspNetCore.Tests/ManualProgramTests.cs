@@ -26,6 +26,7 @@ public sealed class ManualProgramTests : Applications
         Assert.Equal("paid, shipped", await StreamProgram.RunAsync(args));
         Assert.Equal("order placed", await LogProgram.RunAsync(args));
         Assert.True(await CatalogProgram.RunAsync(args));
+        Assert.Equal("Ada book 30", await PartitionProgram.RunAsync(args));
     }
 
     [Fact]

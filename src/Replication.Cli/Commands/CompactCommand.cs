@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 
 namespace Replication.Cli.Commands;
 
@@ -17,7 +16,8 @@ internal static class CompactCommand
         CommandLine.Option<long?>("--revision", "NUMBER", "the same as REVISION", text => StoreText.Positive(text));
 
     public static Command Create() => ClientContext.Define(
-        new Command("compact", "Discard the history before a revision.") { Revision, RevisionOption }, async context =>
+        new Command("compact", "Discard the history before a revision.") { Revision, RevisionOption }.WithPartition(),
+        async context =>
         {
             long revision = (context.Arguments.GetValue(Revision), context.Arguments.GetValue(RevisionOption)) switch
             {
@@ -25,7 +25,7 @@ internal static class CompactCommand
                 (null, long given) => given,
                 _ => throw new ArgumentException($"Give {Meaning} once, as in 'replication compact 42'."),
             };
-            RemoteKeyValueStore store = await context.OpenStoreAsync();
+            IKeyValueStore store = await context.OpenPartitionAsync();
             await store.CompactAsync(revision);
             context.Print("OK", new JsonObject { ["outcome"] = "committed", ["revision"] = revision });
         });

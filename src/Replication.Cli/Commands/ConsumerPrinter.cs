@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Replication.Cli.Output;
 using Replication.Errors;
@@ -6,18 +7,22 @@ using Replication.Log;
 namespace Replication.Cli.Commands;
 
 /// <summary>Runs a named consumer that commits a record only after standard output has taken it.</summary>
-internal sealed class ConsumerPrinter(Func<LogRecord, string> format, int? limit)
+internal sealed class ConsumerPrinter(int? limit)
 {
-    public async Task RunAsync(IReplicatedLog log, string name, LogStart start, bool follow, CancellationToken closed)
+    /// <summary>Runs a consumer whose handler passes the line of each record to <paramref name="print"/>.</summary>
+    public delegate Task Run(LogConsumerOptions options, Func<string, ValueTask> print, CancellationToken stop);
+
+    public async Task RunAsync(Run run, string name, LogStart start, bool follow, CancellationToken closed)
     {
         using StopSignals signals = new();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(closed, signals.Requested);
         Notices notices = new();
         LogConsumerOptions options = new() { Start = start, StopAtEnd = !follow, MaxRetries = 0, Logger = notices };
+        using SemaphoreSlim turn = new(1);
         long printed = 0;
         try
         {
-            await log.CreateConsumer(name, options).RunAsync(PrintAsync, stop.Token);
+            await run(options, PrintAsync, stop.Token);
         }
         catch (ReplicationException e) when (e.InnerException is OperationCanceledException)
         {
@@ -35,17 +40,26 @@ internal sealed class ConsumerPrinter(Func<LogRecord, string> format, int? limit
                 ExitCode.Lost, $"The position of consumer '{name}' was not confirmed. Records may be repeated.");
         }
 
-        async ValueTask PrintAsync(LogRecord record, CancellationToken _)
+        // Partitions deliver concurrently.
+        async ValueTask PrintAsync(string line)
         {
-            if (!ConfirmedOutput.TryWriteLine(format(record), stop.Token))
+            await turn.WaitAsync(stop.Token);
+            try
             {
-                await stop.CancelAsync();
-                throw new OperationCanceledException(stop.Token);
-            }
+                if (printed == limit || !ConfirmedOutput.TryWriteLine(line, stop.Token))
+                {
+                    await stop.CancelAsync();
+                    throw new OperationCanceledException(stop.Token);
+                }
 
-            if (++printed == limit)
+                if (++printed == limit)
+                {
+                    await stop.CancelAsync();
+                }
+            }
+            finally
             {
-                await stop.CancelAsync();
+                turn.Release();
             }
         }
     }
@@ -56,7 +70,9 @@ internal sealed class ConsumerPrinter(Func<LogRecord, string> format, int? limit
         private const int ActiveEvent = 3740;
         private const int ClaimLostEvent = 3742;
 
-        public bool IsClaimLost { get; private set; }
+        private readonly ConcurrentDictionary<string, bool> _isLost = [];
+
+        public bool IsClaimLost => _isLost.Values.Contains(true);
 
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
@@ -67,14 +83,15 @@ internal sealed class ConsumerPrinter(Func<LogRecord, string> format, int? limit
             LogLevel logLevel, EventId eventId, TState state, Exception? exception,
             Func<TState, Exception?, string> formatter)
         {
-            if (eventId.Id == ActiveEvent)
+            if (eventId.Id is ActiveEvent or ClaimLostEvent && state is IEnumerable<KeyValuePair<string, object?>> all)
             {
-                IsClaimLost = false;
-                return;
+                _isLost[$"{all.First(fact => fact.Key == "GroupName").Value}"] = eventId.Id == ClaimLostEvent;
             }
 
-            IsClaimLost |= eventId.Id == ClaimLostEvent;
-            Console.Error.WriteLine(DataText.Printable(formatter(state, exception)));
+            if (eventId.Id != ActiveEvent)
+            {
+                Console.Error.WriteLine(DataText.Printable(formatter(state, exception)));
+            }
         }
     }
 }

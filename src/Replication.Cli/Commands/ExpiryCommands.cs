@@ -1,8 +1,8 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Grpc;
 using Replication.Kv;
+using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 
@@ -20,7 +20,8 @@ internal static class ExpiryCommands
         ChangeAsync);
 
     public static Command ListLeases() => ClientContext.Define(
-        new("list", "Print each lease with its time left, its number of keys and its first key."),
+        new Command("list", "Print each lease with its time left, its number of keys and its first key.")
+            .WithPartition(),
         context => OutputPipe.WhileOpenAsync(stop => ListAsync(context, stop)));
 
     public static string Describe(LeaseInfo lease) => lease.ExpiresAt is { } deadline
@@ -30,7 +31,7 @@ internal static class ExpiryCommands
     private static async Task ShowAsync(ClientContext context)
     {
         string key = context.Arguments.GetRequiredValue(KeyCommands.Key);
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenStoreOfKeyAsync(key);
         (string text, JsonObject json) = await store.GetExpiryAsync(key) switch
         {
             { Lease: { } lease } => (Describe(lease), LeaseCommands.JsonOf(lease)),
@@ -57,7 +58,15 @@ internal static class ExpiryCommands
 
     private static async Task ListAsync(ClientContext context, CancellationToken stop)
     {
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        PartitionedStore? whole = await context.OpenWholeStoreAsync();
+        foreach (IKeyValueStore store in whole?.Partitions ?? [await context.OpenPartitionAsync()])
+        {
+            await ListAsync(context, store, stop);
+        }
+    }
+
+    private static async Task ListAsync(ClientContext context, IKeyValueStore store, CancellationToken stop)
+    {
         for (long after = 0; await store.ListLeasesAsync(after, stop) is [.., var last] page; after = last.Lease.Id)
         {
             foreach ((LeaseInfo lease, long keys, ReadOnlyMemory<byte> firstKey) in page)

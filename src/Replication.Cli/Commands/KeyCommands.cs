@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 using Replication.Kv;
 using Replication.Parsing;
 using Replication.Primitives;
@@ -49,7 +48,7 @@ internal static class KeyCommands
 
     public static Command Delete() => ClientContext.Define(
         new Command("delete", "Remove a key or a range of keys.") { StoreOptions.OptionalKey }
-            .WithRange().With(All, Limit, RangeDeletion.InSteps).WithDurability(),
+            .WithRange().With(All, Limit, RangeDeletion.InSteps).WithDurability().WithPartition(),
         DeleteAsync);
 
     public static Command Increment() => ClientContext.Define(
@@ -137,8 +136,8 @@ internal static class KeyCommands
     private static async Task GetAsync(ClientContext context)
     {
         byte[] key = KeyOf(context);
-        ReadConsistency consistency = StoreOptions.ConsistencyOf(context.Arguments);
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        ReadConsistency consistency = StoreOptions.ConsistencyOf(context.Arguments, context.StoreName);
+        IKeyValueStore store = await context.OpenStoreOfKeyAsync(key);
         KeyValueReadResult result = await new PartialReads(context, store, consistency).GetAsync(key);
         context.ReportLevel(consistency, result.Level);
         if (context.IsJson)
@@ -158,7 +157,8 @@ internal static class KeyCommands
         if (!result.Found)
         {
             throw new NodeException(
-                ExitCode.KeyNotFound, $"Key '{DataText.Escape(key)}' was not found in store '{store.Name}'.");
+                ExitCode.KeyNotFound,
+                $"Key '{DataText.Escape(key)}' was not found in store '{context.StoreName ?? store.Name}'.");
         }
     }
 

@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 using Replication.Kv;
 
 namespace Replication.Cli.Commands;
@@ -18,7 +17,8 @@ internal static class LeaseCommands
 
     public static Command Create() => new("lease", "Grant, renew, revoke, show or list leases.")
     {
-        ClientContext.Define(new("grant", "Create a lease and print its id.") { Ttl }, GrantAsync),
+        ClientContext.Define(
+            new Command("grant", "Create a lease and print its id.") { Ttl }.WithPartition(), GrantAsync),
         ClientContext.Define(
             new("keep-alive", "Renew a lease until Ctrl+C.") { Id, Once },
             context => OutputPipe.WhileOpenAsync(stop => KeepAliveAsync(context, stop))),
@@ -29,14 +29,14 @@ internal static class LeaseCommands
 
     private static async Task GrantAsync(ClientContext context)
     {
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenPartitionAsync();
         LeaseInfo lease = await store.GrantLeaseAsync(context.Arguments.GetValue(Ttl));
         context.Print($"{lease.Id}", JsonOf(lease));
     }
 
     private static async Task KeepAliveAsync(ClientContext context, CancellationToken stop)
     {
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await OpenAsync(context);
         long id = context.Arguments.GetValue(Id);
         if (context.Arguments.GetValue(Once))
         {
@@ -50,7 +50,7 @@ internal static class LeaseCommands
 
     private static async Task RevokeAsync(ClientContext context)
     {
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await OpenAsync(context);
         long id = context.Arguments.GetValue(Id);
         if (!await store.RevokeLeaseAsync(id))
         {
@@ -62,9 +62,12 @@ internal static class LeaseCommands
 
     private static async Task ShowAsync(ClientContext context)
     {
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await OpenAsync(context);
         Print(context, await store.GetLeaseAsync(context.Arguments.GetValue(Id)) ?? throw NotFound(context));
     }
+
+    private static Task<IKeyValueStore> OpenAsync(ClientContext context) =>
+        context.OpenPartitionAsync(whole => whole.PartitionForLease(context.Arguments.GetValue(Id)));
 
     private static void Print(ClientContext context, LeaseInfo lease) => context.Print(
         $"Lease {lease.Id} has {ExpiryCommands.Describe(lease)}.", JsonOf(lease));

@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Coordination;
-using Replication.Grpc;
 using Replication.Parsing;
 
 namespace Replication.Cli.Commands;
@@ -38,7 +37,7 @@ internal static class LockCommands
     public static Command Lock() => ClientContext.Define(
         new Command("lock", "Hold a lock until Ctrl+C, or while a program runs.")
         {
-            Name, Program, Ttl, Wait, IgnoreChildren,
+            Name, Program, Ttl, Wait, IgnoreChildren, PartitionOptions.Number, PartitionOptions.Key,
         },
         context => HoldAsync(context, "Lock", (store, name, ttl, stop) =>
             store.TryAcquireLockAsync(name, context.Arguments.GetValue(Wait) ?? Timeout.InfiniteTimeSpan, ttl, stop)));
@@ -46,7 +45,7 @@ internal static class LockCommands
     public static Command Elect() => ClientContext.Define(
         new Command("elect", "Campaign in an election, or print its leader.")
         {
-            Name, Value, Program, Ttl, Follow, IgnoreChildren,
+            Name, Value, Program, Ttl, Follow, IgnoreChildren, PartitionOptions.Number, PartitionOptions.Key,
         },
         ElectAsync);
 
@@ -72,7 +71,7 @@ internal static class LockCommands
         Func<IKeyValueStore, string, TimeSpan?, CancellationToken, Task<LockHandle?>> acquire)
     {
         string name = context.Arguments.GetRequiredValue(Name);
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenStoreOfKeyAsync(name);
         using StopSignals signals = new();
         try
         {
@@ -118,7 +117,7 @@ internal static class LockCommands
     private static async Task ObserveAsync(ClientContext context, CancellationToken stop)
     {
         string name = context.Arguments.GetRequiredValue(Name);
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenStoreOfKeyAsync(name);
         if (!context.Arguments.GetValue(Follow))
         {
             Print(context, await store.GetLeaderAsync(name, stop)

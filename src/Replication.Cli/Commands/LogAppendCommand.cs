@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Log;
+using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
@@ -27,12 +28,18 @@ internal static class LogAppendCommand
         new("append", "Append records and print their positions.")
         {
             LogOptions.Name, Values, KeyCommands.ValueFile, Batch, Header, Expected, LogOptions.Durability,
+            PartitionOptions.Number, PartitionOptions.Key,
         },
         RunAsync, hasStore: false);
 
     private static async Task RunAsync(ClientContext context)
     {
         Dictionary<string, string> headers = LogText.Headers(context.Arguments.GetValue(Header) ?? []);
+        if (context.Arguments.GetValue(PartitionOptions.Key) is { } key)
+        {
+            headers[PartitionedLog.KeyHeader] = key;
+        }
+
         List<LogMessage> records = ValuesOf(context.Arguments).ConvertAll(value => new LogMessage(value, headers));
         long? expected = context.Arguments.GetValue(Expected);
         RemoteReplicatedLog log = await context.OpenLogAsync();
@@ -55,6 +62,11 @@ internal static class LogAppendCommand
 
         KeyCommands.RequireCommitted(result.Outcome, result.Reason);
         JsonObject json = new() { ["outcome"] = "committed", ["position"] = result.Position };
+        if (context.HasChosenPartition() && PartitionName.TryParse(log.Name, out PartitionName partition))
+        {
+            json["partition"] = partition.Index;
+        }
+
         if (context.Arguments.GetValue(Batch))
         {
             json["count"] = records.Count;

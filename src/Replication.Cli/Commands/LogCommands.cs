@@ -1,11 +1,12 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 using Replication.Grpc.Doctor;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Parsing;
+using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 
@@ -35,18 +36,23 @@ internal static class LogCommands
         LogAppendCommand.Create(),
         LogReadCommand.Create(),
         ClientContext.Define(
-            new("info", "Show a log's positions, size and retention.") { LogOptions.Name, LogOptions.Consistency },
+            new("info", "Show a log's positions, size and retention.")
+            {
+                LogOptions.Name, LogOptions.Consistency, PartitionOptions.Number, PartitionOptions.Key,
+            },
             InfoAsync, hasStore: false),
         ClientContext.Define(
             new("trim", "Remove the oldest records.")
             {
                 LogOptions.Name, Before, Confirmation.Yes, LogOptions.Durability,
+                PartitionOptions.Number, PartitionOptions.Key,
             },
             TrimAsync, hasStore: false),
         ClientContext.Define(
             new("retention", "Show or change when a log trims itself. Limits that you omit stay.")
             {
                 LogOptions.Name, MaxAge, MaxBytes, WaitUpTo, Off, Confirmation.Yes, LogOptions.Durability,
+                PartitionOptions.Number, PartitionOptions.Key,
             },
             RetentionAsync, hasStore: false),
         LogConsumerCommands.Create(),
@@ -54,7 +60,15 @@ internal static class LogCommands
 
     private static async Task InfoAsync(ClientContext context)
     {
-        LogInfo info = await context.GetLogInfoAsync();
+        LogPart[] parts = await context.OpenLogsAsync();
+        LogInfo[] infos = await context.GetInfosAsync(parts);
+        if (parts[0].Partition is not null)
+        {
+            PrintPartitions(context, infos);
+            return;
+        }
+
+        LogInfo info = infos[0];
         string[] lines =
         [
             $"First position: {info.FirstPosition}",
@@ -64,42 +78,79 @@ internal static class LogCommands
             $"Retention:      {Describe(info.Retention)}",
             $"Consumers:      {info.Consumers.Count}",
         ];
-        context.Print(string.Join(Environment.NewLine, lines), new()
+        context.Print(string.Join(Environment.NewLine, lines), ToJson(info));
+    }
+
+    private static void PrintPartitions(ClientContext context, LogInfo[] infos)
+    {
+        if (!context.IsJson)
         {
-            ["firstPosition"] = info.FirstPosition,
-            ["lastPosition"] = info.LastPosition,
-            ["count"] = info.Count,
-            ["sizeBytes"] = info.SizeBytes,
-            ["historyId"] = $"{info.HistoryId}",
-            ["retention"] = ToJson(info.Retention),
-            ["consumers"] = new JsonArray([.. LogConsumerCommands.ToJson(info)]),
+            Terminal.WriteTable(
+                ["Partition", "First", "Last", "Records", "Size", "Retention", "Consumers"],
+                infos.Select((info, index) => new[]
+                {
+                    $"{index}", $"{info.FirstPosition}", $"{info.LastPosition}", $"{info.Count}",
+                    Amounts.Bytes(info.SizeBytes), Describe(info.Retention), $"{info.Consumers.Count}",
+                }));
+        }
+
+        (long count, long bytes) = (infos.Sum(info => info.Count), infos.Sum(info => info.SizeBytes));
+        context.Print($"Total: {count} records, {Amounts.Bytes(bytes)}", new()
+        {
+            ["count"] = count,
+            ["sizeBytes"] = bytes,
+            ["partitions"] = new JsonArray([.. infos.Select((info, index) => ToJson(info).In(index))]),
         });
     }
+
+    private static JsonObject ToJson(LogInfo info) => new()
+    {
+        ["firstPosition"] = info.FirstPosition,
+        ["lastPosition"] = info.LastPosition,
+        ["count"] = info.Count,
+        ["sizeBytes"] = info.SizeBytes,
+        ["historyId"] = $"{info.HistoryId}",
+        ["retention"] = ToJson(info.Retention),
+        ["consumers"] = new JsonArray([.. LogConsumerCommands.ToJson(info)]),
+    };
 
     private static async Task TrimAsync(ClientContext context)
     {
         LogStart kept = context.Arguments.GetValue(Before)
             ?? throw new ArgumentException("Give --before with the first position or time to keep, or --before end.");
-        RemoteReplicatedLog log = await context.OpenLogAsync();
-        long before = kept.Position ?? (await log.SeekAsync(kept)).Position + 1;
+        LogPart[] parts = await context.OpenLogsAsync(kept);
+        long[] firsts = await PartitionCalls.EachAsync<LogPart, long>(
+            parts, async (part, stop) => kept.Position ?? (await part.Log.SeekAsync(kept, default, stop)).Position + 1,
+            default);
         try
         {
-            CheckTrim(context, await log.GetInfoAsync(), before);
+            LogInfo[] infos = await context.GetInfosAsync(parts);
+            if (infos.Zip(firsts, CheckTrim).SelectMany(names => names).Distinct().ToArray() is [_, ..] behind)
+            {
+                Confirmation.Require(
+                    context.Arguments,
+                    $"These consumers will miss records, and stop until they are reset: {string.Join(", ", behind)}.");
+            }
         }
         catch (KeyValueStoreException e) when (e.Error == StoreError.UpgradePending)
         {
             Confirmation.Require(
-                context.Arguments, $"This removes all records before {before}. The node is too old to show its end.");
+                context.Arguments,
+                $"This removes all records before {firsts[0]}. The node is too old to show its end.");
         }
 
-        LogAppendResult result = await log.TrimAsync(before);
-        KeyCommands.RequireCommitted(result.Outcome, result.Reason);
-        context.Print(
-            $"The log now starts at position {result.Position}.",
-            new() { ["outcome"] = "committed", ["firstPosition"] = result.Position });
+        foreach ((LogPart part, long before) in parts.Zip(firsts))
+        {
+            LogAppendResult result = await part.Log.TrimAsync(before);
+            KeyCommands.RequireCommitted(result.Outcome, result.Reason);
+            context.Print(
+                $"{part.Label}The log now starts at position {result.Position}.",
+                new JsonObject { ["outcome"] = "committed", ["firstPosition"] = result.Position }.In(part.Partition));
+        }
     }
 
-    private static void CheckTrim(ClientContext context, LogInfo info, long before)
+    // Returns the consumers that would miss records.
+    private static IEnumerable<string> CheckTrim(LogInfo info, long before)
     {
         if (before > info.LastPosition + 1)
         {
@@ -108,13 +159,8 @@ internal static class LogCommands
                 + "all records, use --before end.");
         }
 
-        string[] behind = [.. info.Consumers.Where(each => each.Cursor.Position + 1 < before).Select(c => c.Name)];
-        if (behind.Length > 0 && before > info.FirstPosition)
-        {
-            Confirmation.Require(
-                context.Arguments,
-                $"These consumers will miss records, and stop until they are reset: {string.Join(", ", behind)}.");
-        }
+        return info.Consumers.Where(each => before > info.FirstPosition && each.Cursor.Position + 1 < before)
+            .Select(each => each.Name);
     }
 
     private static async Task RetentionAsync(ClientContext context)
@@ -128,27 +174,42 @@ internal static class LogCommands
             throw new ArgumentException("Give either --off or limits. To remove one limit, set it to none.");
         }
 
-        RemoteReplicatedLog log = await context.OpenLogAsync();
-        LogInfo info = await log.GetInfoAsync();
-        LogRetention old = isOff ? default : info.Retention;
-        LogRetention retention = new()
+        LogPart[] parts = await context.OpenLogsAsync();
+        LogInfo[] infos = await context.GetInfosAsync(parts);
+        List<string> warnings = [];
+        foreach ((LogPart part, LogInfo info) in parts.Zip(infos))
+        {
+            if (await FindRemovalsAsync(part.Log, info, Changed(info.Retention)) is [_, ..] removed)
+            {
+                warnings.Add($"{part.Label}The new limits remove {string.Join(", and ", removed)}.");
+            }
+        }
+
+        if (warnings.Count > 0)
+        {
+            Confirmation.Require(given, string.Join(' ', warnings));
+        }
+
+        foreach ((LogPart part, LogRetention retention) in parts.Zip(infos.Select(info => Changed(info.Retention))))
+        {
+            if (hasLimit || isOff)
+            {
+                await part.Log.SetRetentionAsync(retention);
+            }
+
+            context.Print($"{part.Label}Retention: {Describe(retention)}", ToJson(retention).In(part.Partition));
+        }
+
+        LogRetention Changed(LogRetention old) => isOff ? default : new()
         {
             MaxAge = age == TimeSpan.Zero ? null : age ?? old.MaxAge,
             MaxBytes = size == 0 ? null : size ?? old.MaxBytes,
             WaitUpToBytes = waitSize == 0 ? null : waitSize ?? old.WaitUpToBytes,
         };
-        if (hasLimit || isOff)
-        {
-            await ConfirmRemovalAsync(given, log, info, retention);
-            await log.SetRetentionAsync(retention);
-        }
-
-        context.Print($"Retention: {Describe(retention)}", ToJson(retention));
     }
 
     // A mistyped unit would otherwise empty the log within a second.
-    private static async Task ConfirmRemovalAsync(
-        ParseResult given, RemoteReplicatedLog log, LogInfo info, LogRetention wanted)
+    private static async Task<List<string>> FindRemovalsAsync(IReplicatedLog log, LogInfo info, LogRetention wanted)
     {
         List<string> removed = [];
         if (wanted.MaxBytes is long size && size < info.SizeBytes && size < (info.Retention.MaxBytes ?? long.MaxValue))
@@ -167,10 +228,7 @@ internal static class LogCommands
             }
         }
 
-        if (removed.Count > 0)
-        {
-            Confirmation.Require(given, $"The new limits remove {string.Join(", and ", removed)}.");
-        }
+        return removed;
     }
 
     private static string Describe(LogRetention retention)

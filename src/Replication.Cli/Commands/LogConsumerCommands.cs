@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Errors;
-using Replication.Grpc;
 using Replication.Log;
+using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 
@@ -15,18 +15,22 @@ internal static class LogConsumerCommands
     public static Command Create() => new("consumer", "List, reset or delete named consumers.")
     {
         ClientContext.Define(
-            new("list", "Show each consumer's position and lag.") { LogOptions.Name, LogOptions.Consistency },
+            new("list", "Show each consumer's position and lag.")
+            {
+                LogOptions.Name, LogOptions.Consistency, PartitionOptions.Number, PartitionOptions.Key,
+            },
             ListAsync, hasStore: false),
         ClientContext.Define(
             new("reset", "Choose the record that a consumer gets next.")
             {
                 LogOptions.Name, Name, LogOptions.From, LogOptions.Since, LogOptions.Durability,
+                PartitionOptions.Number, PartitionOptions.Key,
             },
             ResetAsync, hasStore: false),
         ClientContext.Define(
             new("delete", "Delete a consumer. Stop its instances first, or they create it again.")
             {
-                LogOptions.Name, Name, LogOptions.Durability,
+                LogOptions.Name, Name, LogOptions.Durability, PartitionOptions.Number, PartitionOptions.Key,
             },
             DeleteAsync, hasStore: false),
     };
@@ -46,10 +50,12 @@ internal static class LogConsumerCommands
 
     private static async Task ListAsync(ClientContext context)
     {
-        LogInfo log = await context.GetLogInfoAsync();
+        LogPart[] parts = await context.OpenLogsAsync();
+        LogInfo[] logs = await context.GetInfosAsync(parts);
         if (context.IsJson)
         {
-            foreach (JsonObject consumer in ToJson(log))
+            foreach (JsonObject consumer in
+                logs.SelectMany((log, i) => ToJson(log).Select(json => json.In(parts[i].Partition))))
             {
                 ReportLine.Write(consumer);
             }
@@ -58,11 +64,13 @@ internal static class LogConsumerCommands
         }
 
         Terminal.WriteTable(
-            ["Consumer", "Position", "Lag", "Status", "Instance"],
-            log.Consumers.Select(each => new[]
-            {
-                each.Name, $"{each.Cursor.Position}", $"{each.Lag}", StatusOf(log, each), each.ActiveInstance ?? "",
-            }));
+            Cells("Consumer", "Partition", "Position", "Lag", "Status", "Instance"),
+            logs.SelectMany((log, i) => log.Consumers.Select(each => Cells(
+                each.Name, $"{i}", $"{each.Cursor.Position}", $"{each.Lag}", StatusOf(log, each),
+                each.ActiveInstance ?? ""))).OrderBy(row => row[0], StringComparer.Ordinal));
+
+        string[] Cells(string name, string partition, params string[] rest) =>
+            parts[0].Partition is null ? [name, .. rest] : [name, partition, .. rest];
     }
 
     private static async Task ResetAsync(ClientContext context)
@@ -71,7 +79,7 @@ internal static class LogConsumerCommands
             "Say where the consumer continues: --from start, --from end, --from POSITION or --since TIME.");
         try
         {
-            await ChangeAsync(context, "reset", (log, name) => log.ResetConsumerAsync(name, start));
+            await ChangeAsync(context, "reset", start, (log, name) => log.ResetConsumerAsync(name, start));
         }
         catch (LogTrimmedException e)
         {
@@ -80,18 +88,19 @@ internal static class LogConsumerCommands
     }
 
     private static Task DeleteAsync(ClientContext context) =>
-        ChangeAsync(context, "deleted", (log, name) => log.DeleteConsumerAsync(name));
+        ChangeAsync(context, "deleted", default, (log, name) => log.DeleteConsumerAsync(name));
 
     private static async Task ChangeAsync(
-        ClientContext context, string effect, Func<RemoteReplicatedLog, string, ValueTask<bool>> change)
+        ClientContext context, string effect, LogStart start, Func<IReplicatedLog, string, ValueTask<bool>> change)
     {
         string name = context.Arguments.GetRequiredValue(Name);
-        RemoteReplicatedLog log = await context.OpenLogAsync();
-        if (!await change(log, name))
+        string log = context.Arguments.GetRequiredValue(LogOptions.Name);
+        LogPart[] parts = await context.OpenLogsAsync(start);
+        if (!(await PartitionCalls.EachAsync(parts, (part, _) => change(part.Log, name), default)).Contains(true))
         {
             throw new NodeException(
                 ExitCode.KeyNotFound,
-                $"Log '{log.Name}' has no consumer '{name}'. See 'replication log consumer list {log.Name}'.");
+                $"Log '{log}' has no consumer '{name}'. See 'replication log consumer list {log}'.");
         }
 
         context.Print($"Consumer '{name}' was {effect}.", new() { ["outcome"] = effect, ["name"] = name });

@@ -3,6 +3,7 @@ using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 
@@ -34,13 +35,38 @@ internal static class LogOptions
     };
 
     /// <summary>Connects first, because a rejected write does not say why no node could be reached.</summary>
-    public static async Task<RemoteReplicatedLog> OpenLogAsync(this ClientContext context)
-    {
-        await context.GetGroupsAsync();
-        return context.Client.ReplicatedLog(context.Arguments.GetRequiredValue(Name))
+    public static async Task<RemoteReplicatedLog> OpenLogAsync(this ClientContext context) =>
+        context.Client.ReplicatedLog(await context.ChooseGroupAsync(context.Arguments.GetRequiredValue(Name)))
             .WithDurability(context.Arguments.GetValue(Durability));
+
+    /// <summary>Opens a partitioned log; null if the log is ordinary or the user chose a partition.</summary>
+    public static async Task<PartitionedLog?> OpenWholeLogAsync(this ClientContext context) =>
+        context.HasChosenPartition()
+            ? null
+            : (await context.OpenPartitionedLogAsync(context.Arguments.GetRequiredValue(Name)))
+                ?.WithDurability(context.Arguments.GetValue(Durability));
+
+    /// <summary>Opens all partitions with their numbers, or else the one log or partition without a number.</summary>
+    /// <param name="context">The command.</param>
+    /// <param name="start">A start that must apply to all of them.</param>
+    public static async Task<LogPart[]> OpenLogsAsync(this ClientContext context, LogStart start = default)
+    {
+        PartitionedLog? whole = await context.OpenWholeLogAsync();
+        whole?.CheckStart(start);
+        return whole is null
+            ? [new(await context.OpenLogAsync(), null)]
+            : [.. whole.Partitions.Select((log, index) => new LogPart(log, index))];
     }
 
-    public static async Task<LogInfo> GetLogInfoAsync(this ClientContext context) =>
-        await (await context.OpenLogAsync()).GetInfoAsync(context.Arguments.GetValue(Consistency) ?? default);
+    public static Task<LogInfo[]> GetInfosAsync(this ClientContext context, LogPart[] parts) =>
+        PartitionCalls.EachAsync(
+            parts, (part, stop) => part.Log.GetInfoAsync(context.Arguments.GetValue(Consistency) ?? default, stop),
+            default);
+}
+
+/// <summary>A log, with its number if a command works on all partitions.</summary>
+internal sealed record LogPart(IReplicatedLog Log, int? Partition)
+{
+    /// <summary>Gets the start of a line about it.</summary>
+    public string Label => Partition is null ? "" : $"Partition {Partition}: ";
 }

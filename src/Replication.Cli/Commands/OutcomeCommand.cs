@@ -3,7 +3,6 @@ using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Grpc;
 using Replication.Kv;
 
 namespace Replication.Cli.Commands;
@@ -15,11 +14,12 @@ internal static class OutcomeCommand
         CommandLine.Argument("ID", "the id that a write with --durability tentative printed", TentativeWrite.Parse);
 
     public static Command Create() => ClientContext.Define(
-        new Command("outcome", "Print how a tentative write ended, waiting up to --timeout.") { Id }, RunAsync);
+        new Command("outcome", "Print how a tentative write ended, waiting up to --timeout.") { Id }.WithPartition(),
+        RunAsync);
 
     private static async Task RunAsync(ClientContext context)
     {
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenPartitionAsync();
         Stopwatch waited = Stopwatch.StartNew();
         TentativeOutcome outcome;
         while ((outcome = await store.GetOutcomeAsync(context.Arguments.GetValue(Id))).State == TentativeState.Pending

@@ -8,7 +8,7 @@ using Replication.Kv;
 namespace Replication.Cli.Commands;
 
 /// <summary>The reads of <c>get</c> and <c>scan</c>. With <c>--partial</c>, they report a gateway's coverage.</summary>
-internal sealed class PartialReads(ClientContext context, RemoteKeyValueStore store, ReadConsistency consistency)
+internal sealed class PartialReads(ClientContext context, IKeyValueStore store, ReadConsistency consistency)
 {
     private readonly GatewayPartialResults? _partial = context.Arguments.GetValue(Option);
     private readonly RemoteGateway _gateway = context.Client.Gateway(store.Name);

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
+using Replication.Cli.Settings;
 using Replication.Errors;
 using Replication.Kv;
 
@@ -22,6 +23,13 @@ internal static class RangeDeletion
             return;
         }
 
+        if (await context.OpenWholeStoreAsync() is { } whole && whole.PartitionsOf(range).Length > 1)
+        {
+            throw new ArgumentException(
+                $"The range spans the partitions of store '{whole.Name}', so it cannot be deleted atomically. Add "
+                + "--in-steps, or choose one with --partition.");
+        }
+
         try
         {
             await StoreWriter.WriteAsync(
@@ -35,22 +43,41 @@ internal static class RangeDeletion
 
     private static async Task DeleteInStepsAsync(ClientContext context, KeyRange range)
     {
-        IKeyValueStore store = await context.OpenStoreAsync();
-        using ProgressLine<long> progress = new(count => $"Deleted {count:N0} keys");
+        IKeyValueStore[] stores = await context.OpenWholeStoreAsync() is { } whole
+            ? [.. whole.PartitionsOf(range).Select(index => whole.Partitions[index])]
+            : [await context.OpenPartitionAsync()];
+        long deleted = 0;
+        using ProgressLine<long> progress = new(count => $"Deleted {deleted + count:N0} keys");
         try
         {
-            (long deleted, TransactionResult last) =
-                await store.RunDeleteStepsAsync(range, StoreWriter.OptionsOf(context), progress, default);
+            JsonObject json = [];
+            SessionTokens session = context.Session;
+            foreach (IKeyValueStore store in stores)
+            {
+                (long count, TransactionResult last) =
+                    await store.RunDeleteStepsAsync(range, StoreWriter.OptionsOf(context), progress, default);
+                deleted += count;
+                progress.Report(0);
+                json = ResultJson.Of(last, session);
+                session = session.With(last.Position);
+            }
+
             progress.Clear();
-            JsonObject json = ResultJson.Of(last, context.Session);
+            if (stores.Length > 1)
+            {
+                json.Remove("revision");
+                json.Remove("timestamp");
+            }
+
             json["deleted"] = deleted;
             json["hasMore"] = false;
             context.Print($"{deleted}", json);
         }
-        catch (ReplicationException) when (progress.Latest > 0)
+        catch (ReplicationException) when (deleted + progress.Latest > 0)
         {
             await Console.Error.WriteLineAsync(
-                $"Stopped after deleting at least {progress.Latest:N0} keys. Run the command again to finish.");
+                $"Stopped after deleting at least {deleted + progress.Latest:N0} keys. Run the command again to "
+                + "finish.");
             throw;
         }
     }

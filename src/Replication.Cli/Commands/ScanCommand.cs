@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Kv;
+using Replication.Partitioning;
 
 namespace Replication.Cli.Commands;
 
@@ -10,6 +11,7 @@ internal static class ScanCommand
 {
     private const int PageSize = 1000;
     private const int MaxCellBytes = 256;
+    private const string MoreKeys = "More keys follow. Raise --limit to list them.";
 
     private static readonly Option<int?> Limit =
         CommandLine.Number("--limit", "maximum keys to list (default: all)", int.MaxValue);
@@ -20,14 +22,15 @@ internal static class ScanCommand
 
     public static Command Create() => ClientContext.Define(
         new Command("scan", "List keys and values in key order, from one revision.")
-            .WithRange().With(Limit, Reverse, KeysOnly, CountOnly, PartialReads.Option).WithConsistency(),
+            .WithRange().With(Limit, Reverse, KeysOnly, CountOnly, PartialReads.Option).WithConsistency()
+            .WithPartition(),
         ScanAsync);
 
     private static async Task ScanAsync(ClientContext context)
     {
         ParseResult parsed = context.Arguments;
         long remaining = parsed.GetValue(Limit) ?? long.MaxValue;
-        ReadConsistency consistency = StoreOptions.ConsistencyOf(parsed);
+        ReadConsistency consistency = StoreOptions.ConsistencyOf(parsed, context.StoreName);
         RangeQuery query = new(StoreOptions.BoundsOf(parsed).ToRange())
         {
             Limit = (int)Math.Min(remaining, PageSize),
@@ -35,7 +38,17 @@ internal static class ScanCommand
             KeysOnly = parsed.GetValue(KeysOnly),
             CountOnly = parsed.GetValue(CountOnly),
         };
-        PartialReads reads = new(context, await context.OpenStoreAsync(), consistency);
+        if (await context.OpenWholeStoreAsync() is { } whole)
+        {
+            await (parsed.GetValue(PartialReads.Option) is not null
+                ? throw new ArgumentException("--partial applies only to a gateway. To skip partitions, scan the "
+                    + "others with --partition.")
+                : query.CountOnly ? CountAsync(context, whole, query, consistency)
+                : MergeAsync(context, whole.ScanAsync(query, consistency, null, default), consistency, remaining));
+            return;
+        }
+
+        PartialReads reads = new(context, await context.OpenPartitionAsync(), consistency);
         if (query.CountOnly)
         {
             KeyValuePage counted = await reads.ReadRangeAsync(query);
@@ -54,11 +67,12 @@ internal static class ScanCommand
                 context.ReportLevel(consistency, page.Level);
             }
 
-            Write(context, page.Items.Take(int.CreateSaturating(remaining)), source);
+            IEnumerable<KeyValueItem> items = page.Items.Take(int.CreateSaturating(remaining));
+            Write(context, items.Select(item => new Row(item, source, null)), hasRevisions: source.Revision > 0);
             remaining -= page.Items.Count;
             if (remaining < 0 || (remaining == 0 && page.HasMore))
             {
-                await Console.Error.WriteLineAsync("More keys follow. Raise --limit to list them.");
+                await Console.Error.WriteLineAsync(MoreKeys);
             }
 
             if (remaining <= 0 || OutputPipe.IsClosed)
@@ -68,11 +82,62 @@ internal static class ScanCommand
         }
     }
 
-    private static void Write(ClientContext context, IEnumerable<KeyValueItem> items, KeyValuePage source)
+    private static async Task CountAsync(
+        ClientContext context, PartitionedStore store, RangeQuery query, ReadConsistency consistency)
     {
-        (bool keysOnly, bool hasRevisions) = (context.Arguments.GetValue(KeysOnly), source.Revision > 0);
+        KeyValuePage[] pages = await PartitionCalls.EachAsync(
+            store.PartitionsOf(query.Range, consistency),
+            (index, stop) => store.Partitions[index].ReadRangeAsync(query, consistency, stop), default);
+        (long count, ReadLevel weakest) = (pages.Sum(page => page.Count), pages.Max(page => page.Level));
+        context.ReportLevel(consistency, weakest);
+        context.Print($"{count}", new() { ["count"] = count, ["consistency"] = ResultJson.NameOf(weakest) });
+    }
+
+    private static async Task MergeAsync(
+        ClientContext context, IAsyncEnumerable<PartitionScan.Cursor> keys, ReadConsistency consistency, long remaining)
+    {
+        List<Row> rows = [];
+        HashSet<ReadLevel> levels = [];
+        long bytes = 0;
+        await foreach (PartitionScan.Cursor at in keys)
+        {
+            if (--remaining < 0)
+            {
+                break;
+            }
+
+            if (rows.Count == PageSize || bytes > KeyValuePage.MaxBytes)
+            {
+                Write(context, rows, hasRevisions: true);
+                (rows, bytes) = ([], 0);
+                if (OutputPipe.IsClosed)
+                {
+                    return;
+                }
+            }
+
+            if (levels.Add(at.Source!.Level))
+            {
+                context.ReportLevel(consistency, at.Source.Level);
+            }
+
+            rows.Add(new(at.Current, at.Source, at.Partition));
+            bytes += at.Current.Value.Length;
+        }
+
+        Write(context, rows, hasRevisions: true);
+        if (remaining < 0)
+        {
+            await Console.Error.WriteLineAsync(MoreKeys);
+        }
+    }
+
+    private static void Write(ClientContext context, IEnumerable<Row> rows, bool hasRevisions)
+    {
+        bool keysOnly = context.Arguments.GetValue(KeysOnly);
         if (!context.IsJson && !keysOnly && !Console.IsOutputRedirected)
         {
+            IEnumerable<KeyValueItem> items = rows.Select(row => row.Item);
             Terminal.WriteTable(["Key", "Value", hasRevisions ? "Revision" : "Version"], items.Select(item => new[]
             {
                 DataText.Escape(item.Key.Span), Shorten(item.Value.Span),
@@ -81,10 +146,10 @@ internal static class ScanCommand
             return;
         }
 
-        foreach (KeyValueItem item in items)
+        foreach ((KeyValueItem item, KeyValuePage source, int? partition) in rows)
         {
             Console.WriteLine(context.IsJson
-                ? WithSource(ResultJson.Of(item, keysOnly, hasRevisions), source, context).ToJsonString()
+                ? WithSource(ResultJson.Of(item, keysOnly, hasRevisions), source, context).In(partition).ToJsonString()
                 : DataText.Row(item, keysOnly));
         }
     }
@@ -95,4 +160,6 @@ internal static class ScanCommand
     private static string Shorten(ReadOnlySpan<byte> value) => value.Length <= MaxCellBytes
         ? DataText.Escape(value)
         : $"{DataText.Escape(value[..MaxCellBytes])}... ({value.Length:N0} bytes)";
+
+    private readonly record struct Row(KeyValueItem Item, KeyValuePage Source, int? Partition);
 }

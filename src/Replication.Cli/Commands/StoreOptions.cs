@@ -29,8 +29,9 @@ internal static class StoreOptions
         "--timestamp", "TIME", "read the state at an ISO 8601 time, or at the timestamp of a result",
         text => StoreText.Timestamp(text));
 
-    public static Option<SessionToken> Session { get; } = CommandLine.Option(
-        "--session", "TOKEN", "the sessionToken of an earlier result; several are separated by commas", ParseTokens);
+    public static Option<SessionTokens> Session { get; } = CommandLine.Option(
+        "--session", "TOKEN", "the sessionToken of an earlier result; several are separated by commas",
+        SessionTokens.Parse);
 
     public static Argument<string?> OptionalKey { get; } =
         new("KEY") { Description = "a single key, as UTF-8 text", Arity = ArgumentArity.ZeroOrOne };
@@ -47,12 +48,13 @@ internal static class StoreOptions
         byte[]? Bytes(Option<string> bound) => parsed.GetValue(bound) is { } text ? Encoding.UTF8.GetBytes(text) : null;
     }
 
-    public static ReadConsistency ConsistencyOf(ParseResult parsed) =>
+    public static ReadConsistency ConsistencyOf(ParseResult parsed, string? store = null) =>
         (parsed.GetValue(Consistency), parsed.GetValue(Session), parsed.GetValue(Revision), parsed.GetValue(Timestamp))
         switch
         {
             (var level, null, null, null) => level ?? default,
-            (var level, { } token, null, null) => WithToken(level ?? ReadConsistency.Session(), token),
+            (var level, { } tokens, null, null) =>
+                WithToken(level ?? ReadConsistency.Session(), tokens.For(store ?? "kv")),
             (null, null, long revision, null) => ReadConsistency.Snapshot(revision),
             (null, null, null, { } timestamp) => ReadConsistency.Snapshot(timestamp),
             _ => throw new ArgumentException(
@@ -66,20 +68,5 @@ internal static class StoreOptions
 
         static bool HasSession(ReadConsistency? list) =>
             list is { } first && (first.Level == ReadLevel.Session || HasSession(first.Fallback));
-    }
-
-    private static SessionToken ParseTokens(string text)
-    {
-        try
-        {
-            // jq prints the quotes unless it is given -r.
-            return text.Split(',', StringSplitOptions.TrimEntries).Select(part => SessionToken.Parse(part.Trim('"')))
-                .Aggregate((merged, token) => merged.Merge(token)) is { IsEmpty: false } all ? all
-                : throw new FormatException("The token is empty. Give that of an earlier result, or omit --session.");
-        }
-        catch (InvalidOperationException e)
-        {
-            throw new FormatException(e.Message, e);
-        }
     }
 }

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
-using Replication.Grpc;
 using Replication.Kv;
 
 namespace Replication.Cli.Commands;
@@ -28,7 +27,7 @@ internal static class StoreWriter
         // Unlike transactions, batches need no revisions, and those without options work on servers of release 0.1.
         KeyValueBatch batch = new();
         _ = write.Kind == TxnOperationKind.Put ? batch.Put(write.Key, write.Value) : batch.Delete(write.Key);
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenStoreOfKeyAsync(write.Key);
         CommitOptions options = OptionsOf(context);
         KeyValueWriteResult result =
             await (options == default ? store.WriteAsync(batch) : store.CommitBatchAsync(batch, options));
@@ -59,7 +58,7 @@ internal static class StoreWriter
             throw new ArgumentException("A tentative write cannot be part of a session. Omit --session.");
         }
 
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        IKeyValueStore store = await context.OpenPartitionAsync(whole => whole.PartitionForTransaction(transaction));
         if (isTentative)
         {
             string id = $"{await store.WriteTentativeAsync(transaction)}";
@@ -77,7 +76,7 @@ internal static class StoreWriter
     public static CommitOptions OptionsOf(ClientContext context) => new()
     {
         Durability = context.Arguments.GetValue(Level).Copies,
-        Session = context.Session.IsEmpty ? null : context.Session,
+        Session = context.Session.IsEmpty ? null : context.Session.For(context.StoreName ?? "kv"),
     };
 
     private static Durability ParseDurability(string text) =>

@@ -18,7 +18,8 @@ internal static class TxnCommand
         "--file", "PATH", "read the transaction from a file (default: standard input)", SettingText.Path);
 
     public static Command Create() => ClientContext.Define(
-        new Command("txn", "Run a transaction. Exits with 13 if a condition fails.") { Text, File }.WithDurability(),
+        new Command("txn", "Run a transaction. Exits with 13 if a condition fails.") { Text, File }
+            .WithDurability().WithPartition(),
         RunAsync);
 
     /// <summary>Decodes UTF-8, or the encoding of a byte order mark, as Windows PowerShell writes it.</summary>

@@ -2,9 +2,9 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
-using Replication.Grpc;
 using Replication.Kv;
 using Replication.Parsing;
+using Replication.Partitioning;
 using Replication.Primitives;
 
 namespace Replication.Cli.Commands;
@@ -15,9 +15,11 @@ internal static class WatchCommand
     private static readonly Option<long> FromRevision = CommandLine.Option(
         "--from-revision", "NUMBER", "the first revision to print (default: the next one)", Quantities.LongCount);
 
-    private static readonly Option<SessionToken> After = CommandLine.Option(
+    private static readonly Option<object> After = CommandLine.Option<object>(
         "--after", "TOKEN", "continue after the sessionToken of a result or change; fails if that revision was lost",
-        text => SessionToken.Parse(text.Trim().Trim('"')));
+        text => PartitionedPosition.TryParse(text.Trim().Trim('"'), out PartitionedPosition? position)
+            ? position
+            : SessionToken.Parse(text.Trim().Trim('"')));
 
     private static readonly Option<bool> Previous = CommandLine.Flag("--previous", "also print previous values");
 
@@ -35,18 +37,25 @@ internal static class WatchCommand
 
     public static Command Create() => ClientContext.Define(
         new Command("watch", "Print the changes of a key, a range or all keys.") { StoreOptions.OptionalKey }
-            .WithRange().With(FromRevision, After, Previous, Progress, Limit, NoFollow),
+            .WithRange().With(FromRevision, After, Previous, Progress, Limit, NoFollow).WithPartition(),
         context => OutputPipe.WhileOpenAsync(stop => WatchAsync(context, stop)));
 
     private static async Task WatchAsync(ClientContext context, CancellationToken stop)
     {
         ChangeQuery query = QueryOf(context.Arguments);
-        RemoteKeyValueStore store = await context.OpenStoreAsync();
+        if (await context.OpenWholeStoreAsync() is { } whole && whole.PartitionsOf(query.Range).Length > 1)
+        {
+            await WatchAllAsync(context, whole, query, stop);
+            return;
+        }
+
+        IKeyValueStore store =
+            await context.OpenPartitionAsync(all => all.Partitions[all.PartitionsOf(query.Range)[0]]);
         if (context.Arguments.GetValue(After) is { } token)
         {
             context.IsResuming = true;
             query = query.FromRevision == 0
-                ? query.ContinueAfter(PositionIn(token, store.Name))
+                ? query.ContinueAfter(PositionIn(token as SessionToken ?? SessionToken.Empty, store.Name))
                 : throw new ArgumentException("Give either --from-revision or --after.");
         }
 
@@ -79,6 +88,73 @@ internal static class WatchCommand
             }
         }
     }
+
+    private static async Task WatchAllAsync(
+        ClientContext context, PartitionedStore store, ChangeQuery query, CancellationToken stop)
+    {
+        object? after = context.Arguments.GetValue(After);
+        if (query.FromRevision != 0 || after is SessionToken)
+        {
+            throw new ArgumentException(
+                $"Each partition of store '{store.Name}' has its own revisions. Choose one with --partition, or give "
+                + "--after the cursor from a line of 'watch --json'.");
+        }
+
+        context.IsResuming = after is not null;
+        bool showsProgress = query.ProgressInterval is not null;
+        long remaining = context.Arguments.GetValue(Limit) ?? long.MaxValue;
+        PartitionedPosition? end = null;
+        if (context.Arguments.GetValue(NoFollow))
+        {
+            end = await store.GetPositionAsync(query.Range, stop);
+            query = query with { ProgressInterval = TimeSpan.FromMilliseconds(50) };
+        }
+
+        PartitionedPosition? cursor = null;
+        await foreach (var batch in new PartitionWatch(store, query).RunAsync((PartitionedPosition?)after, stop))
+        {
+            if (showsProgress && batch.Changes.Count == 0)
+            {
+                string text = $"{batch.Position}";
+                context.Print($"{text}\tPROGRESS", new() { ["type"] = "progress", ["cursor"] = text });
+            }
+
+            if (!Print(context, batch, cursor ?? batch.Position, ref remaining)
+                || (end is not null && HasReached(batch.Position, end)))
+            {
+                return;
+            }
+
+            cursor = batch.Position;
+        }
+
+        bool HasReached(PartitionedPosition position, PartitionedPosition goal) => Enumerable
+            .Range(0, store.Partitions.Count).All(i => position.PositionOf(i).Revision >= goal.PositionOf(i).Revision);
+    }
+
+    // The cursor passes a revision only on its last line, so that no line's cursor skips a change.
+    // Returns false at the limit.
+    private static bool Print(
+        ClientContext context, PartitionedChangeBatch batch, PartitionedPosition cursor, ref long remaining)
+    {
+        foreach ((int i, KeyValueChange change) in batch.Changes.Index())
+        {
+            bool endsRevision = batch.Changes.ElementAtOrDefault(i + 1)?.Revision != change.Revision;
+            cursor = endsRevision ? cursor.With(batch.Partition, PositionOf(change, batch.Source!)) : cursor;
+            JsonObject? json = context.IsJson ? JsonOf(change, batch.Source!).In(batch.Partition) : null;
+            json?.Add("cursor", $"{cursor}");
+            Console.WriteLine(json?.ToJsonString() ?? $"{batch.Partition}:{TextOf(change)}");
+            if (--remaining <= 0 && endsRevision)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static StorePosition PositionOf(KeyValueChange change, ChangeBatch batch) =>
+        batch.Position with { Revision = change.Revision, Timestamp = change.Timestamp };
 
     private static ChangeQuery QueryOf(ParseResult parsed)
     {
@@ -114,7 +190,7 @@ internal static class WatchCommand
             json["previous"] = ResultJson.Of(previous);
         }
 
-        return json.At(batch.Position with { Revision = change.Revision, Timestamp = change.Timestamp });
+        return json.At(PositionOf(change, batch));
     }
 
     private static JsonObject Event(string type, JsonObject json, ChangeBatch batch)

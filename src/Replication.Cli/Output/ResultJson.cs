@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Replication.Cli.Settings;
 using Replication.Kv;
 using Replication.Raft.Primitives;
 
@@ -27,7 +28,7 @@ internal static class ResultJson
         return json.WithLease(item.LeaseId);
     }
 
-    public static JsonObject Of(byte[] key, KeyValueReadResult read, SessionToken session)
+    public static JsonObject Of(byte[] key, KeyValueReadResult read, SessionTokens session)
     {
         KeyValueItem item = new()
         {
@@ -45,14 +46,14 @@ internal static class ResultJson
         return json.ServedBy(read.Node, read.Level, read.Staleness).At(read.Position, session);
     }
 
-    public static JsonObject Of(KeyValueWriteResult write, SessionToken session)
+    public static JsonObject Of(KeyValueWriteResult write, SessionTokens session)
     {
         JsonObject json = Committed(write.Durability, write.Node);
         json["version"] = write.Id.Index.Value;
         return json.At(write.Position, session);
     }
 
-    public static JsonObject Of(TransactionResult write, SessionToken session) =>
+    public static JsonObject Of(TransactionResult write, SessionTokens session) =>
         Committed(write.Durability, write.Node).At(write.Position, session);
 
     /// <summary>Adds what one operation of a transaction read or did.</summary>
@@ -96,11 +97,22 @@ internal static class ResultJson
     }
 
     /// <summary>Adds a position. Its token includes the caller's, so a script needs to keep only the latest.</summary>
-    public static JsonObject At(this JsonObject json, StorePosition position, SessionToken? session = null)
+    public static JsonObject At(this JsonObject json, StorePosition position, SessionTokens? session = null)
     {
         json["revision"] = position.Revision;
         json["timestamp"] = $"{position.Timestamp.Value}";
-        json["sessionToken"] = $"{SessionToken.At(position).Merge(session ?? SessionToken.Empty)}";
+        json["sessionToken"] = (session ?? SessionTokens.None).TextWith(position);
+        return json;
+    }
+
+    /// <summary>Starts with the partition, if there is one.</summary>
+    public static JsonObject In(this JsonObject json, int? partition)
+    {
+        if (partition is not null)
+        {
+            json.Insert(0, "partition", partition);
+        }
+
         return json;
     }
 

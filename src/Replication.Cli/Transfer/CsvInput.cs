@@ -34,7 +34,7 @@ internal sealed class CsvInput
         string? key = import.Options.KeyField;
         string? value = import.Options.ValueField is JsonRecord.Whole ? null : import.Options.ValueField;
         _header = CsvHeader.Find(sample, [.. new[] { key, value }.OfType<string>()], settings);
-        if (key is null && import is StoreImport)
+        if (key is null && import is StoreImport or PartitionedStoreImport)
         {
             throw new ImportFormatException(_header.Line, "Name the column that holds the keys with --key. The "
                 + $"columns are: {string.Join(", ", _header.Names.Take(30))}.");

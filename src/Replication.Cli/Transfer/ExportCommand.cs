@@ -21,7 +21,7 @@ internal static class ExportCommand
             .WithRange().WithConsistency().With(TransferCommand.IgnoreExpiry),
         RunAsync);
 
-    private static async Task RunAsync(ClientContext context, IReplicatedLog? log)
+    private static async Task RunAsync(ClientContext context, string? log)
     {
         string path = context.Arguments.GetValue(Target) ?? "-";
         using ProgressLine<long> progress = new(count => $"Exported {count:N0} records");
@@ -30,7 +30,7 @@ internal static class ExportCommand
         {
             Range = log is null ? bounds.ToRange() : default,
             FromPosition = log is null ? null : PositionOf(bounds),
-            Consistency = StoreOptions.ConsistencyOf(context.Arguments),
+            Consistency = StoreOptions.ConsistencyOf(context.Arguments, context.StoreName),
             IgnoreExpiry = context.Arguments.GetValue(TransferCommand.IgnoreExpiry),
             Progress = path == "-" && !Console.IsOutputRedirected ? null : progress,
         };
@@ -65,12 +65,25 @@ internal static class ExportCommand
 
         async Task<ExportResult> ExportAsync(Stream stream, CancellationToken stop)
         {
-            ExportResult done = log is null
-                ? await (await context.OpenStoreAsync()).ExportAsync(stream, options, stop)
-                : await log.ExportAsync(stream, options, stop);
+            ExportResult done = await WriteAsync(context, log, stream, options, stop);
             progress.Clear();
             return done;
         }
+    }
+
+    private static async Task<ExportResult> WriteAsync(
+        ClientContext context, string? log, Stream output, ExportOptions options, CancellationToken stop)
+    {
+        if (log is null)
+        {
+            return await (await context.OpenWholeStoreAsync() is { } store
+                ? store.ExportAsync(output, options, stop)
+                : (await context.OpenPartitionAsync()).ExportAsync(output, options, stop));
+        }
+
+        return await (!context.HasChosenPartition() && await context.OpenPartitionedLogAsync(log) is { } whole
+            ? whole.ExportAsync(output, options, stop)
+            : context.Client.ReplicatedLog(await context.ChooseGroupAsync(log)).ExportAsync(output, options, stop));
     }
 
     private static string Describe(ExportResult result) =>

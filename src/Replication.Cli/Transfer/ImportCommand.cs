@@ -5,6 +5,7 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Kv;
 using Replication.Parsing;
+using Replication.Partitioning;
 using Replication.Transfer;
 
 namespace Replication.Cli.Transfer;
@@ -33,6 +34,10 @@ internal static class ImportCommand
     private static readonly Option<long?> SearchFrom = CommandLine.Option<long?>(
         "--search-from", "POSITION", "search the log for an earlier run only from here (1)",
         text => StoreText.Positive(text));
+
+    private static readonly Option<PartitionedPosition> SearchAfter = CommandLine.Option(
+        "--search-after", "CURSOR", "search a partitioned log for an earlier run only after this cursor",
+        text => PartitionedPosition.Parse(text.Trim().Trim('"', '.')));
 
     private static readonly Option<bool> DryRun = CommandLine.Flag("--dry-run", "check the file and write nothing");
 
@@ -65,7 +70,7 @@ internal static class ImportCommand
         new Command("import", "Load a JSON or CSV file into a store or a log, or copy an etcd cluster. Safe to repeat.")
         {
             Input, Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, DryRun,
-            Durability, Format, CodePage, Separator, HeaderLine, KeepCase,
+            Durability, Format, CodePage, Separator, HeaderLine, KeepCase, SearchAfter,
         }.With([.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]),
         ChooseAsync);
 
@@ -81,7 +86,7 @@ internal static class ImportCommand
         {
             await JsonInput.ReadAsync(text, import);
         }
-        else if (isCsv is null && import is LogImport { Options.ValueField: null })
+        else if (isCsv is null && import is { IsLog: true, Options.ValueField: null })
         {
             // Plain lines of text would pass as CSV, and lose the first line as their header.
             throw new ImportFormatException(1, "The input is not JSON. If it is CSV with a header, add --format csv.");
@@ -92,7 +97,7 @@ internal static class ImportCommand
         }
     }
 
-    private static Task ChooseAsync(ClientContext context, IReplicatedLog? log)
+    private static Task ChooseAsync(ClientContext context, string? log)
     {
         ParseResult parsed = context.Arguments;
         bool hasFile = parsed.GetValue(Input) is not null;
@@ -111,7 +116,8 @@ internal static class ImportCommand
         Option[] forFiles =
         [
             Key, Value, KeyPrefix, AllowDuplicates, TransferCommand.IgnoreExpiry, SearchFrom, Durability, Format,
-            CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log,
+            CodePage, Separator, HeaderLine, KeepCase, TransferCommand.Log, SearchAfter, PartitionOptions.Number,
+            PartitionOptions.Key,
         ];
         Option[] unfit = hasFile ? [.. EtcdSourceOptions.All, EtcdImportCommand.Abandon]
             : abandons ? [.. forFiles, .. EtcdSourceOptions.All, DryRun]
@@ -127,7 +133,7 @@ internal static class ImportCommand
             : EtcdImportCommand.RunAsync(context, parsed.GetValue(DryRun));
     }
 
-    private static async Task RunAsync(ClientContext context, IReplicatedLog? log)
+    private static async Task RunAsync(ClientContext context, string? log)
     {
         ParseResult parsed = context.Arguments;
         string path = parsed.GetRequiredValue(Input);
@@ -143,12 +149,12 @@ internal static class ImportCommand
             AllowDuplicates = parsed.GetValue(AllowDuplicates),
             IgnoreExpiry = parsed.GetValue(TransferCommand.IgnoreExpiry),
             SearchFrom = parsed.GetValue(SearchFrom),
+            SearchAfter = parsed.GetValue(SearchAfter),
+            PartitionKey = parsed.GetValue(PartitionOptions.Key),
             DryRun = parsed.GetValue(DryRun),
             Progress = progress,
         };
-        using Import import = log is null
-            ? new StoreImport((await context.OpenStoreAsync()).WithDurability(parsed.GetValue(Durability)), options)
-            : new LogImport(log.WithDurability(parsed.GetValue(Durability)), options);
+        using Import import = await CreateAsync(context, log, options);
         CsvSettings csv = new(parsed.GetValue(Separator), parsed.GetValue(HeaderLine), parsed.GetValue(KeepCase));
         bool? isCsv = IsCsvName(parsed.GetValue(Format) ?? Path.GetExtension(path).TrimStart('.'));
         try
@@ -172,11 +178,34 @@ internal static class ImportCommand
         Print(context, import);
     }
 
+    private static async Task<Import> CreateAsync(ClientContext context, string? log, ImportOptions options)
+    {
+        WriteDurability durability = context.Arguments.GetValue(Durability);
+        if (log is not null)
+        {
+            return context.Arguments.GetValue(PartitionOptions.Number) is null
+                && await context.OpenPartitionedLogAsync(log) is { } whole
+                ? new PartitionedLogImport(whole.WithDurability(durability), options)
+                : new LogImport(
+                    context.Client.ReplicatedLog(await context.ChooseGroupAsync(log)).WithDurability(durability),
+                    options);
+        }
+
+        if (context.HasChosenPartition())
+        {
+            throw new ArgumentException("Each key goes to its own partition. Omit --partition and --partition-key.");
+        }
+
+        return await context.OpenWholeStoreAsync() is { } store
+            ? new PartitionedStoreImport(store.WithDurability(durability), options)
+            : new StoreImport((await context.OpenPartitionAsync()).WithDurability(durability), options);
+    }
+
     private static void Print(ClientContext context, Import import)
     {
         (long records, long imported, long skipped) = import.Result;
         string done = import.Options.DryRun ? $"Would import {records - skipped:N0}" : $"Imported {imported:N0}";
-        string reason = import is LogImport ? "an earlier run appended" : "have expired";
+        string reason = import.IsLog ? "an earlier run appended" : "have expired";
         context.Print(
             $"{done} of {records:N0} records." + (skipped == 0 ? "" : $" Skipped {skipped:N0} that {reason}."),
             new() { ["records"] = records, ["imported"] = imported, ["skipped"] = skipped });

@@ -16,7 +16,8 @@ internal static class TransferCommand
         ("ImportOptions.KeyField", "--key"), ("ImportOptions.ValueField", "--value"),
         ("ImportOptions.KeyPrefix", "--key-prefix"), ("ImportOptions.AllowDuplicates", "--allow-duplicates"),
         ("ImportOptions.SearchFrom", "--search-from"), ("ImportOptions.IgnoreExpiry", "--ignore-expiry"),
-        ("ExportOptions.IgnoreExpiry", "--ignore-expiry"),
+        ("ExportOptions.IgnoreExpiry", "--ignore-expiry"), ("ImportOptions.SearchAfter", "--search-after"),
+        ("ImportOptions.PartitionKey", "--partition-key"),
     ];
 
     public static Option<bool> IgnoreExpiry { get; } =
@@ -25,13 +26,13 @@ internal static class TransferCommand
     public static string Name(string text) =>
         string.IsNullOrWhiteSpace(text) ? throw new FormatException("a name is expected") : text;
 
-    /// <summary>Defines a command whose action gets the log, or null if it is to work on a store.</summary>
-    public static Command Define(Command command, Func<ClientContext, IReplicatedLog?, Task> action) =>
-        ClientContext.Define(command.With(Log), async context =>
+    /// <summary>Defines a command whose action gets the log's name, or null if it is to work on a store.</summary>
+    public static Command Define(Command command, Func<ClientContext, string?, Task> action) =>
+        ClientContext.Define(command.With(Log).WithPartition(), async context =>
         {
             try
             {
-                await action(context, await OpenLogAsync(context));
+                await action(context, LogOf(context));
             }
             catch (Exception e) when (WithFlags(e.Message) != e.Message)
             {
@@ -43,19 +44,8 @@ internal static class TransferCommand
     private static string WithFlags(string message) =>
         Flags.Aggregate(message, (text, name) => text.Replace(name.Option, name.Flag, StringComparison.Ordinal));
 
-    private static async Task<IReplicatedLog?> OpenLogAsync(ClientContext context)
-    {
-        if (context.Arguments.GetValue(Log) is not { } name)
-        {
-            return null;
-        }
-
-        if (context.StoreName is not null)
-        {
-            throw new ArgumentException("Give either --store or --log.");
-        }
-
-        await context.GetGroupsAsync();
-        return context.Client.ReplicatedLog(name);
-    }
+    private static string? LogOf(ClientContext context) =>
+        context.Arguments.GetValue(Log) is not { } name ? null
+        : context.StoreName is null ? name
+        : throw new ArgumentException("Give either --store or --log.");
 }

@@ -112,6 +112,7 @@ internal static class LogConversions
                 Cursor = consumer.Cursor.ToApi(),
                 Lag = consumer.Lag,
                 ActiveInstance = consumer.ActiveInstance ?? "",
+                WaitingInstances = { consumer.WaitingInstances },
             }),
         },
     };
@@ -129,6 +130,7 @@ internal static class LogConversions
             Cursor = consumer.Cursor.ToLog(),
             Lag = consumer.Lag,
             ActiveInstance = consumer.ActiveInstance is "" ? null : consumer.ActiveInstance,
+            WaitingInstances = consumer.WaitingInstances,
         }),
     };
 

@@ -5,14 +5,15 @@ using Replication.Log;
 
 namespace Replication;
 
+/// <summary>Runs one instance of a consumer of an ordinary or a partitioned log.</summary>
+internal delegate Task ConsumerRun(Func<LogRecord, CancellationToken, ValueTask> handler, CancellationToken stop);
+
 /// <summary>Runs a consumer with scoped handlers, and restarts it after a failure.</summary>
 /// <remarks>A failure must not stop the host: each embedded node would take over and stop in turn.</remarks>
 internal sealed class LogConsumerService<THandler>(
-    IServiceProvider services, IReplicatedLog log, string name, LogConsumerOptions options) : BackgroundService
+    IServiceProvider services, string log, string name, LogConsumerOptions options, ConsumerRun run) : BackgroundService
     where THandler : class, ILogHandler
 {
-    private readonly LogConsumer _consumer = log.CreateConsumer(name, options);
-
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         while (!stoppingToken.IsCancellationRequested)
@@ -26,12 +27,12 @@ internal sealed class LogConsumerService<THandler>(
                     scope.ServiceProvider.GetRequiredService<THandler>();
                 }
 
-                await _consumer.RunAsync(HandleAsync, stoppingToken).ConfigureAwait(false);
+                await run(HandleAsync, stoppingToken).ConfigureAwait(false);
                 return;
             }
             catch (Exception error)
             {
-                options.Logger?.ConsumerFailed(error, _consumer.Name, log.Name);
+                options.Logger?.ConsumerFailed(error, name, log);
             }
 
             await Task.Delay(options.MaxRetryDelay + options.Tick, options.Time, stoppingToken)

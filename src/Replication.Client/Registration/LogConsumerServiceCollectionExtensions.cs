@@ -4,6 +4,8 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Replication.Log;
+using Replication.Log.Machine;
+using Replication.Stores;
 
 namespace Replication;
 
@@ -32,22 +34,65 @@ public static class LogConsumerServiceCollectionExtensions
         return services.AddSingleton<IHostedService>(provider =>
         {
             IReplicatedLog source = Find(provider, log);
-            if (!provider.GetRequiredService<HostedNames>().Add((source.Name, name)))
-            {
-                // The two handlers would share one position, and each would miss the other's records.
-                throw new InvalidOperationException(
-                    $"Consumer '{name}' of log '{source.Name}' was added twice. Give each handler its own name.");
-            }
-
-            LogConsumerOptions options = new()
-            {
-                DeadLetterLog = deadLetterLog is null ? null : Find(provider, deadLetterLog),
-                Logger = provider.GetService<ILogger<LogConsumer>>(),
-                TimeProvider = provider.GetService<TimeProvider>(),
-            };
-            configure?.Invoke(options);
-            return new LogConsumerService<THandler>(provider, source, name, options);
+            LogConsumerOptions options = Register(provider, source.Name, name, configure, deadLetterLog);
+            return new LogConsumerService<THandler>(
+                provider, source.Name, name, options, source.CreateConsumer(name, options).RunAsync);
         });
+    }
+
+    /// <summary>Runs an instance of a named consumer of a partitioned log, as <see cref="AddLogConsumer"/> does.
+    /// Instances share the partitions, and handlers for different partitions run concurrently.</summary>
+    /// <typeparam name="THandler">The handler, which is resolved in a new scope for each attempt.</typeparam>
+    /// <param name="services">The services, which must have a node or a client.</param>
+    /// <param name="log">A log that was created with partitions. Do not add it with <c>AddReplicatedLog</c>.</param>
+    /// <param name="name">The name under which the positions are stored; null for that of the handler's class.</param>
+    /// <param name="configure">Changes the consumer's settings.</param>
+    /// <param name="deadLetterLog">An added log, which takes records after their last retry.</param>
+    /// <returns>The services.</returns>
+    public static IServiceCollection AddPartitionedLogConsumer<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
+        this IServiceCollection services, string log, string? name = null,
+        Action<LogConsumerOptions>? configure = null, string? deadLetterLog = null)
+        where THandler : class, ILogHandler
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentException.ThrowIfNullOrEmpty(log);
+        name = LogControl.CheckName(name ?? typeof(THandler).Name);
+        services.TryAddScoped<THandler>();
+        services.TryAddSingleton(_ => new HostedNames());
+        return services.AddSingleton<IHostedService>(provider =>
+        {
+            PartitionedLogOpener open = provider.GetServices<PartitionedLogOpener>().ToArray() is [var only]
+                ? only
+                : throw new InvalidOperationException(
+                    $"AddPartitionedLogConsumer cannot tell which cluster has log '{log}'. Register either a node or a "
+                    + "client, or call PartitionedLog.CreateConsumer yourself.");
+            LogConsumerOptions options = Register(provider, log, name, configure, deadLetterLog).ValidatedCopy();
+            return new LogConsumerService<THandler>(provider, log, name, options, async (handler, stop) =>
+                await (await open(log, stop).ConfigureAwait(false)).CreateConsumer(name, options)
+                    .RunAsync((_, record, token) => handler(record, token), stop).ConfigureAwait(false));
+        });
+    }
+
+    private static LogConsumerOptions Register(
+        IServiceProvider provider, string log, string name, Action<LogConsumerOptions>? configure,
+        string? deadLetterLog)
+    {
+        if (!provider.GetRequiredService<HostedNames>().Add((log, name)))
+        {
+            // The two handlers would share one position, and each would miss the other's records.
+            throw new InvalidOperationException(
+                $"Consumer '{name}' of log '{log}' was added twice. Give each handler its own name.");
+        }
+
+        LogConsumerOptions options = new()
+        {
+            DeadLetterLog = deadLetterLog is null ? null : Find(provider, deadLetterLog),
+            Logger = provider.GetService<ILogger<LogConsumer>>(),
+            TimeProvider = provider.GetService<TimeProvider>(),
+        };
+        configure?.Invoke(options);
+        return options;
     }
 
     private static IReplicatedLog Find(IServiceProvider provider, string? name) =>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Replication.Partitioning;
 
 namespace Replication.Stores;
 
@@ -49,3 +50,6 @@ internal static class NamedServices
 
 /// <summary>An optional service that wraps every registered store.</summary>
 internal delegate IKeyValueStore StoreDecorator(IKeyValueStore store);
+
+/// <summary>Opens a partitioned log through the registered node or client.</summary>
+internal delegate Task<PartitionedLog> PartitionedLogOpener(string name, CancellationToken cancellationToken);

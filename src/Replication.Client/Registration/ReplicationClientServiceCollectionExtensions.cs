@@ -49,6 +49,9 @@ public static class ReplicationClientServiceCollectionExtensions
             });
         }
 
+        services.AddSingleton<PartitionedLogOpener>(provider => (name, token) =>
+            provider.GetService<GeoReplicationClient>()?.OpenPartitionedLogAsync(name, token)
+            ?? provider.GetRequiredService<ReplicationClient>().OpenPartitionedLogAsync(name, token));
         return new ReplicationClientBuilder(services);
     }
 }

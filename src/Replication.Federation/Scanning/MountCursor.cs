@@ -12,6 +12,7 @@ namespace Replication.Federation.Scanning;
 /// <param name="options">The caller's options.</param>
 internal sealed class MountCursor(
     Router router, Mount mount, RangeQuery query, IReadOnlyList<KeyRange> visible, FederatedReadOptions options)
+    : IKeyCursor
 {
     private readonly Stack<KeyRange> _unread = new(query.Reverse ? visible : visible.Reverse());
     private IReadOnlyList<KeyValueItem> _items = [];

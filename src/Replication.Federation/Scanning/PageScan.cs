@@ -61,50 +61,17 @@ internal sealed class PageScan(Router router, RangeQuery query, FederatedReadOpt
     // Returns whether the cursors reached their end before the page was full.
     private async ValueTask<bool> MergeAsync(MountCursor[] cursors, CancellationToken cancellationToken)
     {
-        while (_items.Count < query.Limit)
+        KeyMerge<MountCursor> merge = new(cursors, query.Reverse, FillAsync);
+        while (_items.Count < query.Limit && await merge.PeekAsync().ConfigureAwait(false) is { } next
+            && TryAdd(next.Current))
         {
-            if (Array.Exists(cursors, cursor => cursor.NeedsFill))
-            {
-                await FillAsync(cursors, cancellationToken).ConfigureAwait(false);
-            }
-
-            if (Next(cursors) is not { } item || !TryAdd(item))
-            {
-                break;
-            }
-
-            foreach (MountCursor cursor in cursors)
-            {
-                if (cursor.HasCurrent && cursor.Current.Key.Span.SequenceEqual(item.Key.Span))
-                {
-                    cursor.Advance();
-                }
-            }
+            merge.Advance();
         }
 
-        return !Array.Exists(cursors, cursor => cursor.HasCurrent || cursor.NeedsFill);
-    }
+        return merge.IsFinished;
 
-    private Task FillAsync(MountCursor[] cursors, CancellationToken cancellationToken)
-    {
-        int limit = query.CountOnly ? MaxSourceItems : Math.Min(query.Limit - _items.Count, MaxSourceItems);
-        return Task.WhenAll(cursors.Select(cursor => cursor.FillAsync(limit, cancellationToken)));
-    }
-
-    // Among equal keys, the first cursor wins.
-    private KeyValueItem? Next(MountCursor[] cursors)
-    {
-        MountCursor? best = null;
-        foreach (MountCursor cursor in cursors)
-        {
-            if (cursor.HasCurrent && (best is null
-                || Math.Sign(KeyRanges.Compare(cursor.Current.Key, best.Current.Key)) == (query.Reverse ? 1 : -1)))
-            {
-                best = cursor;
-            }
-        }
-
-        return best?.Current;
+        Task FillAsync(MountCursor cursor) => cursor.FillAsync(
+            query.CountOnly ? MaxSourceItems : Math.Min(query.Limit - _items.Count, MaxSourceItems), cancellationToken);
     }
 
     private bool TryAdd(KeyValueItem item)

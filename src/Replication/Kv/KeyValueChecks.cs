@@ -68,6 +68,11 @@ internal static class KeyValueChecks
             throw new ArgumentException(
                 $"The key{At(position)} has {key.Length} bytes; KeyBytesMax is {limits.KeyBytesMax}.");
         }
+
+        if (limits.Partition.Count > 1)
+        {
+            KeyOwnership.CheckKey(key.Span, limits.Partition);
+        }
     }
 
     /// <summary>Keeps a null byte array null. The implicit conversion would turn it into an empty value.</summary>

@@ -12,6 +12,8 @@ namespace Replication.Log;
 /// <remarks>Each run is an instance. One instance of a name is active, and the others wait to take over.</remarks>
 public sealed class LogConsumer
 {
+    private static readonly TimeSpan ClaimGrace = TimeSpan.FromSeconds(1);
+
     private readonly IReplicatedLog _log;
     private readonly LogConsumerOptions _options;
 
@@ -47,7 +49,7 @@ public sealed class LogConsumer
         await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         await CheckDeadLetterLogAsync(cancellationToken).ConfigureAwait(false);
         RecordDispatcher dispatcher = new(_log.Name, Name, handler, _options);
-        string instance = _options.Instance ?? $"{Environment.MachineName}-{Random.Shared.NextInt64():x16}";
+        string instance = _options.Instance ?? NewInstanceName();
         TimeProvider time = _options.Time;
         Backoff errors = new();
         long? failingSince = null;
@@ -58,9 +60,7 @@ public sealed class LogConsumer
             try
             {
                 long requestedAt = time.GetTimestamp();
-                LogConsumerClaim? claim = await _log
-                    .ClaimConsumerAsync(Name, instance, _options.ClaimTimeout, _options.Start, cancellationToken)
-                    .ConfigureAwait(false);
+                LogConsumerClaim? claim = await ClaimAsync(instance, cancellationToken).ConfigureAwait(false);
                 if (claim is not null)
                 {
                     // A run that must end also counts the errors that follow a claim.
@@ -103,6 +103,17 @@ public sealed class LogConsumer
             await Task.Delay(_options.Tick, time, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    internal static string NewInstanceName() => $"{Environment.MachineName}-{Random.Shared.NextInt64():x16}";
+
+    // A stop gives the response time to arrive. An abandoned claim would block other instances until it times out.
+    private async Task<LogConsumerClaim?> ClaimAsync(string instance, CancellationToken stop)
+    {
+        using CancellationTokenSource giveUp = new();
+        using CancellationTokenRegistration link = stop.Register(() => giveUp.CancelAfter(ClaimGrace));
+        return await _log.ClaimConsumerAsync(Name, instance, _options.ClaimTimeout, _options.Start, giveUp.Token)
+            .ConfigureAwait(false);
     }
 
     // A wrong name must not stay hidden until the first record fails.

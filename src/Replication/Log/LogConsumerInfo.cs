@@ -14,6 +14,9 @@ public sealed record LogConsumerInfo
 
     /// <summary>Gets the instance whose claim has not expired; null if there is none.</summary>
     public string? ActiveInstance { get; init; }
+
+    /// <summary>Gets the instances whose claims were recently declined.</summary>
+    internal IReadOnlyList<string> WaitingInstances { get => field ?? []; init => field = value is [] ? null : value; }
 }
 
 /// <summary>An instance's right to commit for a named consumer. It ends with a release, another instance's claim, a

@@ -1,4 +1,5 @@
 using Replication.Kv.Machine;
+using Replication.Primitives;
 
 namespace Replication.Kv;
 
@@ -21,6 +22,16 @@ public sealed class KeyValueLimits
     /// <summary>Gets or sets the most operations and conditions in a batch.</summary>
     /// <value>The default value is 1,024. At least 1.</value>
     public int BatchOperationsMax { get; set; } = 1024;
+
+    /// <summary>Gets the partition whose keys the store accepts. Its count is 0 if the store accepts all.</summary>
+    internal PartitionName Partition { get; private set; }
+
+    internal KeyValueLimits For(PartitionName partition)
+    {
+        var limits = (KeyValueLimits)MemberwiseClone();
+        limits.Partition = partition;
+        return partition.Count == 0 ? this : limits;
+    }
 
     /// <summary>Throws if a limit is outside its bounds or two contradict each other.</summary>
     /// <exception cref="ArgumentException">Names the limit, its value and its bounds.</exception>

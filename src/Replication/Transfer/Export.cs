@@ -1,6 +1,8 @@
+using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
+using Replication.Partitioning;
 
 namespace Replication.Transfer;
 
@@ -13,20 +15,92 @@ internal static class Export
         IKeyValueStore store, Stream output, ExportOptions options, CancellationToken stop)
     {
         using ExportWriter writer = new(output, options.Progress);
+        long? revision = null;
+        await foreach ((KeyValuePage page, Expiry[]? expiries) in
+            ReadAsync(store, new(options.Range), options, stop).ConfigureAwait(false))
+        {
+            if (revision is null)
+            {
+                revision = page.Revision;
+                writer.Begin(ExportFrame.Store, store.Name, page.Revision);
+            }
+
+            for (int i = 0; i < page.Items.Count; i++)
+            {
+                await writer.WriteAsync(page.Items[i], expiries?[i] ?? default, stop).ConfigureAwait(false);
+            }
+        }
+
+        await writer.EndAsync(stop).ConfigureAwait(false);
+        return new(writer.Records, revision ?? 0, 0);
+    }
+
+    public static async Task<ExportResult> RunAsync(
+        PartitionedStore store, Stream output, ExportOptions options, CancellationToken stop)
+    {
+        int[] partitions = store.PartitionsOf(options.Range, options.Consistency);
+        RangeQuery share = PartitionScan.ShareOf(new(options.Range), partitions.Length);
+        var expiries = new Expiry[]?[store.Partitions.Count];
+        using ExportWriter writer = new(output, options.Progress);
+        writer.Begin(ExportFrame.Store, store.Name, 0);
+        await foreach (PartitionScan.Cursor at in
+            PartitionScan.MergeAsync(partitions, PagesOf, reverse: false, stop).ConfigureAwait(false))
+        {
+            Expiry expiry = expiries[at.Partition]?[at.Offset] ?? default;
+            await writer.WriteAsync(at.Current, expiry, stop).ConfigureAwait(false);
+        }
+
+        await writer.EndAsync(stop).ConfigureAwait(false);
+        return new(writer.Records, 0, 0);
+
+        IAsyncEnumerable<KeyValuePage> PagesOf(int index) =>
+            ReadAsync(store.Partitions[index], share, options, stop).Select(read =>
+            {
+                expiries[index] = read.Expiries;
+                return read.Page;
+            });
+    }
+
+    public static async Task<ExportResult> RunAsync(
+        IReplicatedLog log, Stream output, ExportOptions options, CancellationToken stop)
+    {
+        using ExportWriter writer = new(output, options.Progress);
+        writer.Begin(ExportFrame.Log, log.Name, 0);
+        long last = await CopyAsync(log, null, writer, options, stop).ConfigureAwait(false);
+        await writer.EndAsync(stop).ConfigureAwait(false);
+        return new(writer.Records, 0, last);
+    }
+
+    // One partition follows another, so the same records always give the same file, whose import can resume.
+    public static async Task<ExportResult> RunAsync(
+        PartitionedLog log, Stream output, ExportOptions options, CancellationToken stop)
+    {
+        using ExportWriter writer = new(output, options.Progress);
+        writer.Begin(ExportFrame.Log, log.Name, 0);
+        foreach ((int index, IReplicatedLog partition) in log.Partitions.Index())
+        {
+            await CopyAsync(partition, index, writer, options, stop).ConfigureAwait(false);
+        }
+
+        await writer.EndAsync(stop).ConfigureAwait(false);
+        return new(writer.Records, 0, 0);
+    }
+
+    private static async IAsyncEnumerable<(KeyValuePage Page, Expiry[]? Expiries)> ReadAsync(
+        IKeyValueStore store, RangeQuery query, ExportOptions options, [EnumeratorCancellation] CancellationToken stop)
+    {
         using ExpiryLookup lookup = new(store);
         PeriodicTimer timer = new(HoldInterval, options.Time);
         Task? holding = null;
-        long revision = 0;
         try
         {
             await foreach (KeyValuePage page in new PagedScan(store, precedesWatch: false)
-                .ReadAsync(new RangeQuery(options.Range), options.Consistency, stop).ConfigureAwait(false))
+                .ReadAsync(query, options.Consistency, stop).ConfigureAwait(false))
             {
                 if (holding is null)
                 {
-                    revision = page is { Revision: 0, HasMore: true } ? throw NoRevisions(store) : page.Revision;
+                    long revision = page is { Revision: 0, HasMore: true } ? throw NoRevisions(store) : page.Revision;
                     holding = HoldAsync(new HistoryHold(store, revision), timer);
-                    writer.Begin(ExportFrame.Store, store.Name, revision);
                     if (page.HasMore && !options.IgnoreExpiry)
                     {
                         await lookup.CopyLeasesAsync(stop).ConfigureAwait(false);
@@ -35,10 +109,7 @@ internal static class Export
 
                 Expiry[]? expiries =
                     options.IgnoreExpiry ? null : await lookup.FindAsync(page.Items, stop).ConfigureAwait(false);
-                for (int i = 0; i < page.Items.Count; i++)
-                {
-                    await writer.WriteAsync(page.Items[i], expiries?[i] ?? default, stop).ConfigureAwait(false);
-                }
+                yield return (page, expiries);
             }
         }
         finally
@@ -46,16 +117,12 @@ internal static class Export
             timer.Dispose();
             await (holding ?? Task.CompletedTask).ConfigureAwait(false);
         }
-
-        await writer.EndAsync(stop).ConfigureAwait(false);
-        return new(writer.Records, revision, 0);
     }
 
-    public static async Task<ExportResult> RunAsync(
-        IReplicatedLog log, Stream output, ExportOptions options, CancellationToken stop)
+    // Returns the position of the last record.
+    private static async Task<long> CopyAsync(
+        IReplicatedLog log, int? partition, ExportWriter writer, ExportOptions options, CancellationToken stop)
     {
-        using ExportWriter writer = new(output, options.Progress);
-        writer.Begin(ExportFrame.Log, log.Name, 0);
         long from = options.FromPosition ?? 1;
         long last = 0;
         while (true)
@@ -64,12 +131,11 @@ internal static class Export
             {
                 await foreach (LogRecord record in log.ReadAsync(from, options.Consistency, stop).ConfigureAwait(false))
                 {
-                    await writer.WriteAsync(record, stop).ConfigureAwait(false);
+                    await writer.WriteAsync(record, partition, stop).ConfigureAwait(false);
                     last = record.Position;
                 }
 
-                await writer.EndAsync(stop).ConfigureAwait(false);
-                return new(writer.Records, 0, last);
+                return last;
             }
             catch (LogTrimmedException trimmed) when (last == 0 && options.FromPosition is null)
             {

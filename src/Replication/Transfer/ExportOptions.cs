@@ -25,6 +25,7 @@ public sealed class ExportOptions
 
 /// <summary>What an export wrote.</summary>
 /// <param name="Records">The number of keys or log records.</param>
-/// <param name="Revision">The revision of the store; 0 for a log.</param>
-/// <param name="LastPosition">The position of the last log record; 0 if there is none.</param>
+/// <param name="Revision">The revision of the store; 0 for a log or a partitioned store.</param>
+/// <param name="LastPosition">The position of the last log record; 0 if there is none, or for a partitioned log.
+/// </param>
 public readonly record struct ExportResult(long Records, long Revision, long LastPosition);

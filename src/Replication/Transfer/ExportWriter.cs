@@ -56,9 +56,14 @@ internal sealed class ExportWriter : IDisposable
         return EndRecordAsync(cancellationToken);
     }
 
-    public Task WriteAsync(LogRecord record, CancellationToken cancellationToken)
+    public Task WriteAsync(LogRecord record, int? partition, CancellationToken cancellationToken)
     {
         _json.WriteStartObject();
+        if (partition is int index)
+        {
+            _json.WriteNumber("partition"u8, index);
+        }
+
         _json.WriteNumber("position"u8, record.Position);
         _json.WriteString(
             "time"u8, DateTimeOffset.FromUnixTimeMilliseconds(record.Timestamp.UnixMilliseconds).UtcDateTime);

@@ -7,19 +7,25 @@ namespace Replication.Transfer;
 /// <summary>One import. A reader adds all records, which are checked and staged in batches. Only then are they
 /// written.</summary>
 /// <remarks>Staging means that the input is parsed once, may be a pipe, and cannot change after its check.</remarks>
-internal abstract class Import(ImportOptions options, int maxBatchRecords) : IDisposable
+internal abstract class Import(ImportOptions options, int maxBatchRecords, PartitionedImport? whole = null)
+    : IDisposable
 {
     private const int MaxBatchBytes = 512 << 10;
+    private const int MaxOpenBytes = 32 << 20;
     private static readonly TimeSpan RetryTime = TimeSpan.FromSeconds(30);
 
-    private readonly Spool _spool = new();
+    // The imports of partitions share the spool of the whole, and a limit for their open batches.
+    private readonly Spool _spool = whole?._spool ?? new();
+    private readonly int _batchBytes = Math.Min(MaxBatchBytes, MaxOpenBytes / (whole?.Count ?? 1));
     private readonly List<Spool.Block> _batches = [];
     private readonly ArrayBufferWriter<byte> _open = new();
     private int _openRecords;
 
     public ImportOptions Options => options;
 
-    public ImportResult Result => new(Records, Imported, Skipped);
+    public virtual bool IsLog => false;
+
+    public virtual ImportResult Result => new(Records, Imported, Skipped);
 
     /// <summary>Gets whether the checks have passed, so that records may have been written.</summary>
     public bool IsWriting { get; private set; }
@@ -45,18 +51,29 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords) : IDi
 
     public async Task<ImportResult> CompleteAsync(CancellationToken cancellationToken)
     {
+        EndInput();
+        await PrepareAsync(cancellationToken).ConfigureAwait(false);
+        await CommitAsync(cancellationToken).ConfigureAwait(false);
+        return Result;
+    }
+
+    public virtual void EndInput()
+    {
         if (_openRecords > 0)
         {
             CloseBatch();
-            await CheckAsync(cancellationToken).ConfigureAwait(false);
-            if (!options.DryRun)
-            {
-                IsWriting = true;
-                await WriteAsync(cancellationToken).ConfigureAwait(false);
-            }
         }
+    }
 
-        return Result;
+    /// <summary>Checks the input, once it has ended.</summary>
+    public Task PrepareAsync(CancellationToken cancellationToken) =>
+        Result.Records > 0 ? CheckAsync(cancellationToken) : Task.CompletedTask;
+
+    /// <summary>Writes what <see cref="PrepareAsync"/> has checked.</summary>
+    public Task CommitAsync(CancellationToken cancellationToken)
+    {
+        IsWriting = Result.Records > 0 && !options.DryRun;
+        return IsWriting ? WriteAsync(cancellationToken) : Task.CompletedTask;
     }
 
     public void Dispose() => _spool.Dispose();
@@ -94,7 +111,7 @@ internal abstract class Import(ImportOptions options, int maxBatchRecords) : IDi
         }
 
         if (_openRecords == maxBatchRecords
-            || (_openRecords > 0 && _open.WrittenCount + label.Length + value.Length > MaxBatchBytes))
+            || (_openRecords > 0 && _open.WrittenCount + label.Length + value.Length > _batchBytes))
         {
             CloseBatch();
         }

@@ -76,7 +76,7 @@ internal sealed class JsonInput
     /// other line, and returns the number of bytes that it read.</summary>
     private int ReadPlainLines(ReadOnlySpan<byte> data)
     {
-        if (_isInArray || _import is LogImport or { Options.KeyField: not null })
+        if (_isInArray || _import is { IsLog: true } or { Options.KeyField: not null })
         {
             return 0;
         }

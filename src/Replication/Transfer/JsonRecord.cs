@@ -17,11 +17,11 @@ internal sealed class JsonRecord : IDisposable
         [Field.Key, Field.KeyBase64, Field.ExpiresAt, Field.TtlMs, Field.Lease],
         [
             "version", "createRevision", "modRevision", "changeCount", "found", "node", "consistency", "stalenessMs",
-            "revision", "timestamp", "sessionToken",
+            "revision", "timestamp", "sessionToken", "partition",
         ]);
 
     private static readonly FrozenDictionary<string, Field> LogFields =
-        Table([Field.Headers], ["position", "time", "cursor"]);
+        Table([Field.Headers, Field.Partition], ["position", "time", "cursor"]);
 
     private readonly Import _import;
     private readonly bool _isLog;
@@ -31,20 +31,24 @@ internal sealed class JsonRecord : IDisposable
     private long _line;
     private Part _parts;
     private Expiry _expiry;
+    private int? _partition;
     private Dictionary<string, string>? _headers;
     private ILookup<string, string>? _frame;
 
     public JsonRecord(Import import)
     {
-        (_import, _isLog) = (import, import is LogImport);
+        (_import, _isLog) = (import, import.IsLog);
         _valueWriter = new(_value, ExportWriter.JsonOptions);
         Frame = new(HasChosenFields ? null : _isLog ? ExportFrame.Log : ExportFrame.Store);
     }
 
-    private enum Field { Ignored, Key, KeyBase64, Value, ValueBase64, ExpiresAt, TtlMs, Lease, Headers, Export }
+    private enum Field
+    {
+        Ignored, Key, KeyBase64, Value, ValueBase64, ExpiresAt, TtlMs, Lease, Headers, Export, Partition,
+    }
 
     [Flags]
-    private enum Part { None = 0, Key = 1, Value = 2, Expiry = 4, Lease = 8, Headers = 16, Export = 32 }
+    private enum Part { None = 0, Key = 1, Value = 2, Expiry = 4, Lease = 8, Headers = 16, Export = 32, Partition = 64 }
 
     public ExportFrame Frame { get; }
 
@@ -57,7 +61,7 @@ internal sealed class JsonRecord : IDisposable
     /// <summary>Reads an object from its first token. Returns false if the buffer ends within it.</summary>
     public bool TryRead(ref Utf8JsonReader reader, long line)
     {
-        (_line, _parts, _expiry, _headers) = (line, Part.None, default, null);
+        (_line, _parts, _expiry, _headers, _partition) = (line, Part.None, default, null, null);
         _key.ResetWrittenCount();
         _value.ResetWrittenCount();
         if (HasChosenFields)
@@ -109,6 +113,7 @@ internal sealed class JsonRecord : IDisposable
         }
 
         Frame.Records++;
+        (_import as PartitionedLogImport)?.SourcePartition = _partition;
         _import.Add(_line, _key.WrittenSpan, _value.WrittenSpan, _expiry, _headers);
     }
 
@@ -196,6 +201,7 @@ internal sealed class JsonRecord : IDisposable
             Field.Lease when !_import.Options.IgnoreExpiry => Part.Lease,
             Field.Headers => Part.Headers,
             Field.Export => Part.Export,
+            Field.Partition => Part.Partition,
             _ => Part.None,
         };
         _parts |= (_parts & part) == 0 ? part : throw Repeated(part);
@@ -213,6 +219,11 @@ internal sealed class JsonRecord : IDisposable
                 throw Error("The key must be a string or a number.");
             case Part.Export when token != JsonTokenType.StartObject:
                 throw Error($"The field '{ExportFrame.Field}' is reserved. {OtherObjects}");
+            case Part.Partition:
+                _partition = int.TryParse(reader.ValueSpan, NumberStyles.None, CultureInfo.InvariantCulture, out int at)
+                    ? at
+                    : throw Error("'partition' must be a whole number of at least 0.");
+                return true;
             case Part.Expiry:
                 _expiry = field == Field.TtlMs ? ReadTtl(ref reader) : ReadDeadline(ref reader);
                 return true;

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.IO.Hashing;
 using System.Text;
 using Replication.Errors;
@@ -17,7 +16,8 @@ internal sealed class LogImport : Import
     private const int MaxConflicts = 200;
 
     private readonly IReplicatedLog _log;
-    private readonly XxHash128 _hash = new();
+    private readonly PartitionedLogImport? _whole;
+    private readonly InputHash _hash;
     private bool _hasFullHeaders;
     private ImportMark _mark;
     private long _historyId;
@@ -25,10 +25,11 @@ internal sealed class LogImport : Import
     // The log has _mark.Count records of the input before this position.
     private long _next;
 
-    public LogImport(IReplicatedLog log, ImportOptions options)
-        : base(options, LogLimits.MaxBatchRecords)
+    public LogImport(IReplicatedLog log, ImportOptions options, PartitionedLogImport? whole = null)
+        : base(options, LogLimits.MaxBatchRecords, whole)
     {
         ArgumentNullException.ThrowIfNull(log);
+        options.RefusePartitionedLogOptions();
         if (options is not { KeyField: null, KeyPrefix: null, AllowDuplicates: false, IgnoreExpiry: false })
         {
             throw new ArgumentException("A log has no keys. Omit ImportOptions.KeyField, ImportOptions.KeyPrefix, "
@@ -36,7 +37,10 @@ internal sealed class LogImport : Import
         }
 
         (_log, _next) = (log, options.SearchFrom ?? 1);
+        (_whole, _hash) = (whole, whole?.Hash ?? new());
     }
+
+    public override bool IsLog => true;
 
     public override void Add(
         long line, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, Expiry expiry = default,
@@ -48,17 +52,8 @@ internal sealed class LogImport : Import
         }
 
         byte[] label = headers is null ? [] : CheckHeaders(line, headers);
-        Span<byte> lengths = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt32LittleEndian(lengths, label.Length);
-        BinaryPrimitives.WriteInt32LittleEndian(lengths[sizeof(int)..], value.Length);
-        _hash.Append(lengths);
-        _hash.Append(label);
-        _hash.Append(value);
-        if (++Records == 1)
-        {
-            _mark = _mark with { Start = Convert.ToHexStringLower(_hash.GetCurrentHash(), 0, sizeof(long)) };
-        }
-
+        _hash.Add(label, value);
+        Records++;
         Stage(line, default, label, value);
     }
 
@@ -66,8 +61,9 @@ internal sealed class LogImport : Import
     {
         _mark = _mark with
         {
+            Start = _hash.Start!,
             Source = Source is null ? null : Convert.ToHexStringLower(XxHash3.Hash(Encoding.UTF8.GetBytes(Source))),
-            Content = Convert.ToHexStringLower(_hash.GetCurrentHash()),
+            Content = _hash.Content,
         };
         foreach (List<StagedRecord> batch in _hasFullHeaders ? ReadBatches(0, 1, cancellationToken) : [])
         {
@@ -205,8 +201,9 @@ internal sealed class LogImport : Import
 
         if (doubt is not null && _mark.Count < Records)
         {
+            string remedy = _whole is null ? $"SearchFrom to {_next}" : $"SearchAfter to {_whole.End}";
             throw new ReplicationException($"Log '{_log.Name}' may already have received some of these records: "
-                + $"{doubt}. To append them all as new records, set ImportOptions.SearchFrom to {_next}.");
+                + $"{doubt}. To append them all as new records, set ImportOptions.{remedy}.");
         }
 
         async Task<bool> TryReadAsync()

@@ -25,10 +25,11 @@ internal sealed class StoreImport : Import
     private bool _mayRepeatKeys;
     private long _historyId;
 
-    public StoreImport(IKeyValueStore store, ImportOptions options)
-        : base(options, MaxBatchKeys)
+    public StoreImport(IKeyValueStore store, ImportOptions options, PartitionedImport? whole = null)
+        : base(options, MaxBatchKeys, whole)
     {
         ArgumentNullException.ThrowIfNull(store);
+        options.RefusePartitionedLogOptions();
         if (options.SearchFrom is not null)
         {
             throw new ArgumentException("ImportOptions.SearchFrom applies only to a log.");

@@ -71,6 +71,7 @@ public sealed partial class FolderLayerTests
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
             "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup", "Replication.Healing",
+            "Replication.Placement",
             "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
             "Replication.WriteFailedException",
             "Replication.Catalog",

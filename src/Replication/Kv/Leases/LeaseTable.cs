@@ -1,4 +1,5 @@
 using Replication.Kv.History;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
@@ -24,6 +25,9 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
 
     private bool _isRewriting;
 
+    /// <summary>Gets or sets the store's partition. It takes ids that no other partition uses, in any epoch.</summary>
+    public PartitionName Partition { get; set; }
+
     public LeaseRow? Find(long id) => engine.Row(SystemTable.Leases, id) is { } row ? LeaseRow.Of(row) : null;
 
     public long TermOf(long id) => id == 0 ? 0 : Find(id).GetValueOrDefault().Term;
@@ -38,6 +42,11 @@ internal sealed class LeaseTable(IRevisionEngine engine, StoreHead head, LeaseTi
     public long NextId(long last)
     {
         long id = last + 1;
+        if (Partition is (_, int index, > 1 and int count))
+        {
+            return id + ((index + count - KeyOwnership.PartitionOfLease(id, count)) % count);
+        }
+
         while (head.IsEtcd && ((id & uint.MaxValue) < MinEtcdLowBits || Find(id) is not null))
         {
             id = Math.Max(id + 1, (id >> 32 << 32) + MinEtcdLowBits);

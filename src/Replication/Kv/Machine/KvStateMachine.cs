@@ -27,14 +27,17 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     private readonly KeyValueStateFiles _states;
     private readonly BatchChanges _changes = new();
     private readonly ArrayBufferWriter<byte> _answers = new();
+    private readonly PartitionName _partition;
     private RevisionMachine? _revisions;
     private MergeRefusal _refusal;
 
     /// <summary>Takes up an engine; owns it from now on.</summary>
     /// <param name="engine">The engine.</param>
     /// <param name="files">Where it was opened, and where snapshot files are.</param>
-    public KvStateMachine(IKeyValueEngine engine, IFileSystem files)
+    /// <param name="partition">The store's partition, if it is one. Equal on all replicas.</param>
+    public KvStateMachine(IKeyValueEngine engine, IFileSystem files, PartitionName partition = default)
     {
+        _partition = partition;
         _engine = engine;
         _states = new KeyValueStateFiles(engine, files, KeyValueStateKind.Store)
         {
@@ -152,7 +155,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
         if (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
         {
-            _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers);
+            _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers)?.In(_partition);
             _revisions?.StartIn(FirstEpoch, IdBase);
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;
@@ -209,8 +212,8 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public void Dispose() => _engine.Dispose();
 
-    private void LoadRevisions(StoreHead? head) => LsmEngine.Load(
-        _engine, () => _revisions = head is null ? null : new RevisionMachine(RevisionEngine!, head with { }, Timers));
+    private void LoadRevisions(StoreHead? head) => LsmEngine.Load(_engine, () =>
+        _revisions = head is null ? null : new RevisionMachine(RevisionEngine!, head with { }, Timers).In(_partition));
 
     private void ShareHead() => RevisionEngine?.Metadata = _revisions is null ? null : _revisions.Head with { };
 

@@ -87,6 +87,13 @@ internal sealed class RevisionMachine
         Head.LastLeaseId = LeaseTable.IdsBefore(epoch) + idBase;
     }
 
+    /// <summary>Makes a partition take its own lease ids. Returns this machine.</summary>
+    public RevisionMachine In(PartitionName partition)
+    {
+        _leases.Partition = partition;
+        return this;
+    }
+
     public void BeginEntry(in ApplyContext context)
     {
         _previousTimestamp = _engine.AppliedTimestamp;

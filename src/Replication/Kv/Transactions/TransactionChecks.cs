@@ -35,6 +35,17 @@ internal static class TransactionChecks
                 throw new ArgumentException($"A put has both a time to live and lease {operation.LeaseId}. Give one.");
             }
 
+            if (operation.LeaseId != 0 && limits.Partition.Count > 1)
+            {
+                KeyOwnership.CheckLease(operation.LeaseId, limits.Partition);
+            }
+
+            if (limits.Partition.Count > 1 && operation.Kind == TxnOperationKind.Put
+                && KeyStamp.OffsetOf(operation) is > 0 and int offset)
+            {
+                KeyOwnership.CheckStamp(operation.Key.Span[..offset]);
+            }
+
             if (operation.ExpiresAt is { } deadline)
             {
                 _ = LeaseRow.CheckDeadline(deadline);

@@ -68,6 +68,8 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     /// <summary>Gets the guard for the group; null if the engine cannot have links.</summary>
     public PrimaryGuard? Guard { get; }
 
+    public ClaimWaiters Waiters { get; } = new();
+
     /// <summary>Gets the published head; null in format 1. Thread-safe.</summary>
     public LogHead? PublishedHead => (LogHead?)LinkEngine?.PublishedMetadata;
 
@@ -255,7 +257,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
             return new(_head is { IsUpgraded: true } ? LogStatus.NotPrimary : LogStatus.UpgradePending);
         }
 
-        LogReply reply = new LogStreamMachine(LinkEngine, _head, context).Execute(command);
+        LogReply reply = new LogStreamMachine(LinkEngine, _head, context, Waiters).Execute(command);
         _state = _head.Bounds;
         WriteBounds(LinkEngine);
         return reply;

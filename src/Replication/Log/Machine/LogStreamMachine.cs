@@ -7,7 +7,8 @@ namespace Replication.Log.Machine;
 
 /// <summary>Applies one batch, consumer or retention command to a primary in format 4. The caller stores the head's
 /// bounds and frees trimmed records.</summary>
-internal readonly struct LogStreamMachine(IRevisionEngine engine, LogHead head, ApplyContext context)
+internal readonly struct LogStreamMachine(
+    IRevisionEngine engine, LogHead head, ApplyContext context, ClaimWaiters waiters)
 {
     private static LogReply Done => new(LogStatus.Done);
 
@@ -46,7 +47,9 @@ internal readonly struct LogStreamMachine(IRevisionEngine engine, LogHead head, 
                 head.Hold(control.Standby);
                 return Done;
             case LogCommandKind.Claim:
-                return consumer is null ? Create(control, records) : Claim(control, consumer);
+                LogReply claimed = consumer is null ? Create(control, records) : Claim(control, consumer);
+                waiters.OnClaim(control, isDeclined: claimed.Status == LogStatus.ConditionFailed, Now);
+                return claimed;
             case LogCommandKind.Commit or LogCommandKind.Release when consumer is not null:
                 return Commit(control, consumer, records);
             case LogCommandKind.Reset when consumer is not null:

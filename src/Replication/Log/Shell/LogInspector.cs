@@ -73,6 +73,7 @@ internal sealed class LogInspector(GroupClient group, LogStateMachine machine)
             Cursor = consumer.Cursor,
             Lag = head.Revision - consumer.Cursor.Position,
             ActiveInstance = head.IsPrimary ? consumer.ActiveAt(head.HistoryId, now) : null,
+            WaitingInstances = machine.Waiters.Of(consumer.Name, now),
         });
     }
 

@@ -1,0 +1,135 @@
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Log.Consuming;
+
+namespace Replication.Partitioning;
+
+/// <summary>Reads the claims of all partitions in rounds, and runs a <see cref="LogConsumer"/> on those that
+/// <see cref="PartitionBalancer"/> chooses.</summary>
+internal sealed class ConsumerInstance(
+    PartitionedLog log, string name, LogConsumerOptions options,
+    Func<int, LogRecord, CancellationToken, ValueTask> handler)
+{
+    private const int MaxReadsPerTick = 128;
+
+    private readonly Slot[] _slots =
+        [.. log.Partitions.Select((partition, index) => new Slot(index, partition.CreateConsumer(name, options)))];
+
+    private readonly PartitionBalancer _balancer = new(options.Instance!);
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        try
+        {
+            while (!stop.IsCancellationRequested && Array.Exists(_slots, slot => !slot.IsAtEnd))
+            {
+                await RunRoundAsync(stop.Token).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+            await Task.WhenAll(_slots.SelectMany(slot => new[] { slot.Reading, slot.Run }).OfType<Task>())
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Array.ForEach(_slots, slot => slot.Stop?.Dispose());
+        }
+
+        await Task.WhenAll(_slots.Select(slot => slot.Run).OfType<Task>()).ConfigureAwait(false);
+    }
+
+    private async Task RunRoundAsync(CancellationToken stop)
+    {
+        TimeSpan interval = options.Tick * Math.Max(1, _slots.Length / MaxReadsPerTick);
+        Task pause = Task.Delay(interval, options.Time, stop);
+
+        // A partition that does not respond must not hold up the others. Its read continues into the next round.
+        Task reads = Task.WhenAll(_slots.Select(slot => slot.Reading ??= ReadAsync(slot.Index, stop)));
+        await Task.WhenAny(reads, pause).ConfigureAwait(false);
+        if (stop.IsCancellationRequested)
+        {
+            return;
+        }
+
+        foreach (Slot slot in _slots)
+        {
+            await CollectAsync(slot).ConfigureAwait(false);
+        }
+
+        Slot[] open = Array.FindAll(_slots, slot => !slot.IsAtEnd);
+        IReadOnlySet<int> chosen = _balancer.Step(Array.ConvertAll(open, slot => slot.Claim));
+        foreach (Slot slot in _slots)
+        {
+            if (!chosen.Contains(slot.Index))
+            {
+                await (slot.Stop?.CancelAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+            }
+            else if (slot.Run is null)
+            {
+                slot.Stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
+                slot.Run = slot.Consumer.RunAsync(
+                    (record, token) => handler(slot.Index, record, token), slot.Stop.Token);
+            }
+        }
+
+        // A run that stops at the end need not wait out its last round.
+        await (options.StopAtEnd && chosen.Count == open.Length
+            ? Task.WhenAny(pause, Task.WhenAll(open.Select(slot => slot.Run!)))
+            : pause).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task CollectAsync(Slot slot)
+    {
+        if (slot.Run is { IsCompleted: true } run)
+        {
+            await run.ConfigureAwait(false);
+            slot.IsAtEnd |= !slot.Stop!.IsCancellationRequested;
+            slot.Stop.Dispose();
+            (slot.Run, slot.Stop) = (null, null);
+        }
+
+        if (slot.Reading is { IsCompleted: true } reading)
+        {
+            LogInfo? info = await reading.ConfigureAwait(false);
+            LogConsumerInfo? consumer = info?.Consumers.FirstOrDefault(each => each.Name == name);
+            slot.Reading = null;
+            slot.Claim = new(slot.Index, consumer?.ActiveInstance, consumer?.WaitingInstances ?? []);
+            slot.End ??= info?.LastPosition;
+            slot.IsAtEnd |= options.StopAtEnd && consumer?.Cursor.Position >= slot.End;
+        }
+    }
+
+    private async Task<LogInfo?> ReadAsync(int index, CancellationToken stop)
+    {
+        try
+        {
+            return await log.Partitions[index].GetInfoAsync(ReadConsistency.Linearizable, stop).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is ReplicationException or OperationCanceledException)
+        {
+            // The partition counts as free. The attempt to claim it logs an outage, and throws a lasting error.
+            return null;
+        }
+    }
+
+    private sealed class Slot(int index, LogConsumer consumer)
+    {
+        public int Index { get; } = index;
+
+        public LogConsumer Consumer => consumer;
+
+        public PartitionClaim Claim { get; set; } = new(index, null, []);
+
+        public Task<LogInfo?>? Reading { get; set; }
+
+        public Task? Run { get; set; }
+
+        public CancellationTokenSource? Stop { get; set; }
+
+        /// <summary>Gets or sets the partition's last position when this instance first saw it.</summary>
+        public long? End { get; set; }
+
+        public bool IsAtEnd { get; set; }
+    }
+}

@@ -1,0 +1,38 @@
+using Replication.Log;
+using Replication.Log.Machine;
+
+namespace Replication.Partitioning;
+
+/// <summary>Delivers the records of a partitioned log at least once, in order within each partition. Thread-safe.
+/// </summary>
+/// <remarks>Each run is an instance, and the instances of a name share the partitions evenly. Each partition has its
+/// own claim and position, as with a <see cref="LogConsumer"/>.</remarks>
+public sealed class PartitionedConsumer
+{
+    private readonly PartitionedLog _log;
+    private readonly LogConsumerOptions _options;
+
+    internal PartitionedConsumer(PartitionedLog log, string name, LogConsumerOptions options)
+    {
+        log.CheckStart(options.Start);
+        (_log, Name, _options) = (log, LogControl.CheckName(name), options.ValidatedCopy());
+    }
+
+    /// <summary>Gets the consumer's name.</summary>
+    public string Name { get; }
+
+    /// <summary>Runs an instance. An error that ends one partition ends the run.</summary>
+    /// <param name="handler">Gets a partition and its next record. Calls for different partitions run concurrently.
+    /// Its token fires when the run is stopped, or the partition is handed over or lost.</param>
+    /// <param name="cancellationToken">Stops the run, which waits for the handlers, commits, releases its partitions
+    /// and returns normally.</param>
+    /// <inheritdoc cref="LogConsumer.RunAsync" path="/exception"/>
+    public Task RunAsync(
+        Func<int, LogRecord, CancellationToken, ValueTask> handler, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(handler);
+        LogConsumerOptions options = _options.ValidatedCopy();
+        options.Instance ??= LogConsumer.NewInstanceName();
+        return new ConsumerInstance(_log, Name, options, handler).RunAsync(cancellationToken);
+    }
+}

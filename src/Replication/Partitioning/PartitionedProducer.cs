@@ -1,0 +1,57 @@
+using Replication.Log;
+
+namespace Replication.Partitioning;
+
+/// <summary>Appends to a partitioned log through one <see cref="LogProducer"/> per partition. Thread-safe.</summary>
+/// <remarks>Records of one key keep the order of the calls. The partitions get equal shares of
+/// <see cref="LogProducerOptions.MaxBufferedBytes"/>, so an unavailable one cannot use up the buffer of the others.
+/// </remarks>
+public sealed class PartitionedProducer : IAsyncDisposable
+{
+    private readonly PartitionedLog _log;
+    private readonly LogProducer[] _producers;
+
+    internal PartitionedProducer(PartitionedLog log, LogProducerOptions options)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxBufferedBytes);
+        LogProducerOptions share = new()
+        {
+            MaxBufferedBytes = Math.Max(1, options.MaxBufferedBytes / log.Partitions.Count),
+            DeliveryTimeout = options.DeliveryTimeout,
+            TimeProvider = options.TimeProvider,
+        };
+        _log = log;
+        _producers = [.. log.Partitions.Select(partition => partition.CreateProducer(share))];
+    }
+
+    /// <summary>Appends a record, and returns its outcome and its position in the key's partition.</summary>
+    public ValueTask<LogAppendResult> AppendAsync(
+        string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        AppendAsync(partitionKey, new LogMessage(value), cancellationToken);
+
+    /// <inheritdoc cref="AppendAsync(string, ReadOnlyMemory{byte}, CancellationToken)"/>
+    public ValueTask<LogAppendResult> AppendAsync(
+        string partitionKey, LogMessage message, CancellationToken cancellationToken = default) =>
+        _producers[_log.PartitionOf(partitionKey)]
+            .AppendAsync(PartitionedLog.WithKey(partitionKey, message), cancellationToken);
+
+    /// <summary>Buffers a record, and waits only for space. A failure is thrown by the next call for that partition,
+    /// by <see cref="FlushAsync"/> or by disposal.</summary>
+    public ValueTask EnqueueAsync(
+        string partitionKey, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        EnqueueAsync(partitionKey, new LogMessage(value), cancellationToken);
+
+    /// <inheritdoc cref="EnqueueAsync(string, ReadOnlyMemory{byte}, CancellationToken)"/>
+    public ValueTask EnqueueAsync(
+        string partitionKey, LogMessage message, CancellationToken cancellationToken = default) =>
+        _producers[_log.PartitionOf(partitionKey)]
+            .EnqueueAsync(PartitionedLog.WithKey(partitionKey, message), cancellationToken);
+
+    /// <summary>Waits for all earlier records in all partitions, and throws if an enqueued one failed.</summary>
+    public Task FlushAsync(CancellationToken cancellationToken = default) =>
+        Task.WhenAll(_producers.Select(producer => producer.FlushAsync(cancellationToken)));
+
+    /// <summary>Sends the remaining records, and throws a failure that no call has reported.</summary>
+    public ValueTask DisposeAsync() =>
+        new(Task.WhenAll(_producers.Select(producer => producer.DisposeAsync().AsTask())));
+}

@@ -1,0 +1,76 @@
+using Recipes;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Partitioning;
+using Replication.Primitives;
+
+namespace Replication.Grpc.Tests.Placement;
+
+public sealed class PartitionedClientTests
+{
+    [Fact]
+    public async Task A_watch_of_the_whole_store_has_no_gap_while_partitions_move()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(nodes: 2);
+        await cluster.CreateAsync("s", replicas: 1, partitions: 2);
+        PartitionedStore store = await cluster.Connect().OpenPartitionedStoreAsync("s");
+        Assert.Equal("book", await PartitionRecipes.ReadOwnWriteAsync(store));
+        PartitionedPosition start = await store.GetPositionAsync();
+        PartitionedPosition position = start;
+        List<(int Partition, long Revision)> seen = [];
+        using CancellationTokenSource stop = new();
+        Task watching = PlacedCluster.RetryAsync(async () =>
+        {
+            await foreach (PartitionedChangeBatch batch in store.WatchAsync(KeyRange.All, position, false, stop.Token))
+            {
+                seen.AddRange(batch.Changes.Select(change => (batch.Partition, change.Revision)));
+                position = batch.Position;
+            }
+        });
+
+        Task drain = cluster.DrainAsync(2);
+        for (int i = 0, after = 0; after < 10; i++, after += drain.IsCompleted ? 1 : 0)
+        {
+            await PlacedCluster.RetryAsync(() => store.PutStringAsync($"k{i}", "v"));
+            await Task.Delay(10);
+        }
+
+        await drain;
+        PartitionedPosition end = await store.GetPositionAsync();
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(watching.IsCompleted
+            || Enumerable.Range(0, 2).All(i => position.PositionOf(i).Revision >= end.PositionOf(i).Revision)));
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
+        Assert.All([0, 1], i => Assert.Equal(
+            Enumerable.Sequence(start.PositionOf(i).Revision + 1, position.PositionOf(i).Revision, 1),
+            seen.Where(change => change.Partition == i).Select(change => change.Revision)));
+    }
+
+    [Fact]
+    public async Task A_remote_instance_gets_its_share_from_a_running_one()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(nodes: 1);
+        await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
+        PartitionedLog log = await cluster.Connect().OpenPartitionedLogAsync("l");
+        using CancellationTokenSource stop = new();
+        List<Task> runs = [];
+        try
+        {
+            await JoinAsync("a", owners: "aa");
+            await JoinAsync("b", owners: "ab");
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Task.WhenAll(runs);
+        }
+
+        Task JoinAsync(string instance, string owners)
+        {
+            LogConsumerOptions options = new() { Instance = instance, CommitInterval = TimeSpan.FromMilliseconds(50) };
+            runs.Add(log.CreateConsumer("c", options).RunAsync((_, _, _) => default, stop.Token));
+            return LoopbackCluster.UntilAsync(async () => owners == string.Concat((await log.GetInfoAsync())
+                .SelectMany(info => info.Consumers).Select(consumer => consumer.ActiveInstance).Order()));
+        }
+    }
+}

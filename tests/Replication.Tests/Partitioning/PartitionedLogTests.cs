@@ -1,0 +1,124 @@
+using System.Collections.Concurrent;
+using Replication.Errors;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Partitioning;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Partitioning;
+
+public sealed class PartitionedLogTests : PartitionTestBase
+{
+    private readonly ConcurrentQueue<(int Partition, long Position)> _handled = [];
+
+    [Fact]
+    public async Task Records_of_a_key_keep_their_order_across_resumed_reads()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 4);
+        await using (PartitionedProducer producer = log.CreateProducer())
+        {
+            for (int i = 0; i < 200; i++)
+            {
+                await producer.EnqueueAsync($"k{i % 10}", Bytes($"{i / 10}"));
+            }
+        }
+
+        List<PartitionedRecord> read = await log.SubscribeAsync().Take(7).ToListAsync(Patience);
+        read.AddRange(await log.ReadAsync(PartitionedPosition.Parse($"{read[^1].Position}")).ToListAsync(Patience));
+        await log.AppendStringAsync("k", "new");
+
+        Assert.Equal(200, read.Count);
+        Assert.All(read.GroupBy(each => each.Record.Headers[PartitionedLog.KeyHeader]), key => Assert.Equal(
+            Enumerable.Range(0, 20).Select(i => (log.PartitionOf(key.Key), $"{i}")),
+            key.Select(each => (each.Partition, each.Record.ReadString()))));
+        Assert.Equal("new", (await log.SubscribeAsync(read[^1].Position).FirstAsync(Patience)).Record.ReadString());
+    }
+
+    [Fact]
+    public async Task The_position_of_a_recreated_log_is_refused_even_at_its_start()
+    {
+        PartitionedPosition saved = await (await CreateLogAsync("l", 2)).SeekAsync(LogStart.End);
+        await DeleteAsync("l");
+        PartitionedLog log = await CreateLogAsync("l", 2);
+
+        var error = await Assert.ThrowsAsync<KeyValueStoreException>(async () => await log.ReadAsync(saved).AnyAsync());
+
+        Assert.Equal(StoreError.TokenForeign, error.Error);
+    }
+
+    [Fact]
+    public async Task Instances_share_the_partitions_as_they_join_and_leave()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 6);
+        using var first = CancellationTokenSource.CreateLinkedTokenSource(Patience);
+        using var others = CancellationTokenSource.CreateLinkedTokenSource(Patience);
+        int appended = 0;
+
+        Task a = RunAsync(log, "a", false, first.Token);
+        await UntilOwnersAsync("aaaaaa");
+        Task rest = Task.WhenAll(RunAsync(log, "b", false, others.Token), RunAsync(log, "c", false, others.Token));
+        await UntilOwnersAsync("aabbcc");
+        await first.CancelAsync();
+        await a;
+        await UntilOwnersAsync("bbbccc");
+        await UntilAsync(() => _handled.Distinct().Count() == appended);
+        await others.CancelAsync();
+        await rest;
+
+        Assert.All(_handled.Distinct().GroupBy(each => each.Partition), partition => Assert.Equal(
+            Enumerable.Range(1, partition.Count()), partition.Select(each => (int)each.Position)));
+
+        Task UntilOwnersAsync(string owners) => UntilAsync(async () =>
+        {
+            await log.AppendStringAsync($"k{appended++}", "v");
+            return owners == string.Concat((await log.GetInfoAsync())
+                .SelectMany(info => info.Consumers).Select(consumer => consumer.ActiveInstance).Order());
+        });
+    }
+
+    [Fact]
+    public async Task The_partition_of_a_dead_instance_is_taken_over_and_fenced()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 2);
+        await log.AppendStringAsync(KeyIn(1, 2), "v");
+        var dead = await log.Partitions[1].ClaimConsumerAsync("billing", "dead", TimeSpan.FromSeconds(1));
+
+        await RunAsync(log, "a", stopAtEnd: true, Patience);
+
+        Assert.Equal([(1, 1L)], _handled.Distinct());
+        Assert.False(await log.Partitions[1].CommitConsumerAsync(dead!, default));
+        Assert.False(Patience.IsCancellationRequested);
+    }
+
+    [Fact]
+    public async Task A_record_that_cannot_be_handled_ends_the_run()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 2);
+        await log.AppendStringAsync("k", "v");
+        PartitionedConsumer consumer = log.CreateConsumer("c", new() { MaxRetries = 0 });
+
+        var error = await Assert.ThrowsAsync<ReplicationException>(
+            () => consumer.RunAsync((_, _, _) => throw new FormatException(), Patience));
+
+        Assert.IsType<FormatException>(error.InnerException);
+        Assert.False(Patience.IsCancellationRequested);
+    }
+
+    private Task RunAsync(PartitionedLog log, string instance, bool stopAtEnd, CancellationToken stop)
+    {
+        LogConsumerOptions options = new()
+        {
+            Instance = instance,
+            StopAtEnd = stopAtEnd,
+            CommitInterval = TimeSpan.FromMilliseconds(50),
+            ClaimTimeout = TimeSpan.FromSeconds(5),
+        };
+        return log.CreateConsumer("billing", options).RunAsync(HandleAsync, stop);
+    }
+
+    private ValueTask HandleAsync(int partition, LogRecord record, CancellationToken token)
+    {
+        _handled.Enqueue((partition, record.Position));
+        return default;
+    }
+}
