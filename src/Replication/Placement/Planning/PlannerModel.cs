@@ -1,0 +1,60 @@
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement.Planning;
+
+/// <summary>What the planner may do with a node.</summary>
+internal enum PlannerNodeState
+{
+    /// <summary>It receives and gives up replicas.</summary>
+    Active,
+
+    /// <summary>It keeps its replicas and receives none, because it is unreachable or its disk is full.</summary>
+    Frozen,
+
+    /// <summary>It runs, and must give up all replicas.</summary>
+    Draining,
+
+    /// <summary>It is gone. Its replicas are replaced first.</summary>
+    Dead,
+}
+
+/// <summary>A node that holds or may hold replicas.</summary>
+/// <param name="Id">The node.</param>
+/// <param name="Region">Its region; empty if it has none.</param>
+/// <param name="State">What the planner may do with it.</param>
+internal sealed record PlannerNode(NodeId Id, string Region, PlannerNodeState State = PlannerNodeState.Active);
+
+/// <summary>A placed group.</summary>
+/// <param name="Id">The group.</param>
+/// <param name="Store">The name of its store or log, which all partitions share.</param>
+/// <param name="Nodes">The nodes of its replicas, as they will be after a move in progress.</param>
+internal sealed record PlannerGroup(GroupId Id, string Store, IReadOnlyList<NodeId> Nodes);
+
+/// <summary>The cluster as the planner sees it. The order of the lists does not matter.</summary>
+/// <param name="Nodes">The nodes. One that is missing but holds a replica counts as dead.</param>
+/// <param name="Groups">The placed groups.</param>
+/// <param name="Allows">Tells whether the residency rules allow a store on a node.</param>
+internal sealed record PlannerInput(
+    IReadOnlyList<PlannerNode> Nodes, IReadOnlyList<PlannerGroup> Groups, Func<string, NodeId, bool> Allows);
+
+/// <summary>Why a replica moves, the most urgent reason first.</summary>
+internal enum MoveCause
+{
+    DeadNode,
+    Drain,
+    Residency,
+    RegionSpread,
+    Balance,
+}
+
+/// <summary>The replacement of one replica.</summary>
+internal sealed record PlannedMove(GroupId Group, NodeId From, NodeId To, MoveCause Cause);
+
+/// <summary>A replica that must move but cannot. The obstacle is a sentence that says what to do.</summary>
+internal sealed record BlockedMove(GroupId Group, NodeId From, MoveCause Cause, string Obstacle);
+
+/// <summary>What the planner wants.</summary>
+/// <param name="Moves">The moves, the most urgent first. Those of one group must be made in this order.</param>
+/// <param name="Blocked">The replicas that have nowhere to go.</param>
+internal sealed record PlacementPlan(IReadOnlyList<PlannedMove> Moves, IReadOnlyList<BlockedMove> Blocked);
