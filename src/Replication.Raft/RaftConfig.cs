@@ -111,4 +111,7 @@ public sealed class RaftRecovery
     /// holds.
     /// </summary>
     public LogIndex CommitIndex { get; init; }
+
+    /// <summary>Gets this node's history in a group that moves between nodes; null for any other group.</summary>
+    public RaftPlacement? Placement { get; init; }
 }

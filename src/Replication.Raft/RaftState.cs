@@ -28,7 +28,8 @@ internal sealed class RaftState
         CommitIndex = LogIndex.Max(recovery.CommitIndex, recovery.Base.Index);
         Ledger = new PersistLedger(Log.LastIndex);
         Outbox = new Outbox(Ledger);
-        SplitMix64 random = new(config.Seed);
+        Placement = recovery.Placement;
+        SplitMix64 random = new(config.Seed ^ ((ulong)(Placement?.DiscardCount ?? 0) << 32));
         Health = new LocalHealth(config);
         Clock = new ElectionClock(config, random, Health);
         Peers = new PeerTable(config);
@@ -40,6 +41,9 @@ internal sealed class RaftState
 
     /// <summary>Gets the settings.</summary>
     public RaftConfig Config { get; }
+
+    /// <inheritdoc cref="RaftRecovery.Placement"/>
+    public RaftPlacement? Placement { get; }
 
     /// <summary>Gets this node.</summary>
     public NodeId Self => Config.NodeId;
@@ -100,6 +104,14 @@ internal sealed class RaftState
 
     /// <summary>Gets the leadership transfer under way.</summary>
     public LeadershipTransfer Transfer { get; } = new();
+
+    /// <summary>Tells whether a candidate's log is as up to date as every log that this node discarded.</summary>
+    public bool ReachesVoteFloor(LogId last) => Placement is null || last.IsAtLeastAsUpToDateAs(Placement.VoteFloor);
+
+    /// <summary>Tells whether a peer of a group that moves is a learner that lacks the latest membership. Its
+    /// acknowledgements so far may be of a log that it has discarded.</summary>
+    public bool IsJoining(PeerProgress peer) =>
+        Placement is not null && peer.MatchIndex < Log.Memberships.LatestIndex && !Membership.IsVoter(peer.Id);
 
     /// <summary>Enters a higher term as a follower.</summary>
     /// <param name="term">The term.</param>

@@ -71,7 +71,8 @@ internal sealed class ReadinessProbe(
 
     private async Task<string?> FindProblemAsync()
     {
-        GroupStatus[] hosted = [.. statuses()];
+        // Other nodes serve a group while its replica moves to or from this one.
+        GroupStatus[] hosted = [.. statuses().Where(group => !group.IsInTransit)];
         GroupStatus[] groups = [.. hosted.Where(group => group.Raft.Membership.Find(self) is { HoldsData: true })];
         if (groups.Length == 0 && hosted.Length > 0)
         {
@@ -138,6 +139,11 @@ internal sealed class ReadinessProbe(
         {
             await readBarrier(group).ConfigureAwait(false);
             return true;
+        }
+        catch (GroupRemovedException e) when (e.IsMoved)
+        {
+            // A restarted voter may not have applied the entry that added it yet.
+            return !statuses().Any(status => status.Name == group && !status.IsInTransit);
         }
         catch (Exception e) when (e is GroupRemovedException or ArgumentException)
         {

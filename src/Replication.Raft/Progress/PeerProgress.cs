@@ -6,7 +6,7 @@ namespace Replication.Raft.Progress;
 /// <remarks>
 /// Probe: one message per round trip until the logs are known to match at some index. Replicate: NextIndex runs ahead
 /// of the answers within the window. Snapshot: it needs what is compacted here; no entries go until a snapshot has
-/// arrived or failed. MatchIndex never falls while the leader leads.
+/// arrived or failed. MatchIndex never falls while the leader leads, unless the peer is joining a group that moves.
 /// </remarks>
 internal sealed class PeerProgress(NodeId id, RaftConfig config)
 {

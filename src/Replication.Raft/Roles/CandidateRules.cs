@@ -8,10 +8,16 @@ internal sealed class CandidateRules(RaftState state, LeaderRules leader)
 {
     /// <summary>Gets whether this node is, or may still be needed as, a voter of the group.</summary>
     public bool MayStand => state.Log.Memberships.MayStand(state.Self, state.CommitIndex)
+        && !IsReplaying
         && state.Now >= SuspendedUntil;
 
     /// <summary>Gets or sets until when this node cannot lead.</summary>
     public Instant SuspendedUntil { get; set; }
+
+    // A node that returns to a group receives the memberships of its earlier placements again.
+    private bool IsReplaying => state.Placement is { AbsentAt: var absentAt }
+        && (state.Log.LastIndex < absentAt || !state.ReachesVoteFloor(state.Log.Last)
+            || !state.Log.Memberships.MayStand(state.Self, absentAt));
 
     /// <summary>Asks whether an election could be won; no term changes.</summary>
     public void StartPreVote()

@@ -114,6 +114,7 @@ internal sealed class MembershipRules(RaftState state)
     private bool HasCaughtUp(NodeId node) =>
         state.Peers.Find(node) is { Mode: ProgressMode.Replicate, IsLeaving: false } peer
         && peer.IsActive(state.Now)
+        && !state.IsJoining(peer)
         && state.Log.LastIndex - peer.MatchIndex <= state.Config.AppendEntriesMax
         && state.Log.BytesBetween(peer.MatchIndex, state.CommitIndex) <= state.Config.AppendBytesMax;
 

@@ -52,7 +52,7 @@ internal sealed class Replicator(RaftState state)
         }
 
         peer.IsEndUnknown = false;
-        while (peer.NextIndex <= end && !peer.Inflight.IsFull && !peer.IsEndUnknown)
+        while (peer.NextIndex <= end && !peer.Inflight.IsFull && !peer.IsEndUnknown && !IsPaced(peer))
         {
             SendWindow(peer, end);
         }
@@ -83,6 +83,13 @@ internal sealed class Replicator(RaftState state)
     /// <param name="peer">Whose.</param>
     public void BackOff(AppendEntriesReply reply, PeerProgress peer)
     {
+        if (state.IsJoining(peer) && reply.Hint.Index < peer.MatchIndex)
+        {
+            // It has discarded what it acknowledged. If the refusal is only late, this costs one more probe.
+            peer.Reset(state.Log.LastIndex.Next(), state.Now);
+            return;
+        }
+
         // Entries of the follower above the hint are of terms that can't match; those of the leader with a later term
         // than the hint's can't either (thesis §3.5).
         LogId guess = state.Log.LastAtMost(reply.Hint.Index, reply.Hint.Term);
@@ -97,6 +104,9 @@ internal sealed class Replicator(RaftState state)
             }
         }
     }
+
+    // With one message in flight, a joining replica sets the rate of its copy by delaying its acknowledgements.
+    private bool IsPaced(PeerProgress peer) => state.IsJoining(peer) && !peer.IsLeaving && !peer.Inflight.IsEmpty;
 
     // It lacks what is compacted here (thesis §5.1).
     private void BringToBase(PeerProgress peer)

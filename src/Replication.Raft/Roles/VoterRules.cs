@@ -35,6 +35,7 @@ internal sealed class VoterRules(RaftState state)
         }
 
         bool isGranted = request.Term == state.CurrentTerm
+            && state.ReachesVoteFloor(request.LastLogId)
             && (state.VotedFor == request.From || (state.VotedFor.IsNone && state.LeaderOfTerm.IsNone))
             && request.LastLogId.IsAtLeastAsUpToDateAs(state.Log.Last);
         RequestVoteReply reply = new()
@@ -62,6 +63,7 @@ internal sealed class VoterRules(RaftState state)
     private void AnswerPreVote(RequestVote request)
     {
         bool isGranted = request.Term > state.CurrentTerm
+            && state.ReachesVoteFloor(request.LastLogId)
             && !HearsLeader
             && !state.Clock.HasPromised(state.Now)
             && request.LastLogId.IsAtLeastAsUpToDateAs(state.Log.Last);

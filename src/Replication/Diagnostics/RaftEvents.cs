@@ -63,6 +63,9 @@ internal static partial class RaftEvents
     [LoggerMessage(1014, LogLevel.Information, "Group {GroupName} was removed from node {NodeId}.")]
     public static partial void GroupRemoved(this ILogger logger, string groupName, int nodeId);
 
+    [LoggerMessage(3900, LogLevel.Information, "Group {GroupName} has moved, and node {NodeId} freed its replica.")]
+    public static partial void ReplicaFreed(this ILogger logger, string groupName, int nodeId);
+
     [LoggerMessage(1015, LogLevel.Warning,
         "Group {GroupName} is defined, but was removed from this node, so it is not started. Remove it from the "
         + "definition.")]

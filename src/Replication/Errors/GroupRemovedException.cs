@@ -14,4 +14,14 @@ public sealed class GroupRemovedException : ReplicationException
 
     /// <summary>Gets the group's name.</summary>
     public string Group { get; }
+
+    /// <summary>Gets whether the group still exists, and other nodes serve it: its replica is moving to this node or
+    /// has moved away. A write that throws this had no effect.</summary>
+    public bool IsMoved { get; internal init; }
+
+    internal static GroupRemovedException Moved(string group) =>
+        new(group, $"Group '{group}' has moved away from this node, or is still being copied to it. Use another node.")
+        {
+            IsMoved = true,
+        };
 }

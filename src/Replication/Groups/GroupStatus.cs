@@ -35,6 +35,12 @@ public sealed record GroupStatus
 
     internal CopyRule CommitRule { get; init; } = CopyRule.Majority;
 
+    /// <inheritdoc cref="Storage.Identity.GroupRecord.IsPlaced"/>
+    internal bool IsPlaced { get; init; }
+
+    /// <summary>Gets whether this is a placed group's replica without a vote: it is joining, or was removed.</summary>
+    internal bool IsInTransit { get; init; }
+
     /// <summary>Tells which region losses the group survives, by this node's membership and commit rule.</summary>
     /// <returns>One entry per region; none if no member names a region.</returns>
     public IReadOnlyList<RegionLoss> GetRegionLosses() => RegionLoss.Evaluate(Raft.Membership, CommitRule);

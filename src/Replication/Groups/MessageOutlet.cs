@@ -34,6 +34,9 @@ internal sealed class MessageOutlet
         _bytesMax = bytesMax;
     }
 
+    /// <summary>Gets or sets whether the messages that wait for a flush are held beyond it.</summary>
+    public bool IsPaused { get; set; }
+
     /// <summary>Sends the messages of a step that need not wait for a flush.</summary>
     public void SendImmediate(RaftOutput output)
     {
@@ -65,6 +68,11 @@ internal sealed class MessageOutlet
     /// <param name="durable">The highest durable sequence.</param>
     public void Release(long durable)
     {
+        if (IsPaused)
+        {
+            return;
+        }
+
         while (_held.TryPeek(out Held held) && held.Sequence <= durable)
         {
             _held.Dequeue();

@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Groups.Applying;
 using Replication.Groups.Clocks;
+using Replication.Groups.Moving;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
@@ -11,6 +12,7 @@ using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
+using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Wal;
@@ -67,7 +69,8 @@ internal sealed class ReplicaGroup : IDisposable
         _raft = new RaftView(_core);
         _context = new GroupContext(Name, Id, settings, turn, _raft, Slot);
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
-        _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule };
+        Presence = origin.Record is { IsPlaced: true } placed ? new(this, _context, placed, _outlet) : null;
+        _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule, IsPlaced = Presence is not null };
         _cleanup = new CleanupProposals(this, turn);
         _compactor = new LogCompactor(_context, _log, IsWitness);
 
@@ -83,12 +86,13 @@ internal sealed class ReplicaGroup : IDisposable
             IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
             IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax
                 || _compactions?.CheckStall() == true,
-            HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true));
+            HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true || Presence is { IsInTransit: true }));
         Snapshots = new GroupSnapshots(
             _context, origin, _applier, Checkpoints, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
 
         GroupRoles.CheckWitness(_context, IsWitness);
         turn.MembersChanged(Id, Raft.Membership);
+        Presence?.Update();
         Publish();
         turn.Logger.GroupRecovered(
             Name, _raft.Self.Value, Raft.CurrentTerm.Value, CheckpointId.Index.Value, _log.Base.Index.Value + 1,
@@ -124,6 +128,9 @@ internal sealed class ReplicaGroup : IDisposable
 
     /// <summary>Gets the scrub and repair of the group's files; null unless the built-in engine holds them.</summary>
     public GroupRepair? Repair { get; }
+
+    /// <summary>Gets whether this node belongs to a placed group; null for any other group.</summary>
+    public ReplicaPresence? Presence { get; }
 
     /// <summary>Gets what other threads need to read under this node's lease.</summary>
     public LeaseBoard Lease { get; } = new();
@@ -187,6 +194,7 @@ internal sealed class ReplicaGroup : IDisposable
         }
 
         Resources.ReportDiskChange(Raft.Membership);
+        Presence?.Update();
         ProposeWaiting();
         Resources.AccountPending(Proposals.Pending.Bytes);
         Reads.ConfirmByLease();
@@ -214,6 +222,7 @@ internal sealed class ReplicaGroup : IDisposable
             Proposals.Queue.EntriesApplied();
         }
 
+        Presence?.Update();
         Repair?.Run();
         Applying.EvictApplied();
         Reads.Serve(!Reads.IsEmpty && _duties?.HoldsReads(this, _turn) == true ? LogId.Zero : AppliedId);
@@ -235,6 +244,7 @@ internal sealed class ReplicaGroup : IDisposable
         Instant dutiesAt = IsDamaged ? Instant.Never : _duties?.Run(this, _turn) ?? Instant.Never;
         Publish();
         Deadline = Instant.Min(Instant.Min(_coreDeadline, dutiesAt), Instant.Min(Proposals.Deadline, Reads.Deadline));
+        Deadline = Instant.Min(Deadline, Presence?.Deadline ?? Instant.Never);
         Deadline = Instant.Min(Deadline, Repair?.Deadline ?? Instant.Never);
         Deadline = Instant.Min(Deadline, _compactions?.Deadline ?? Instant.Never);
         Deadline = Instant.Min(
@@ -254,9 +264,10 @@ internal sealed class ReplicaGroup : IDisposable
                 _turn.Metrics.Dropped();
                 break;
             case RaftPeerMessage raft when raft.Message.From == from && raft.Message.To == _raft.Self:
-                AcknowledgedLog.Check(Name, raft.Message, Raft);
+                RaftMessage admitted = Presence?.Admit(raft) ?? raft.Message;
+                AcknowledgedLog.Check(Name, admitted, Raft);
                 Proposals.Forwarder.Observe(raft.Message);
-                Step(new MessageReceived(raft.Message), raft.EntrySpan);
+                Step(new MessageReceived(admitted), raft.EntrySpan);
                 break;
             case RepairReport or RepairEntries:
                 Repair?.Received(from, message);
@@ -476,6 +487,7 @@ internal sealed class ReplicaGroup : IDisposable
                 AppliedTimestamp = _applier.AppliedTimestamp,
                 CheckpointId = CheckpointId,
                 LogBytes = _log.Bytes,
+                IsInTransit = Presence is { IsInTransit: true },
             },
             Peers);
         _hasCalls = !(Proposals.IsEmpty && Reads.IsEmpty);

@@ -24,6 +24,8 @@ internal sealed class StatusBoard
 
     public required CopyRule CommitRule { get; init; }
 
+    public bool IsPlaced { get; init; }
+
     public long CurrentTerm => Volatile.Read(ref _term);
 
     /// <summary>Writes a status; called by the owner only.</summary>
@@ -72,6 +74,8 @@ internal sealed class StatusBoard
                     CheckpointId = fields.CheckpointId,
                     LogBytes = fields.LogBytes,
                     Damage = damage,
+                    IsPlaced = IsPlaced,
+                    IsInTransit = fields.IsInTransit,
                 };
             }
         }
@@ -86,5 +90,6 @@ internal sealed class StatusBoard
         public LogId CheckpointId;
         public long LogBytes;
         public int PeerCount;
+        public bool IsInTransit;
     }
 }

@@ -1,4 +1,8 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Groups.Moving;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Primitives;
@@ -21,15 +25,21 @@ internal sealed class GroupChanges
     private readonly HostCatalog _catalog;
     private readonly HostedGroups _groups;
     private readonly HostRuntime _runtime;
+    private readonly ILogger _logger;
     private readonly LoopInbox _inbox;
     private readonly StepLoop _loop;
+
+    // The replicas that are being freed, by name. Other changes of that name wait for them.
+    private readonly ConcurrentDictionary<string, TaskCompletionSource<bool>> _freeing = new(StringComparer.Ordinal);
 
     public GroupChanges(
         ReplicaHostDefinition definition, HostCatalog catalog, HostedGroups groups, HostRuntime runtime)
     {
         (_definition, _catalog, _groups, _runtime) = (definition, catalog, groups, runtime);
+        _logger = definition.LoggerFactory.CreateLogger("Replication");
         _inbox = new LoopInbox(new MonotonicClock(definition.TimeProvider));
         _loop = new StepLoop("replication group changes", _inbox, Step, runtime.Failed);
+        runtime.Faulted.Register(() => AbandonFreeing(runtime.Fault!));
     }
 
     public void Start() => _loop.Start();
@@ -58,6 +68,32 @@ internal sealed class GroupChanges
         return Task.CompletedTask;
     });
 
+    /// <summary>Founds, joins or takes back a placed group; see <see cref="PlacedRecords.Place"/>.</summary>
+    /// <returns>Whether this node has a replica now.</returns>
+    public async Task<bool> PlaceAsync(GroupRecord wanted)
+    {
+        bool isHere = false;
+        await Post(wanted.Name, () =>
+        {
+            isHere = Place(wanted);
+            return Task.CompletedTask;
+        }).ConfigureAwait(false);
+        return isHere;
+    }
+
+    /// <summary>Frees the replica of a placed group; see <see cref="FreeCommand"/>.</summary>
+    /// <returns>False if the replica stays, because the request is older than its placement.</returns>
+    public async Task<bool> FreeAsync(string name, GroupId id, long generation, LogId removal)
+    {
+        Task<bool>? freeing = null;
+        await Post(name, () =>
+        {
+            freeing = _groups.Find(name) is { } group && group.Id == id ? FreeAsync(group, generation, removal) : null;
+            return Task.CompletedTask;
+        }).ConfigureAwait(false);
+        return freeing is null || await freeing.ConfigureAwait(false);
+    }
+
     /// <summary>Creates the group of the replicated catalog, unless this node has one.</summary>
     public Task CreateCatalogAsync(GroupRecord wanted) => Post(wanted.Name, () =>
     {
@@ -76,7 +112,7 @@ internal sealed class GroupChanges
         return Task.CompletedTask;
     });
 
-    /// <summary>Removes a group.</summary>
+    /// <summary>Removes a group. A freed one is found only by its id.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="id">Its id; default for whichever group has the name.</param>
     /// <returns>Whether it was there.</returns>
@@ -85,6 +121,11 @@ internal sealed class GroupChanges
         HostedGroup? removed = null;
         await Post(name, () =>
         {
+            if (_catalog.IsFreed(id))
+            {
+                OrFail(() => _catalog.Write(new GroupRecord(id, name, Kind: null)));
+            }
+
             removed = _groups.Find(name) is { } found && (id == default || id == found.Id) ? found : null;
             return removed is null ? Task.CompletedTask : Remove(removed);
         }).ConfigureAwait(false);
@@ -99,13 +140,21 @@ internal sealed class GroupChanges
     {
         await _loop.StopAsync().ConfigureAwait(false);
         _inbox.Close(items => Step(items));
+        AbandonFreeing(new ObjectDisposedException(nameof(ReplicaHost), "The host is stopped."));
     }
 
     private Task Post(string name, Func<Task> change)
     {
-        Change item = new(name, change);
+        Change item = new(name, () =>
+            _freeing.TryGetValue(name, out var freeing) ? PostAfterAsync(freeing.Task, name, change) : change());
         _inbox.Post(item);
         return item.Task;
+    }
+
+    private async Task PostAfterAsync(Task earlier, string name, Func<Task> change)
+    {
+        await earlier.ConfigureAwait(false);
+        await Post(name, change).ConfigureAwait(false);
     }
 
     private Instant Step(InboxItem? items)
@@ -150,6 +199,74 @@ internal sealed class GroupChanges
         }
 
         Add(wanted);
+    }
+
+    private bool Place(GroupRecord wanted)
+    {
+        GroupRecord? known = _catalog.Find(wanted.Id);
+        if (_catalog.IsRemoved(wanted.Id) || PlacedRecords.Place(known, wanted) is not { } record)
+        {
+            return false;
+        }
+
+        if (_groups.Find(wanted.Name) is not { } live)
+        {
+            Add(record);
+            return true;
+        }
+
+        CheckSame(live.Record, wanted);
+        if (known is not null && record != known)
+        {
+            OrFail(() => _catalog.Write(record));
+        }
+
+        return true;
+    }
+
+    private async Task<bool> FreeAsync(HostedGroup group, long generation, LogId removal)
+    {
+        TaskCompletionSource<bool> ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        GroupPlace place = _runtime.PlaceOf(group.Id);
+        GroupRecord record = _catalog.Find(group.Id) ?? group.Record;
+        _freeing[group.Name] = ended;
+        place.Loop.Inbox.Post(new FreeCommand(place.Group, record, generation, removal, _definition.Directory.Files)
+        {
+            Save = _catalog.Write,
+            Close = () =>
+            {
+                _groups.Remove(group);
+                group.EndStreams(GroupRemovedException.Moved(group.Name));
+                _runtime.Close(group.Id);
+            },
+            Ended = (isFreed, error) =>
+            {
+                if (error is not null)
+                {
+                    // The entry stays, so that the group cannot return before the next start has finished the work.
+                    ended.TrySetException(HostErrors.For(error));
+                    return;
+                }
+
+                _freeing.TryRemove(group.Name, out _);
+                ended.TrySetResult(isFreed);
+            },
+        });
+        if (!await ended.Task.ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        _logger.ReplicaFreed(group.Name, _definition.Options.NodeId.Value);
+        return true;
+    }
+
+    private void AbandonFreeing(Exception error)
+    {
+        foreach (TaskCompletionSource<bool> freeing in _freeing.Values)
+        {
+            freeing.TrySetException(HostErrors.For(error));
+        }
     }
 
     private void Add(GroupRecord wanted)

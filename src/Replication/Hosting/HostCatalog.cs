@@ -13,6 +13,7 @@ internal sealed class HostCatalog
     private readonly IFileSystem _files;
     private readonly ConcurrentDictionary<string, GroupRecord> _records = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<GroupId, GroupRecord> _removed = [];
+    private readonly ConcurrentDictionary<GroupId, GroupRecord> _placed = [];
     private readonly ConcurrentDictionary<GroupId, string> _names = [];
 
     /// <summary>Reads what is noted, and finishes what a crash interrupted.</summary>
@@ -25,7 +26,7 @@ internal sealed class HostCatalog
         foreach (GroupRecord found in GroupCatalog.Read(_files))
         {
             GroupRecord record = found;
-            if (!isReadOnly && directory.IsRecoveryDue && found.Founders is not null)
+            if (!isReadOnly && directory.IsRecoveryDue && found is { Founders: not null, IsPlaced: false })
             {
                 // This node goes on alone, also in a group that nothing was written to yet.
                 record = found with { Founders = new Membership(directory.Founders.Select(self => self.InGroup())) };
@@ -55,6 +56,17 @@ internal sealed class HostCatalog
     /// <summary>Gets the groups that were removed.</summary>
     public IReadOnlySet<GroupId> Removed => _removed.Keys.ToHashSet();
 
+    /// <summary>Gets the placed groups that have moved away. They do not hold their names.</summary>
+    public IEnumerable<GroupRecord> Freed => _placed.Values.Where(record => record.IsFreed);
+
+    /// <summary>Gets how many placed groups this node has a replica of.</summary>
+    public int PlacedCount => _placed.Count(each => !each.Value.IsFreed);
+
+    /// <summary>Finds a placed group that is here or was freed; null for any other.</summary>
+    public GroupRecord? Find(GroupId group) => _placed.GetValueOrDefault(group);
+
+    public bool IsFreed(GroupId group) => Find(group) is { IsFreed: true };
+
     /// <summary>Gets what is noted of a name; null if nothing is.</summary>
     public GroupRecord? Find(string name) => _records.GetValueOrDefault(name);
 
@@ -81,6 +93,13 @@ internal sealed class HostCatalog
         {
             Replicated = record;
         }
+        else if (record.IsFreed)
+        {
+            if (Find(record.Name)?.Id == record.Id)
+            {
+                _records.TryRemove(record.Name, out _);
+            }
+        }
         else if (!record.IsRemoved || Find(record.Name) is not { IsRemoved: false } live || live.Id == record.Id)
         {
             // The replicated catalog reuses names, so a removed group may have a successor.
@@ -91,6 +110,11 @@ internal sealed class HostCatalog
         if (record.IsRemoved)
         {
             _removed[record.Id] = record;
+            _placed.TryRemove(record.Id, out _);
+        }
+        else if (record.IsPlaced)
+        {
+            _placed[record.Id] = record;
         }
     }
 }

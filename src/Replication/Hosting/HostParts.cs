@@ -78,7 +78,8 @@ internal sealed class HostParts
         ElectionTimeoutMax = Options.ElectionTimeoutMax,
         LeaseDuration = Options.LeaseDuration,
         ClockDriftMax = Options.ClockDriftMax,
-        CommitRule = Options.GroupCommitRules.TryGetValue(group.Name, out CopyRule? rule) ? rule : Options.CommitRule,
+        CommitRule =
+            Options.GroupCommitRules.TryGetValue(group.OptionsName, out CopyRule? rule) ? rule : Options.CommitRule,
     };
 
     /// <summary>Gets the settings of a group.</summary>
@@ -104,6 +105,7 @@ internal sealed class HostParts
         Snapshots = new SnapshotSettings
         {
             BytesPerSecondMax = Options.SnapshotBytesPerSecondMax, DiskReserveBytes = Options.DiskReserveBytes,
+            MaxMoveBytesPerSecond = Options.MaxMoveBytesPerSecond,
         },
     };
 
@@ -115,7 +117,7 @@ internal sealed class HostParts
         HashSet<GroupId> known = [.. Groups.Select(group => group.Id)];
         foreach (GroupId id in recovered.Keys)
         {
-            if (!known.Contains(id))
+            if (!known.Contains(id) && !Catalog.IsFreed(id))
             {
                 throw new DataDirectoryException(
                     $"The data directory holds group {id}, which is not among the defined groups "
@@ -129,9 +131,8 @@ internal sealed class HostParts
 
     // A node that is not among them waits until a leader takes it in.
     private Membership FoundersOf(GroupRecord group) =>
-        group.Founders is not { } founders ? new Membership(Directory.Founders.Select(founder => founder.InGroup()))
-        : founders.Find(NodeId) is not null ? founders
-        : Membership.None;
+        group.Founders is null ? new Membership(Directory.Founders.Select(founder => founder.InGroup()))
+        : group.FoundersOn(NodeId);
 
     // The finalizer of SplitMix64: close numbers in, far ones out.
     private static ulong Mix(ulong left, ulong right)

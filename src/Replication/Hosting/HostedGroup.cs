@@ -94,16 +94,15 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         metrics.GroupStarted(Name);
         client.IdBase = record.IdBase;
         client.RequireUpgrade = new UpgradeEvidence(this).RequireAsync;
-        client.Repair?.Started += () =>
-        {
-            Log?.WakeSubscriptions();
-            Store?.WakeWatches();
-        };
+        client.Repair?.Started += WakeStreams;
+        client.Presence?.Left += WakeStreams;
         if (LogMachine is not null)
         {
             Links = LogMachine is { LinkEngine: { } engine, Guard: { } guard }
                 ? new(
-                    new(client, engine, new LogLinkData(client, LogMachine, LogDuties), guard, links.NewEnvironment()),
+                    new(
+                        client, engine, new LogLinkData(client, LogMachine, LogDuties), guard,
+                        links.NewEnvironment(record)),
                     links.Stopping)
                 : null;
             Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links, LogDuties)
@@ -113,11 +112,18 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
         }
         else if (Engine is not null)
         {
-            Store = new KeyValueStore(client, Engine, options.KeyValue, options.NodeId, options.SessionTimeout, Duties)
+            KeyValueLimits limits = options.KeyValue.For(record.Partition);
+            Store = new KeyValueStore(client, Engine, limits, options.NodeId, options.SessionTimeout, Duties)
             {
                 Requests = Requests,
             };
-            Links = Store.AttachLinks(links.NewEnvironment(), links.Stopping);
+            Links = Store.AttachLinks(links.NewEnvironment(record), links.Stopping);
         }
+    }
+
+    private void WakeStreams()
+    {
+        Log?.WakeSubscriptions();
+        Store?.WakeWatches();
     }
 }

@@ -25,6 +25,9 @@ internal sealed class PeerMessageRouter(
     /// <summary>Gets or sets the receiver of the placement agents' messages.</summary>
     public Action<NodeId, PlacementMessage>? PlacementReceived { get; set; }
 
+    /// <summary>Gets or sets what recognizes placed groups, which nobody has to create by hand.</summary>
+    public Func<GroupId, bool> IsPlaced { get; set; } = _ => false;
+
     /// <summary>Notes that this node now has a group.</summary>
     public void GroupAdded(GroupId group) => _unknown.TryRemove(group, out _);
 
@@ -102,7 +105,8 @@ internal sealed class PeerMessageRouter(
     // Other members keep sending messages for the group, so it is logged only once.
     private void ReportUnknown(NodeId from, GroupId group)
     {
-        if (!_unknown.ContainsKey(group) && _unknown.Count < UnknownMax && _unknown.TryAdd(group, from))
+        if (!_unknown.ContainsKey(group) && _unknown.Count < UnknownMax && !IsPlaced(group)
+            && _unknown.TryAdd(group, from))
         {
             logger.UnknownGroup(from.Value, group.ToString());
         }

@@ -332,7 +332,7 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <inheritdoc cref="LogPages.Read"/>
     internal LogCursor ReadPage(long from, long end, List<LogRecord> page, LogCursor cursor)
     {
-        if (_group.Repair?.Damage is not null)
+        if (_group.Repair?.Damage is not null || !_group.IsServing)
         {
             _group.ThrowIfUnreadable();
         }

@@ -15,6 +15,7 @@ internal static class AllSubjects
         new EngineSubject(),
         new IdentitySubject(),
         new CatalogSubject(),
+        new PlacedSubject(),
         new RecordLogSubject("faster-log", new FasterRecordLogFactory()),
         new WalSubject("faster-wal", new FasterRecordLogFactory()),
     ];

@@ -84,6 +84,16 @@ public class ReadinessProbeTests
         Assert.True(await NextRoundAsync());
     }
 
+    [Fact]
+    public async Task A_moving_replica_counts_only_once_it_votes()
+    {
+        _barrier = group => throw GroupRemovedException.Moved(group);
+        _groups.Add(Group("a", MemberRole.Learner, leader: 0) with { IsInTransit = true });
+        Assert.True(await NextRoundAsync());
+        _groups[0] = Group("a");
+        Assert.False(await NextRoundAsync());
+    }
+
     private static GroupStatus Group(string name, MemberRole? role = MemberRole.Voter, int leader = 2)
     {
         RaftMember[] self = role is { } own ? [new(new NodeId(1), Role: own)] : [];

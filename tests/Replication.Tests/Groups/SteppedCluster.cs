@@ -22,8 +22,9 @@ internal sealed class SteppedCluster
     public SteppedCluster(
         ulong seed = 1, int nodes = 3, Func<int, GroupSettings>? settings = null, Func<NodeId, InMemoryFileSystem,
             IFileSystem>? disks = null, int joiners = 0, Func<int, RaftMember>? founders = null,
-        int appendBytesMax = 64 * 1024)
+        int appendBytesMax = 64 * 1024, bool isPlaced = false)
     {
+        IsPlaced = isPlaced;
         AppendBytesMax = appendBytesMax;
         Seed = seed;
         Settings = settings ?? (boot => new GroupSettings { BootId = boot });
@@ -34,6 +35,8 @@ internal sealed class SteppedCluster
     }
 
     public ulong Seed { get; }
+
+    public bool IsPlaced { get; }
 
     public Func<int, GroupSettings> Settings { get; }
 

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Diagnostics;
 using Replication.Groups;
+using Replication.Groups.Moving;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
@@ -23,7 +24,7 @@ internal sealed class SteppedNode : ITransport
 {
     private readonly SteppedCluster _cluster;
     private readonly ReplicationMetrics _metrics = new();
-    private readonly MachineDisk _machineDisk = new();
+    private MachineDisk _machineDisk = new();
     private SteppedInbox _inbox = new();
     private SteppedInbox _logInbox = new();
     private SteppedInbox _background = new();
@@ -35,10 +36,14 @@ internal sealed class SteppedNode : ITransport
     {
         _cluster = cluster;
         Id = new NodeId(id);
+        Record = cluster.IsPlaced ? PlacedRecords.Place(null, Listed(generation: 1)) : null;
         Start();
     }
 
     public NodeId Id { get; }
+
+    /// <summary>Gets the record of a placed group.</summary>
+    public GroupRecord? Record { get; private set; }
 
     public IFileSystem Files { get; set; } = new InMemoryFileSystem();
 
@@ -106,6 +111,31 @@ internal sealed class SteppedNode : ITransport
     }
 
     public void Post(ExecutorItem item) => _inbox.Post(item);
+
+    /// <summary>Runs the cluster until the replica is freed, or that is refused.</summary>
+    public bool Free(long generation, LogId removal)
+    {
+        bool? result = null;
+        Post(new FreeCommand(Group, Record!, generation, removal, Files)
+        {
+            Save = record => Record = record,
+            Close = () => _machineDisk = new(),
+            Ended = (isFreed, _) => result = isFreed,
+        });
+        Assert.True(_cluster.RunUntil(() => result is not null));
+        return result!.Value;
+    }
+
+    /// <summary>Takes a freed group back without a restart.</summary>
+    public void Rejoin(long generation)
+    {
+        Record = PlacedRecords.Place(Record, Listed(generation))!;
+        Machine = new RecordingMachine(_machineDisk, Files);
+        GroupOrigin origin = Origin();
+        origin.Recovered = new RecoveredGroup();
+        Group = new ReplicaGroup(origin, _cluster.Settings(_boots), Executor.Turn, _log.Read);
+        Executor.Add(Group);
+    }
 
     /// <summary>Runs what is due.</summary>
     public void Run(Instant now)
@@ -209,9 +239,17 @@ internal sealed class SteppedNode : ITransport
         }
     }
 
+    private GroupRecord Listed(long generation) =>
+        new(GroupId.FromName("test"), "test", GroupKind.StateMachine)
+        {
+            Founders = _cluster.Founders,
+            Generation = generation,
+        };
+
     private GroupOrigin Origin() => new()
     {
         Name = "test",
+        Record = Record,
         Machine = Machine,
         IsWitness = _cluster.Witnesses.Contains(Id.Value) || _cluster.Founders.Find(Id) is { HoldsData: false },
         Files = Files,
@@ -219,7 +257,7 @@ internal sealed class SteppedNode : ITransport
         Config = new RaftConfig
         {
             NodeId = Id,
-            Founders = _cluster.Founders.IsVoter(Id) ? _cluster.Founders : Membership.None,
+            Founders = Record?.FoundersOn(Id) ?? (_cluster.Founders.IsVoter(Id) ? _cluster.Founders : Membership.None),
             Seed = _cluster.Seed + ((ulong)Id.Value * 1000) + (ulong)_boots,
             AppendBytesMax = _cluster.AppendBytesMax,
         },

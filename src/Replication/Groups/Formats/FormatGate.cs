@@ -179,6 +179,12 @@ internal abstract class FormatGate(NodeId self)
             return null;
         }
 
+        if (group.Presence is not null && OwnFormat(turn) == GroupFormat.Upgraded)
+        {
+            // The catalog places groups only after every node has agreed.
+            return GroupFormat.Upgraded;
+        }
+
         if (turn.Now >= _pollAt)
         {
             Poll(group, turn);

@@ -21,7 +21,7 @@ internal sealed class GroupProposals
         Acknowledgements = new Acknowledgements(
             group.Raft, proposal => guard?.MayAcknowledge(proposal.LentPayload, group.Turn.Now) != false);
         Batch = new ProposalBatch(group, writer, pending, origin.Machine, origin.Duties, guard);
-        Forwarder = new ProposalForwarder(group, origin.Machine);
+        Forwarder = new ProposalForwarder(group, origin.Machine, origin.BootIdOf(group.Settings));
         WriteAdmission admission = new(group.Name, origin.Machine, resources, group.Turn) { Guard = guard };
         ProposalGate gate = new(group, admission, Acknowledgements, backpressure);
         Queue = new ProposalQueue(group, gate, new BatchPacing(group, writer), Batch, Forwarder, pending);

@@ -8,9 +8,9 @@ using Replication.Transport;
 namespace Replication.Groups.Proposals;
 
 /// <summary>Sends a follower's proposals to the leader, and screens the ones that other nodes forward here.</summary>
-internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMachine machine)
+internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMachine machine, int bootId)
 {
-    private readonly ForwardedProposals _sent = new(group.Settings.BootId);
+    private readonly ForwardedProposals _sent = new(bootId);
     private readonly SortedDictionary<NodeId, ForwardWindow> _seen = [];
     private Instant _retryAt;
 

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Inputs;
 using Replication.Raft.Primitives;
@@ -136,7 +137,16 @@ internal sealed class ProposalQueue(
     {
         while (!_waiting.IsEmpty)
         {
-            _waiting.RemoveFirst().Refuse(error);
+            Proposal proposal = _waiting.RemoveFirst();
+            if (error is GroupRemovedException { IsMoved: true } && proposal.RequiredTerm != Term.Zero)
+            {
+                // It belongs to a follower or to the leader's duties, which go on and take no exception.
+                proposal.Reject(RejectReason.NotLeader, group);
+            }
+            else
+            {
+                proposal.Refuse(error);
+            }
         }
     }
 

@@ -113,6 +113,13 @@ internal sealed class GroupExecutor
     /// <param name="removal">What its calls end with.</param>
     public void Remove(ReplicaGroup group, Exception removal)
     {
+        Detach(group, removal);
+        Turn.Batch.Wal.Forget(group.Id);
+    }
+
+    /// <summary>Stops a group within a turn. The log keeps its records.</summary>
+    public void Detach(ReplicaGroup group, Exception removal)
+    {
         group.Remove(removal);
         _groups.RemoveAt(group.Slot.Position);
         _deadlines.RemoveAt(group.Slot.Position);
@@ -124,8 +131,10 @@ internal sealed class GroupExecutor
         _ready.Remove(group);
         Proposer = Proposer == group.Slot ? null : Proposer;
         _cleaner.Removed();
-        Turn.Batch.Wal.Forget(group.Id);
     }
+
+    /// <summary>Writes a batch that has its own completion, after those of earlier turns.</summary>
+    public void PersistAlone(PersistBatch batch) => _log.Post(batch);
 
     /// <summary>Has a group looked at in this turn, or in the next.</summary>
     /// <param name="group">The group.</param>

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -28,6 +29,13 @@ internal abstract class GroupClient
 
     /// <inheritdoc cref="ReplicaGroup.Repair"/>
     public virtual GroupRepair? Repair => null;
+
+    /// <inheritdoc cref="ReplicaGroup.Presence"/>
+    public virtual ReplicaPresence? Presence => null;
+
+    /// <summary>Gets whether the replica takes calls. That of a placed group does not while it joins or leaves.
+    /// </summary>
+    public bool IsServing => Presence is not { IsServing: false };
 
     /// <summary>Gets or sets the offset of session ids; see <see cref="Storage.Identity.GroupRecord.IdBase"/>.</summary>
     public long IdBase { get; set; }
@@ -66,6 +74,11 @@ internal abstract class GroupClient
     public void ThrowIfUnreadable()
     {
         ThrowIfStopped();
+        if (!IsServing)
+        {
+            throw GroupRemovedException.Moved(Name);
+        }
+
         if (Repair?.Damage is { } damage)
         {
             throw GroupRepair.Refusal(Name, damage, Status.Raft.Leader);

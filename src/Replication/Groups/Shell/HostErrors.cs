@@ -12,7 +12,8 @@ internal static class HostErrors
     public static Exception For(Exception error) => error switch
     {
         QuorumUnavailableException => error,
-        GroupRemovedException removed => new GroupRemovedException(removed.Group, removed.Message),
+        GroupRemovedException removed =>
+            new GroupRemovedException(removed.Group, removed.Message) { IsMoved = removed.IsMoved },
         ObjectDisposedException disposed => new ObjectDisposedException(disposed.ObjectName, disposed.Message),
         StorageFailedException => new StorageFailedException(
             $"This node has faulted and must be restarted: {error.Message}", error),

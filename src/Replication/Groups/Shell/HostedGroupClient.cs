@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Diagnostics;
+using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Scheduling;
 using Replication.Raft.Primitives;
@@ -44,6 +45,8 @@ internal sealed class HostedGroupClient : GroupClient
     public override bool IsWitness => _group.IsWitness;
 
     public override GroupRepair? Repair => _group.Repair;
+
+    public override ReplicaPresence? Presence => _group.Presence;
 
     public override Instant Now => _clock.Now;
 

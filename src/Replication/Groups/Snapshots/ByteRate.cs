@@ -11,9 +11,12 @@ internal sealed class ByteRate(long bytesPerSecondMax)
     /// <summary>Gets when the next bytes may be taken.</summary>
     public Instant FreeAt { get; private set; }
 
+    /// <summary>Gets or sets a lower limit that applies for a while, in bytes per second.</summary>
+    public long Throttle { get; set; } = long.MaxValue;
+
     public void Take(int bytes, Instant now)
     {
         Instant from = FreeAt + Slack < now ? new Instant(now.Nanoseconds - (Slack.Ticks * 100)) : FreeAt;
-        FreeAt = from + TimeSpan.FromSeconds((double)bytes / bytesPerSecondMax);
+        FreeAt = from + TimeSpan.FromSeconds((double)bytes / Math.Min(bytesPerSecondMax, Throttle));
     }
 }

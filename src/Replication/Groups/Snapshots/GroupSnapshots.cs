@@ -64,6 +64,9 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 
     public IInbox Queue { get; }
 
+    /// <summary>Gets the limit on what this replica receives.</summary>
+    public ByteRate Rate => _receiver.Rate;
+
     LogIndex ISnapshotOwner.LogBase => _logBase;
 
     ManifestStore? ISnapshotOwner.Store => _engine?.Store;

@@ -63,6 +63,8 @@ internal sealed class SnapshotReceiver
     /// <summary>Gets when <see cref="Run"/> is due.</summary>
     public Instant Deadline { get; private set; } = Instant.Never;
 
+    public ByteRate Rate => _rate;
+
     /// <summary>A leader offers a snapshot.</summary>
     public void Received(NodeId from, SnapshotOffer offer)
     {

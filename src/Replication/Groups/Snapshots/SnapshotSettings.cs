@@ -10,6 +10,9 @@ internal sealed class SnapshotSettings
     /// <summary>Gets the most bytes that a group asks for in a second.</summary>
     public long BytesPerSecondMax { get; init; } = 64L << 20;
 
+    /// <summary>Gets a further limit for the replica of a placed group until it has a vote.</summary>
+    public long MaxMoveBytesPerSecond { get; init; } = long.MaxValue;
+
     /// <summary>Gets the free bytes of the disk below which no file is received.</summary>
     public long DiskReserveBytes { get; init; }
 

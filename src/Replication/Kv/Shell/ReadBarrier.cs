@@ -32,6 +32,7 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
     /// <summary>Grants a read that needs no waiting; otherwise returns null.</summary>
     public ReadGrant? TryGrant(ReadConsistency level) => level.Level switch
     {
+        _ when replica.Group.Presence is { IsBlank: true } => null,
         ReadLevel.ConsistentPrefix or ReadLevel.Eventual => new(level.Level, _freshness.Staleness),
         ReadLevel.BoundedStaleness when _freshness.Within(level.MaxStaleness) is { } bound => new(level.Level, bound),
         ReadLevel.Session when replica.Head is { } head
@@ -113,6 +114,10 @@ internal sealed class ReadBarrier(LocalReplica replica, StoreWriter writer)
                 StoreHead head = await replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
                 StorePosition needed = replica.PositionIn(level.Token, head);
                 await replica.ReachAsync(needed, () => Describe(needed), cancellationToken).ConfigureAwait(false);
+                return new ReadGrant(level.Level, _freshness.Staleness);
+            case ReadLevel.ConsistentPrefix or ReadLevel.Eventual:
+                // Only a placed replica that has applied nothing waits, because it would look empty.
+                await replica.CatchUpLocallyAsync(cancellationToken).ConfigureAwait(false);
                 return new ReadGrant(level.Level, _freshness.Staleness);
             case ReadLevel.Snapshot:
                 return await WaitForSnapshotAsync(level, cancellationToken).ConfigureAwait(false);

@@ -15,6 +15,11 @@ internal sealed class LogReadBarrier(GroupClient group, LogStateMachine machine,
         group.ThrowIfUnreadable();
         if (!level.NeedsQuorumOutsideStore())
         {
+            if (group.Presence is { IsBlank: true })
+            {
+                await CatchUpAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            }
+
             return;
         }
 

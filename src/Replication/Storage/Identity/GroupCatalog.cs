@@ -1,4 +1,5 @@
 using Replication.Primitives;
+using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Identity;
@@ -10,14 +11,16 @@ namespace Replication.Storage.Identity;
 /// neither an old record of the write-ahead log nor a late message is taken for one of a new group. Little-endian:
 /// identity (8), kind (1; 0 if removed), name and type of state machine (length in 7-bit groups, UTF-8), length of the
 /// founders (4; 0 for those of the cluster), founders. Version 2, for the groups of the replicated catalog, adds
-/// whether it is the catalog's own group (1). Version 3 adds the first epoch (4). Different files may be written at the
-/// same time.
+/// whether it is the catalog's own group (1). Version 3 adds the first epoch (4). Version 4, for placed groups, adds
+/// the generation (8), <see cref="GroupRecord.AbsentAt"/> (8), whether it is freed (1) and <see cref="FreedLog"/> (40).
+/// Different files may be written at the same time.
 /// </remarks>
 internal static class GroupCatalog
 {
     public const int FormatVersion = 1;
     private const int ReplicatedVersion = 2;
     private const int EpochVersion = 3;
+    private const int PlacedVersion = 4;
 
     /// <summary>Notes a group, durably.</summary>
     /// <param name="files">The data directory.</param>
@@ -33,16 +36,25 @@ internal static class GroupCatalog
         byte[] founders = group.Founders is null ? [] : MembershipCodec.Write(group.Founders);
         writer.Write(founders.Length);
         writer.Write(founders);
-        bool isReplicated = group.IsCatalog || group.IsFromCatalog;
+        bool isReplicated = group.IsCatalog || group.IsFromCatalog || group.IsPlaced;
         if (isReplicated)
         {
             writer.Write(group.IsCatalog);
         }
 
-        int version = !isReplicated ? FormatVersion : group.Epoch > 0 ? EpochVersion : ReplicatedVersion;
-        if (version == EpochVersion)
+        int version = group.IsPlaced ? PlacedVersion
+            : !isReplicated ? FormatVersion : group.Epoch > 0 ? EpochVersion : ReplicatedVersion;
+        if (version >= EpochVersion)
         {
             writer.Write(group.Epoch);
+        }
+
+        if (group.IsPlaced)
+        {
+            writer.Write(group.Generation);
+            writer.Write(group.AbsentAt.Value);
+            writer.Write(group.IsFreed);
+            group.Freed.Write(writer);
         }
 
         FilePath.CreateDurableDirectory(files, DirectoryLayout.Catalog);
@@ -60,12 +72,12 @@ internal static class GroupCatalog
             .Select(name => Read(files, FilePath.Combine(DirectoryLayout.Catalog, name))),
     ];
 
-    /// <summary>Deletes what the disk still holds of removed groups besides records of the write-ahead log.</summary>
+    /// <summary>Deletes what is left of removed and freed groups, besides records of the write-ahead log.</summary>
     /// <param name="files">The data directory.</param>
     /// <param name="groups">Whose; others are passed over.</param>
     public static void DeleteStates(IFileSystem files, IEnumerable<GroupRecord> groups)
     {
-        HashSet<string> removed = [.. groups.Where(group => group.IsRemoved).Select(group => group.Id.ToString())];
+        HashSet<string> removed = [.. groups.Where(group => !group.HasReplica).Select(group => group.Id.ToString())];
         foreach (string parent in (string[])[DirectoryLayout.Groups, DirectoryLayout.Snapshots])
         {
             string[] left = [.. files.List(parent).Where(removed.Contains)];
@@ -85,7 +97,8 @@ internal static class GroupCatalog
 
     private static GroupRecord Read(IFileSystem files, string path)
     {
-        using MemoryStream stream = new(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion));
+        using MemoryStream stream =
+            new(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion, PlacedVersion));
         using var reader = new BinaryReader(stream);
         GroupId id = new(reader.ReadInt64());
         byte kind = reader.ReadByte();
@@ -94,13 +107,21 @@ internal static class GroupCatalog
         byte[] founders = reader.ReadBytes(reader.ReadInt32());
         bool isReplicated = stream.Position < stream.Length;
         bool isCatalog = isReplicated && reader.ReadBoolean();
-        return new GroupRecord(id, name, kind == 0 ? null : (GroupKind)kind)
+        GroupRecord record = new(id, name, kind == 0 ? null : (GroupKind)kind)
         {
             StateMachineType = machine,
             Founders = founders.Length == 0 ? null : MembershipCodec.Read(founders),
             IsFromCatalog = isReplicated && !isCatalog,
             IsCatalog = isCatalog,
             Epoch = stream.Position < stream.Length ? reader.ReadInt32() : 0,
+        };
+        return stream.Position == stream.Length ? record : record with
+        {
+            IsPlaced = true,
+            Generation = reader.ReadInt64(),
+            AbsentAt = new LogIndex(reader.ReadInt64()),
+            IsFreed = reader.ReadBoolean(),
+            Freed = FreedLog.Read(reader),
         };
     }
 }

@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Raft.Members;
+using Replication.Raft.Primitives;
 
 namespace Replication.Storage.Identity;
 
@@ -24,7 +25,31 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
     /// <summary>Gets the first epoch of a catalog store, or in its removal the highest; 0 if not recorded.</summary>
     public int Epoch { get; init; }
 
+    /// <summary>Gets whether the catalog puts it on some nodes only, and moves it between them.</summary>
+    public bool IsPlaced { get; init; }
+
+    /// <summary>Gets the latest generation of its placement that this node has acted on.</summary>
+    public long Generation { get; init; }
+
+    /// <summary>Gets a committed index from before this node was last added; zero if none is known.</summary>
+    public LogIndex AbsentAt { get; init; }
+
+    /// <summary>Gets whether it has moved away. Unlike a removed group, it may return.</summary>
+    public bool IsFreed { get; init; }
+
+    /// <summary>Gets what this node keeps of its earlier replicas, also after the group has returned.</summary>
+    public FreedLog Freed { get; init; }
+
     public bool IsRemoved => Kind is null;
+
+    /// <summary>Gets whether this node has a replica.</summary>
+    public bool HasReplica => !IsRemoved && !IsFreed;
+
+    /// <summary>Gets the name under which its options are set: for a partition, that of the whole store.</summary>
+    public string OptionsName => IsPlaced ? PartitionName.StoreOf(Name) : Name;
+
+    /// <summary>Gets the partition that the group is; the default for any other group.</summary>
+    public PartitionName Partition => IsPlaced && PartitionName.TryParse(Name, out PartitionName name) ? name : default;
 
     /// <summary>Gets whether this is no group, but the catalog's record of the lowest epoch for a name.</summary>
     public bool IsFloor => this is { Kind: null, Id.Value: 0, Epoch: > 0 };
@@ -39,4 +64,7 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
 
     public static GroupRecord OfCatalog(GroupId id, Membership founders) =>
         new(id, "(catalog)", GroupKind.StateMachine) { Founders = founders, IsCatalog = true };
+
+    /// <summary>Gets the members that a node's replica starts with; none if it waits for a leader to add it.</summary>
+    public Membership FoundersOn(NodeId node) => Founders?.Find(node) is null ? Membership.None : Founders;
 }

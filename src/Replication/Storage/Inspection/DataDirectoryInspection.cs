@@ -112,7 +112,7 @@ public sealed class DataDirectoryInspection
         reader.ListLeftovers(string.Empty);
         reader.ListLeftovers(DirectoryLayout.Log);
         Dictionary<GroupId, GroupRecord> catalog = reader.ReadCatalog().ToDictionary(group => group.Id);
-        HashSet<GroupId> removed = [.. catalog.Values.Where(group => group.IsRemoved).Select(group => group.Id)];
+        HashSet<GroupId> removed = [.. catalog.Values.Where(group => !group.HasReplica).Select(group => group.Id)];
         IReadOnlyDictionary<GroupId, RecoveredGroup> logs = reader.ReadLog(removed);
         bool isLogWhole = !reader.Findings.Any(finding => finding.Kind == FileFindingKind.Damage);
         Dictionary<GroupId, string> names = groupNames.Distinct().ToDictionary(GroupId.FromName);
@@ -126,6 +126,7 @@ public sealed class DataDirectoryInspection
             GroupRecord? created = catalog.GetValueOrDefault(id);
             string name = created?.Name ?? names.GetValueOrDefault(id) ?? id.ToString();
             RecoveredGroup log = logs.GetValueOrDefault(id) ?? new RecoveredGroup();
+            log.HardState = created?.Freed.Latest(log.HardState) ?? log.HardState;
             groups.Add(Read(reader, id, name, log, isLogWhole, created?.Founders ?? founders));
         }
 

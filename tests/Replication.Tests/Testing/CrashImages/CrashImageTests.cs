@@ -19,6 +19,7 @@ public class CrashImageTests
     [InlineData("engine", 2)]
     [InlineData("identity", 2)]
     [InlineData("catalog", 2)]
+    [InlineData("placed", 1)]
     public void Every_image_of_a_crash_keeps_what_was_acknowledged_and_invents_nothing(string name, int operations)
     {
         var explorer = new Explorer(AllSubjects.Make().Single(subject => subject.Name == name), Limits);

@@ -1,0 +1,38 @@
+using Replication.Raft;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Groups.Moving;
+
+/// <summary>How a node's record of a placed group changes when the group arrives and leaves.</summary>
+internal static class PlacedRecords
+{
+    /// <summary>Gets the record with which a node founds, joins or keeps a group.</summary>
+    /// <param name="known">The node's record; null if it never had the group.</param>
+    /// <param name="wanted">The group as the catalog lists it.</param>
+    /// <returns>Null if the group was deleted, or was freed by a later view of the catalog.</returns>
+    public static GroupRecord? Place(GroupRecord? known, GroupRecord wanted) => known switch
+    {
+        null => wanted with { IsPlaced = true, IsFromCatalog = true, Founders = wanted.Founders ?? Membership.None },
+        { IsRemoved: true } => null,
+        { IsFreed: false } => known with { Generation = Math.Max(known.Generation, wanted.Generation) },
+        _ when wanted.Generation < known.Generation => null,
+        _ => known with
+        {
+            IsFreed = false,
+            Generation = wanted.Generation,
+            AbsentAt = LogIndex.Max(known.AbsentAt, wanted.AbsentAt),
+        },
+    };
+
+    /// <summary>Gets the record of a freed replica. It has no founders, so the node can only join again.</summary>
+    public static GroupRecord Free(GroupRecord known, in RaftStatus raft, long generation, LogId removal) => known with
+    {
+        IsFreed = true,
+        Founders = Membership.None,
+        Generation = generation,
+        AbsentAt = LogIndex.Max(known.AbsentAt, removal.Index),
+        Freed = known.Freed.Add(new HardState(raft.CurrentTerm, raft.VotedFor), raft.LastLogId),
+    };
+}
