@@ -1,4 +1,5 @@
 using Replication.Geo;
+using Replication.Grpc;
 
 namespace Recipes;
 
@@ -8,6 +9,24 @@ public static class GeoRecipes
     {
         // snippet: update
         await standbyLinks.UpdateAsync(new LinkUpdate("dr") { Source = new([new("https://east-4:7001")]) });
+        // end
+    }
+
+    public static async Task SwitchPartitionsAsync(ReplicationClient standby, TextWriter output)
+    {
+        // snippet: partitions
+        PartitionedLinks links = await standby.OpenPartitionedLinksAsync("orders");
+        try
+        {
+            await links.SwitchoverAsync("dr");
+        }
+        catch (PartitionedLinkException partial)
+        {
+            foreach (PartitionLinkResult result in partial.Results)
+            {
+                output.WriteLine($"{result.Partition}: {result.Error?.Message ?? "done"}");
+            }
+        }
         // end
     }
 

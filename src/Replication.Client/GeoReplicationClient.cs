@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
+using Replication.Geo;
 using Replication.Grpc.Following;
+using Replication.Partitioning;
 
 namespace Replication.Grpc;
 
@@ -42,6 +44,20 @@ public sealed class GeoReplicationClient : IDisposable
     /// <summary>Gets a log by name, without contacting a cluster.</summary>
     public IReplicatedLog ReplicatedLog(string group) => new FollowingLog(group, new(TrackerOf(group)));
 
+    /// <summary>Opens a partitioned store through either cluster. Each partition follows its own primary.</summary>
+    /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>
+    /// <exception cref="LinkException">The clusters have different numbers of partitions.</exception>
+    public Task<PartitionedStore> OpenPartitionedStoreAsync(
+        string name, CancellationToken cancellationToken = default) =>
+        PartitionedStore.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), KeyValueStore);
+
+    /// <summary>Opens a partitioned log through either cluster. Each partition follows its own primary.</summary>
+    /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>
+    /// <exception cref="LinkException">The clusters have different numbers of partitions.</exception>
+    public Task<PartitionedLog> OpenPartitionedLogAsync(
+        string name, CancellationToken cancellationToken = default) =>
+        PartitionedLog.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), ReplicatedLog);
+
     /// <summary>Gets the one of <see cref="Clusters"/> to which a group's calls go now.</summary>
     /// <exception cref="NotPrimaryException">No cluster is known to be the primary.</exception>
     /// <exception cref="QuorumUnavailableException">Neither cluster responded.</exception>
@@ -59,6 +75,43 @@ public sealed class GeoReplicationClient : IDisposable
         foreach (IDisposable part in _trackers.Values.Concat<IDisposable>(Clusters))
         {
             part.Dispose();
+        }
+    }
+
+    private async Task<int?> GetPartitionCountAsync(string name, CancellationToken token)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        using CancellationTokenSource end = new(Timeout.InfiniteTimeSpan, _time);
+        using CancellationTokenRegistration link = token.Register(end.Cancel);
+        Task<int?>[] asked = [.. Clusters.Select(AskAsync)];
+        Task both = Task.WhenAll(asked);
+        await both.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        token.ThrowIfCancellationRequested();
+        int?[] replies = await Task.WhenAll(asked.Where(ask => ask.IsCompletedSuccessfully)).ConfigureAwait(false);
+        switch (replies.OfType<int>().Distinct().ToArray())
+        {
+            case [int count]:
+                return count;
+            case [int first, int second]:
+                throw new LinkException(
+                    LinkError.Incompatible,
+                    $"'{name}' has {first} partitions in the first cluster and {second} in the second, so they cannot "
+                    + "be linked. Check the endpoints.");
+            default:
+                await both.ConfigureAwait(false);
+                return null;
+        }
+
+        async Task<int?> AskAsync(ReplicationClient cluster)
+        {
+            int? count = await cluster.GetPartitionCountAsync(name, end.Token).ConfigureAwait(false);
+            if (count is not null)
+            {
+                // The other cluster may be lost.
+                end.CancelAfter(_options.ConnectTimeout);
+            }
+
+            return count;
         }
     }
 

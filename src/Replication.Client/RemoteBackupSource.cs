@@ -12,13 +12,16 @@ namespace Replication.Grpc;
 /// <summary>Exports each group from the first node that can. Keep-alive pings detect a node that goes silent.</summary>
 internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet endpoints) : IBackupSource
 {
+    public TimeSpan RetryTime => client.CallTimeout;
+
     public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
         client.GetGroupsAsync(cancellationToken);
 
-    public async Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken) =>
+    public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken) =>
     [
         .. (await client.ListStoresAsync(cancellationToken).ConfigureAwait(false))
-            .Where(store => store.IsInCatalog).Select(store => store.Name),
+            .Where(store => store.IsInCatalog)
+            .SelectMany(store => ListedGroup.Of(store.Name, store.Replicas, store.Partitions)),
     ];
 
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
@@ -36,6 +39,8 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             AfterRevision = request.AfterRevision,
             IncludeFloors = request.IncludesFloors,
             AllowEncryptedSource = request.AllowsEncryptedSource,
+            RecordsLayout = request.RecordsLayout,
+            StateOnly = request.IsStateOnly,
             PreviousLog = request.PreviousLog is not { } log ? null : new()
             {
                 HistoryId = log.HistoryId,
@@ -48,7 +53,8 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
         bool hasData = false;
 
         // Another node would export another state, so it cannot continue a stream.
-        foreach (Endpoint node in endpoints.All.OrderBy(node => !node.IsEligible).TakeWhile(_ => !hasData))
+        IEnumerable<Endpoint> nodes = endpoints.For(request.Group).OrderBy(node => !node.IsEligible);
+        foreach (Endpoint node in nodes.TakeWhile(_ => !hasData))
         {
             try
             {
@@ -86,7 +92,8 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
 
         IEnumerable<string> reasons = failures.GroupBy(each => Describe(each.Status), each => each.Node.Authority)
             .Select(nodes => $"{string.Join(", ", nodes)}: {nodes.Key}");
-        bool isUnknown = failures.TrueForAll(each => each.Status.StatusCode == StatusCode.NotFound);
+        bool isUnknown = failures.Count > 0
+            && failures.TrueForAll(each => each.Status.StatusCode == StatusCode.NotFound);
         throw new BackupException(
             isUnknown ? BackupError.Invalid : BackupError.Unavailable,
             $"Cannot back up '{request.Group}'. {string.Join(" ", reasons)}");

@@ -170,7 +170,11 @@ internal static class BackupCommands
         IReadOnlyList<RestoredGroup> groups = await RunAsync(
             parsed, parsed.GetValue(Location)!, "Restoring", (storage, stop) => BackupArchive.RestoreAsync(
                 storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
-        PrintRows(parsed, [.. groups.Select(group => RowOf(group.Name, group.Kind, group.Position))]);
+        PrintRows(parsed,
+        [
+            .. groups.Select(group =>
+                WithLayout(RowOf(group.Name, group.Kind, group.Position), group.Replicas, group.Partitions.Count)),
+        ]);
         Warn(groups.SelectMany(group => group.Warnings));
         EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
@@ -180,6 +184,13 @@ internal static class BackupCommands
                 ? $" --etcd IP:PORT --etcd-store {DataText.Printable(etcd.Name)}"
                 : "")
             + (settings.Host.EncryptionKey is { } key && !options.PlainDirectory ? $" --encryption-key {key}" : ""));
+        if (groups.Any(group => group.Replicas is not null))
+        {
+            await Console.Error.WriteLineAsync(
+                "Placed stores and logs have one replica until you run 'replication node add' for each further node, "
+                + "and then 'replication rebalance'.");
+        }
+
         if (groups.Where(group => !group.IsInCatalog).Select(group => group.Name).ToArray() is [_, ..] names)
         {
             await Console.Error.WriteLineAsync(DataText.Printable(
@@ -246,6 +257,17 @@ internal static class BackupCommands
             row["verified"] = backup.Verification == BackupVerification.Authenticated ? "authenticated" : "checksums";
         }
 
+        return WithLayout(row, group.Replicas, group.Partitions.Count);
+    }
+
+    private static JsonObject WithLayout(JsonObject row, int? replicas, int partitions)
+    {
+        if (replicas is not null)
+        {
+            row["replicas"] = replicas;
+            row["partitions"] = partitions > 0 ? partitions : null;
+        }
+
         return row;
     }
 
@@ -268,8 +290,9 @@ internal static class BackupCommands
             return;
         }
 
+        string[] columns = [.. rows.SelectMany(row => row.Select(cell => cell.Key)).Distinct()];
         Terminal.WriteTable(
-            [.. rows[0].Select(cell => CultureInfo.InvariantCulture.TextInfo.ToTitleCase(cell.Key))],
-            rows.Select(row => row.Select(cell => cell.Value?.ToString() ?? "-").ToArray()));
+            [.. columns.Select(CultureInfo.InvariantCulture.TextInfo.ToTitleCase)],
+            rows.Select(row => Array.ConvertAll(columns, column => row[column]?.ToString() ?? "-")));
     }
 }

@@ -25,7 +25,26 @@ internal static class DivergenceCommand
         {
             Id, Export, Delete, Confirmation.Yes,
         },
-        ExecuteAsync);
+        ExecuteAsync, ExecutePartitionedAsync);
+
+    private static async Task ExecutePartitionedAsync(ClientContext context, PartitionedLinks links)
+    {
+        ParseResult parsed = context.Arguments;
+        if (parsed.GetValue(Id) is not null || parsed.GetValue(Delete))
+        {
+            throw new ArgumentException(
+                $"Each partition of '{links.Name}' numbers its own reports. Give the report's ID and --partition.");
+        }
+
+        // A partition that does not respond must not pass for one that lost nothing.
+        Found[] reports =
+        [
+            .. links.RequireAll(await links.GetStatusAsync()).SelectMany(
+                part => part.Status!.Reports,
+                (part, report) => new Found(links.Partitions[part.Partition], report, part.Partition)),
+        ];
+        await (parsed.GetValue(Export) is { } file ? ExportAsync(context, reports, file) : ListAsync(context, reports));
+    }
 
     private static async Task ExecuteAsync(ClientContext context, GroupLinks links)
     {
@@ -38,6 +57,7 @@ internal static class DivergenceCommand
                 LinkError.NotFound, $"This cluster has no divergence report {id}. Ask the cluster that failed back.");
         }
 
+        Found[] found = Array.ConvertAll(reports, report => new Found(links, report, null));
         if (parsed.GetValue(Delete))
         {
             Confirmation.Require(parsed, id is null
@@ -47,15 +67,13 @@ internal static class DivergenceCommand
         else if (file is null)
         {
             await (id is null
-                ? ListAsync(context, reports)
+                ? ListAsync(context, found)
                 : OutputPipe.WhileOpenAsync(stop => PrintAsync(context, links, reports[0], stop)));
         }
 
         if (file is not null)
         {
-            long count = await Terminal.WithProgressAsync("Exporting", ExportAsync(links, reports, file));
-            context.Print(
-                $"Changes exported to {file}: {count}.", new JsonObject { ["file"] = file, ["changes"] = count });
+            await ExportAsync(context, found, file);
         }
 
         if (parsed.GetValue(Delete))
@@ -65,9 +83,17 @@ internal static class DivergenceCommand
         }
     }
 
-    private static async Task ListAsync(ClientContext context, DivergenceReport[] reports)
+    private static async Task ExportAsync(ClientContext context, Found[] reports, string file)
     {
-        Array.ForEach(reports, report => context.Print(LinkText.Summary(report), LinkText.ToJson(report)));
+        long count = await Terminal.WithProgressAsync("Exporting", WriteAsync(reports, file));
+        context.Print($"Changes exported to {file}: {count}.", new JsonObject { ["file"] = file, ["changes"] = count });
+    }
+
+    private static async Task ListAsync(ClientContext context, Found[] reports)
+    {
+        Array.ForEach(reports, found => context.Print(
+            (found.Partition is int index ? $"Partition {index}: " : "") + LinkText.Summary(found.Report),
+            found.Label(LinkText.ToJson(found.Report))));
         if (reports.Length == 0)
         {
             await Console.Error.WriteLineAsync("This cluster has no divergence reports. A failback creates them.");
@@ -95,7 +121,7 @@ internal static class DivergenceCommand
     }
 
     // The file gets its name only when it is whole and flushed, because the report may be deleted next.
-    private static async Task<long> ExportAsync(GroupLinks links, DivergenceReport[] reports, string file)
+    private static async Task<long> WriteAsync(Found[] reports, string file)
     {
         string partial = Path.GetFullPath(Path.Combine(file, "..", $"divergence-{Guid.NewGuid():N}.partial"));
         long count = 0;
@@ -105,11 +131,11 @@ internal static class DivergenceCommand
                 ? throw new IOException("It already exists. Choose another name.")
                 : new FileStream(partial, FileMode.CreateNew))
             {
-                foreach (DivergenceReport report in reports)
+                foreach (Found found in reports)
                 {
-                    await foreach (DivergentChange change in Read(links, report, CancellationToken.None))
+                    await foreach (DivergentChange change in Read(found.Links, found.Report, CancellationToken.None))
                     {
-                        string line = LinkText.ToJson(report, change).ToJsonString() + "\n";
+                        string line = found.Label(LinkText.ToJson(found.Report, change)).ToJsonString() + "\n";
                         await output.WriteAsync(Encoding.UTF8.GetBytes(line));
                         count++;
                     }
@@ -136,6 +162,19 @@ internal static class DivergenceCommand
             {
                 File.Delete(partial);
             }
+        }
+    }
+
+    private sealed record Found(GroupLinks Links, DivergenceReport Report, int? Partition)
+    {
+        public JsonObject Label(JsonObject json)
+        {
+            if (Partition is int index)
+            {
+                json.Insert(0, "partition", index);
+            }
+
+            return json;
         }
     }
 }

@@ -1,7 +1,10 @@
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Geo;
+using Replication.Primitives;
+using Whole = Replication.Cli.Commands.PartitionedLinkCommands;
 
 namespace Replication.Cli.Commands;
 
@@ -12,47 +15,73 @@ internal static class LinkCommands
         "--log", "NAME", "a log, instead of a store",
         text => text.Length > 0 ? text : throw new FormatException("a name is expected"));
 
+    private static readonly Option<int?> Partition = CommandLine.Option<int?>(
+        "--partition", "NUMBER", "only this partition, from 0 (default: all)",
+        text => int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int index)
+            ? index
+            : throw new FormatException("a number from 0 is expected"));
+
     public static Argument<string> Name { get; } = new("NAME") { Description = "the link" };
 
     public static Command Create() => new("link", "Replicate a store or log to another cluster, and fail over.")
     {
         LinkCreateCommand.Create(),
         LinkUpdateCommand.Create(),
-        Define(new("status", "Show this cluster's role, and each link's lag and RPO."), StatusAsync),
+        Define(new("status", "Show this cluster's role, and each link's lag and RPO."), StatusAsync, Whole.StatusAsync),
         Define(
             new("pause", "Stop copying and automatic failover.") { Name },
-            (context, links) => ReportAsync(context, links.PauseAsync(NameOf(context)), "paused")),
+            (context, links) => ReportAsync(context, links.PauseAsync(NameOf(context)), "paused"),
+            (context, links) => Whole.ReportAsync(context, links.PauseAsync(NameOf(context)), "paused")),
         Define(
             new("resume", "Continue a paused link.") { Name },
-            (context, links) => ReportAsync(context, links.ResumeAsync(NameOf(context)), "resumed")),
+            (context, links) => ReportAsync(context, links.ResumeAsync(NameOf(context)), "resumed"),
+            (context, links) => Whole.ReportAsync(context, links.ResumeAsync(NameOf(context)), "resumed")),
         Define(
             new("switchover", "Make this standby the primary without losing a write.") { Name },
-            (context, links) => PromoteAsync(context, links, () => links.SwitchoverAsync(NameOf(context)))),
+            (context, links) => PromoteAsync(context, links, () => links.SwitchoverAsync(NameOf(context))),
+            Whole.SwitchoverAsync),
         Define(
             new("failover", "Make this standby the primary now. Can lose writes.")
             {
                 Name, Confirmation.Yes, EpochOption.Option,
             },
-            FailoverAsync),
+            FailoverAsync, Whole.FailoverAsync),
         Define(
             new("failback", "Make this former primary a standby, and report lost writes.") { Name, Confirmation.Yes },
-            FailbackAsync),
+            FailbackAsync, Whole.FailbackAsync),
         DivergenceCommand.Create(),
         MergeCommands.Conflicts(),
         Define(
             new("delete", "Remove a link. A standby becomes writable.") { Name, Confirmation.Yes, MergeCommands.Peer },
-            DeleteAsync),
+            DeleteAsync, Whole.DeleteAsync),
     };
 
-    /// <summary>Adds the options that select a cluster and a group, and the action.</summary>
-    public static Command Define(Command command, Func<ClientContext, GroupLinks, Task> action) =>
-        ClientContext.Define(command.With(Log), async context =>
+    /// <summary>Adds the options that select a cluster and a group, and the actions for one group and for all
+    /// partitions.</summary>
+    public static Command Define(
+        Command command, Func<ClientContext, GroupLinks, Task> action,
+        Func<ClientContext, PartitionedLinks, Task> partitioned) =>
+        ClientContext.Define(command.With(Log, Partition), async context =>
         {
-            GroupLinks links = context.Client.Links(GroupOf(context));
-            await context.GetGroupsAsync();
+            string name = StoreOf(context);
+            bool isGroup = (await context.GetGroupsAsync()).Contains(name);
+            int? count = isGroup ? null : await context.Client.GetPartitionCountAsync(name, default);
             try
             {
-                await action(context, links);
+                await ((count, context.Arguments.GetValue(Partition)) switch
+                {
+                    (null, null) => action(context, context.Client.Links(name)),
+                    (int all, null) => partitioned(context, new(name, all, context.Client.Links)),
+                    (int all, int index) when index < all =>
+                        action(context, context.Client.Links(new PartitionName(name, index, all).ToString())),
+                    (_, int index) => throw new ArgumentException(
+                        $"--partition is {index}, but '{name}' has "
+                        + (count is null ? "no partitions." : $"the partitions 0 to {count - 1}.")),
+                });
+            }
+            catch (PartitionedLinkException e)
+            {
+                throw new NodeException(ExitCode.NotDone, e.Message, e);
             }
             catch (LinkException e)
             {
@@ -61,7 +90,11 @@ internal static class LinkCommands
             }
         });
 
-    public static string GroupOf(ClientContext context) => (context.StoreName, context.Arguments.GetValue(Log)) switch
+    /// <summary>Names the selected group or partition in the output.</summary>
+    public static string GroupOf(ClientContext context) =>
+        StoreOf(context) + (context.Arguments.GetValue(Partition) is int index ? $"#{index}" : "");
+
+    public static string StoreOf(ClientContext context) => (context.StoreName, context.Arguments.GetValue(Log)) switch
     {
         (not null, not null) => throw new ArgumentException("Give either --store or --log."),
         var (store, log) => store ?? log ?? "kv",

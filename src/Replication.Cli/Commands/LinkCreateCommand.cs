@@ -40,7 +40,14 @@ internal static class LinkCreateCommand
             LinkCommands.Name, Source, SourceCluster, Target, Prefix, Arbiter, ArbiterStore, ArbiterLease, MaxLag,
             MergeCommands.Merge, MergeCommands.MaxAbsence,
         },
-        (context, links) => LinkCommands.ReportAsync(context, CreateAsync(context, links), "created"));
+        (context, links) => LinkCommands.ReportAsync(context, CreateAsync(context, links), "created"),
+        CreatePartitionedAsync);
+
+    // Any partition refuses an active-active link, and says why.
+    private static Task CreatePartitionedAsync(ClientContext context, PartitionedLinks links) =>
+        DefinitionOf(context) is var link && MergeCommands.LinkOf(context.Arguments, link) is { } merging
+            ? links.Partitions[0].CreateActiveActiveAsync(merging)
+            : PartitionedLinkCommands.ReportAsync(context, links.CreateAsync(link), "created");
 
     private static Task CreateAsync(ClientContext context, GroupLinks links) =>
         DefinitionOf(context) is var link && MergeCommands.LinkOf(context.Arguments, link) is { } merging

@@ -20,12 +20,14 @@ internal static class LinkUpdateCommand
         {
             LinkCommands.Name, Source, SourceCluster, Target, Arbiter, MaxLag, Confirmation.Yes,
         },
-        ExecuteAsync);
+        ExecuteAsync,
+        (context, links) =>
+            PartitionedLinkCommands.ReportAsync(context, links.UpdateAsync(UpdateOf(context)), "updated"));
 
-    private static async Task ExecuteAsync(ClientContext context, GroupLinks links)
+    private static LinkUpdate UpdateOf(ClientContext context)
     {
         Guid cluster = context.Arguments.GetValue(SourceCluster);
-        LinkUpdate update = new(LinkCommands.NameOf(context))
+        return new(LinkCommands.NameOf(context))
         {
             Source = ClusterOf(context, Source) is { } source ? source with { ClusterId = cluster }
                 : cluster == Guid.Empty ? null : throw new ArgumentException("--source-cluster needs --source."),
@@ -34,6 +36,11 @@ internal static class LinkUpdateCommand
             MaxLag = context.Arguments.GetValue(MaxLag),
             DiscardDivergentWrites = context.Arguments.GetValue(Confirmation.Yes),
         };
+    }
+
+    private static async Task ExecuteAsync(ClientContext context, GroupLinks links)
+    {
+        LinkUpdate update = UpdateOf(context);
         (DivergenceReport? report, string? warning) =
             await Terminal.WithProgressAsync($"Link '{update.Name}'", links.UpdateWithWarningAsync(update));
         LinkCommands.Warn(warning);

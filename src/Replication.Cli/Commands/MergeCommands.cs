@@ -25,7 +25,8 @@ internal static class MergeCommands
 
     public static Command Conflicts() => LinkCommands.Define(
         new("conflicts", "Show the concurrent writes that an active-active link discarded here."),
-        (context, links) => OutputPipe.WhileOpenAsync(stop => PrintConflictsAsync(context, links, stop)));
+        (context, links) => OutputPipe.WhileOpenAsync(stop => PrintConflictsAsync(context, links, stop)),
+        (context, links) => PrintConflictsAsync(context, links.Partitions[0], CancellationToken.None));
 
     /// <summary>Gets the active-active link that the options describe; null for an active-passive one.</summary>
     public static ActiveActiveLink? LinkOf(ParseResult parsed, LinkDefinition ends)

@@ -61,6 +61,34 @@ internal static class LinkText
         }
     }
 
+    /// <summary>Writes a row for each link of each partition, and then their errors and reports.</summary>
+    public static void WritePartitions(IReadOnlyList<PartitionLinkResult> partitions)
+    {
+        Terminal.WriteTable(
+            ["Partition", "Role", "Epoch", "Revision", "Link", "Peer role", "State", "Lag", "RPO"],
+            partitions.SelectMany(part => (part.Status?.Links ?? []).DefaultIfEmpty(), PartitionRow));
+        IEnumerable<string> peers = partitions.SelectMany(part => part.Status?.Links ?? []).Select(link =>
+            $"Link '{link.Name}' leads to {link.Peer}"
+            + (link.Prefix.IsEmpty ? "." : $" and copies the prefix {DataText.Escape(link.Prefix.Span)}."));
+        IEnumerable<string> notes = partitions.SelectMany(
+            part => part.Status is not { } status
+                ? [part.Error!.Message]
+                : status.Links.Where(link => link.Error is not null)
+                    .Select(link => $"Link '{link.Name}': {link.Error}").Concat(status.Reports.Select(Summary)),
+            (part, note) => $"Partition {part.Partition}: {note}");
+        foreach (string line in peers.Distinct().Concat(notes))
+        {
+            Console.WriteLine(DataText.Printable(line));
+        }
+    }
+
+    public static string Summary(string store, IReadOnlyList<PartitionLinkResult> partitions)
+    {
+        var roles = partitions.CountBy(part => NameOf(part.Status?.Role) ?? "unavailable");
+        return $"Partitions of '{store}' in this cluster: "
+            + $"{string.Join(", ", roles.Select(role => $"{role.Value} {role.Key}"))}.";
+    }
+
     public static string Row(DivergentChange change) => string.Join(
         '\t', $"{change.Revision}", TypeOf(change), DataText.Escape(change.Key.Span),
         DataText.Escape(change.Value.Span));
@@ -140,6 +168,16 @@ internal static class LinkText
         Duration(link.SinceContact),
         link.Prefix.IsEmpty ? "-" : DataText.Escape(link.Prefix.Span),
         link.Arbiter?.Cluster.ToString() ?? "-",
+    ];
+
+    private static string[] PartitionRow(PartitionLinkResult part, LinkStatus? link) =>
+    [
+        $"{part.Partition}",
+        NameOf(part.Status?.Role) ?? "unavailable",
+        part.Status is null ? "-" : $"{part.Status.Epoch}",
+        part.Status switch { null => "-", { IsSeeding: true } => "copying", var status => $"{status.Revision}" },
+        link?.Name ?? "-",
+        .. link is null ? ["-", "-", "-", "-"] : Row(link)[2..6],
     ];
 
     // A hub does not dial its edges, so an absent one causes no error there.

@@ -24,7 +24,7 @@ internal sealed class BackupService(
     public override async Task Export(
         ExportGroupRequest request, IServerStreamWriter<ExportGroupResponse> responseStream, ServerCallContext context)
     {
-        if (needsOperator
+        if (needsOperator && !ForwardedCall.IsFromHost(context)
             && OperatorCertificate.Authorize(context.GetHttpContext().Connection.ClientCertificate, clusterId)
             is not (null, { IsNone: true }))
         {
@@ -43,6 +43,8 @@ internal sealed class BackupService(
                 {
                     IncludesFloors = request.IncludeFloors,
                     AllowsEncryptedSource = request.AllowEncryptedSource,
+                    RecordsLayout = request.RecordsLayout,
+                    IsStateOnly = request.StateOnly,
                     PreviousLog = request.PreviousLog is { } log
                         ? new(log.HistoryId, log.First, log.Last, log.LastTimestamp)
                         : null,

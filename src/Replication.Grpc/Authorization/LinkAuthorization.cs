@@ -68,7 +68,7 @@ internal sealed class LinkAuthorization(Func<string, GeoStatus?> statusOf)
 
     private static IEnumerable<KeyRange> CopiedBy(LinkMessage message) => message.Call switch
     {
-        LinkCall.Create => [KeyRange.Prefix(message.Definition?.Prefix ?? default)],
+        LinkCall.Create or LinkCall.CheckCreate => [KeyRange.Prefix(message.Definition?.Prefix ?? default)],
         LinkCall.CreateMesh => RangesOf(message.ActiveActive?.Rules).DefaultIfEmpty(),
         _ => [],
     };

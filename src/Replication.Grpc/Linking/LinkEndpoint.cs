@@ -214,6 +214,10 @@ internal sealed class LinkEndpoint : IDisposable
                 new(LinkError.Denied, $"{_address.Authority}: {failure.Status.Detail}"),
             { StatusCode: StatusCode.Unimplemented } => new(
                 LinkError.Incompatible, $"The node at {_address.Authority} does not support links. Upgrade it."),
+            _ when ErrorDetails.Find(failure) is { Partitions: > 0 and var count } => new(
+                LinkError.Incompatible,
+                $"The store or log at {_address.Authority} has {count} partitions. It supports only active-passive "
+                + "links to one with the same number of partitions."),
             _ when ErrorDetails.Find(failure)?.Reason == RejectReason.UnknownGroup => new(
                 LinkError.NotFound, $"{_address.Authority}: {failure.Status.Detail} Check the name and the endpoints."),
             { IsFromServer: false, WasNeverSent: false } when _address.Scheme == Uri.UriSchemeHttps => Unavailable(

@@ -149,10 +149,16 @@ public static class BackupArchive
             .. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []),
             .. others.Where(other => restored.Exists(other.AppliesTo)).Select(other => other.Warning),
         ];
-        return restored.ConvertAll(group => group with
+        restored = restored.ConvertAll(group => group with
         {
             Backup = choice.Backup.Number,
             Warnings = [.. warnings, .. group.Warnings],
+        });
+        return GroupLayout.Combine(plans.Select(plan => plan.Last).Zip(restored), (store, parts) => parts[0] with
+        {
+            Name = store,
+            Position = new(0, 0, 0, new(parts.Max(part => part.Position.Timestamp.Value))),
+            Partitions = parts,
         });
     }
 }

@@ -48,7 +48,15 @@ public enum BackupVerification
 /// <param name="IsHistoryHeld">Whether the store agreed to hold its history for the next incremental backup.</param>
 /// <param name="Bytes">The size of its files.</param>
 public sealed record GroupBackupInfo(
-    string Name, GroupKind Kind, StorePosition Position, bool IsIncremental, bool IsHistoryHeld, long Bytes);
+    string Name, GroupKind Kind, StorePosition Position, bool IsIncremental, bool IsHistoryHeld, long Bytes)
+{
+    /// <summary>Gets the number of replicas of a placed store or log; null for other groups.</summary>
+    public int? Replicas { get; init; }
+
+    /// <summary>Gets the partitions, in order; empty if it is not partitioned. The position of the whole has no
+    /// revision, and the earliest of their timestamps.</summary>
+    public IReadOnlyList<GroupBackupInfo> Partitions { get; init; } = [];
+}
 
 /// <summary>A group in a restored data directory.</summary>
 /// <param name="Name">The group's name.</param>
@@ -64,6 +72,13 @@ public sealed record RestoredGroup(string Name, GroupKind Kind, StorePosition Po
 
     /// <summary>Gets what the operator should know before using the data. Groups can share a warning.</summary>
     public IReadOnlyList<string> Warnings { get; init; } = [];
+
+    /// <summary>Gets the number of replicas that a placed store or log grows to; null for other groups.</summary>
+    public int? Replicas { get; init; }
+
+    /// <summary>Gets the partitions, in order; empty if it is not partitioned. The position of the whole has no
+    /// revision, and the latest of their timestamps.</summary>
+    public IReadOnlyList<RestoredGroup> Partitions { get; init; } = [];
 
     internal bool IsEtcd { get; init; }
 }

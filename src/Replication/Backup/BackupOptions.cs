@@ -6,7 +6,7 @@ namespace Replication.Backup;
 public sealed class BackupOptions
 {
     /// <summary>Gets or sets the group names. Empty, the default, means all groups of the contacted node and
-    /// of the catalog.</summary>
+    /// of the catalog. A partitioned store or log is one name.</summary>
     public IReadOnlyList<string> Groups { get; set; } = [];
 
     /// <summary>Gets or sets whether to copy only the changes of stores and logs that are in the location's newest

@@ -16,6 +16,9 @@ public sealed class GroupLinks
     internal GroupLinks(Func<ReadOnlyMemory<byte>, CancellationToken, ValueTask<ReadOnlyMemory<byte>>> call) =>
         _call = call;
 
+    internal ValueTask<ReadOnlyMemory<byte>> SendAsync(ReadOnlyMemory<byte> message, CancellationToken token) =>
+        _call(message, token);
+
     /// <summary>Makes this cluster's empty group a standby. It then copies the source in the background.</summary>
     public Task CreateAsync(LinkDefinition link, CancellationToken cancellationToken = default)
     {
@@ -141,6 +144,10 @@ public sealed class GroupLinks
     /// and also removes the link from the primary if it can reach it.</summary>
     public Task DeleteAsync(string link, CancellationToken cancellationToken = default) =>
         DeleteWithWarningAsync(link, cancellationToken);
+
+    /// <summary>Fails if this group or the source's is unfit for a link, and changes nothing.</summary>
+    internal Task CheckCreateAsync(LinkDefinition link, CancellationToken cancellationToken) =>
+        CallAsync(new(LinkCall.CheckCreate, link.Name) { Definition = link, NeedsUpgrade = true }, cancellationToken);
 
     internal async Task<string?> DeleteWithWarningAsync(string link, CancellationToken cancellationToken = default) =>
         (await CallAsync(new(LinkCall.Delete, link), cancellationToken).ConfigureAwait(false)).Warning;

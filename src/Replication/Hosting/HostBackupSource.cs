@@ -7,6 +7,7 @@ using Replication.Geo.State;
 using Replication.Groups.Applying;
 using Replication.Groups.Shell;
 using Replication.Hosting.Cataloging;
+using Replication.Hosting.Placing;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Primitives;
@@ -21,8 +22,8 @@ using Replication.Storage.Snapshots;
 namespace Replication.Hosting;
 
 /// <summary>Exports a host's groups. A slow receiver delays neither writes nor checkpoints. Thread-safe.</summary>
-internal sealed class HostBackupSource(HostedGroups groups, DataDirectory directory, CatalogCalls catalog)
-    : IBackupSource
+internal sealed class HostBackupSource(
+    HostedGroups groups, DataDirectory directory, CatalogCalls catalog, HostPlacement placement) : IBackupSource
 {
     private const int MaxExports = 4;
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(10);
@@ -30,14 +31,37 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
 
     private int _exports;
 
-    public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
-        Task.FromResult(groups.Names);
-
-    public async Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken)
+    /// <summary>Gets the history and role that this node has published for a group.</summary>
+    public static GroupState Describe(HostedGroup group, int incarnation)
     {
+        GroupHead? head = (GroupHead?)group.Duties?.Machine.PublishedHead ?? group.LogMachine?.PublishedHead;
+        return new(group.Name, group.Record.Kind!.Value, "", incarnation, 0, 0, 0)
+        {
+            Origin = head is { Epochs.Length: > 0 } ? CopyOrigin.Of(head) : null,
+            IsInCatalog = group.Record.IsFromCatalog,
+            IsLinked = head is { Geo.Links.Length: > 0 },
+        };
+    }
+
+    public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken) =>
+        Task.FromResult<IReadOnlyList<string>>(
+        [
+            .. groups.All.Where(group => !group.Record.IsPlaced).Select(group => group.Name),
+            .. placement.View.Stores.SelectMany(store => store.Groups).Where(group => group.IsPlaced)
+                .Select(group => group.Name),
+        ]);
+
+    public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken)
+    {
+        // Founders take part in creating the catalog. A node that joined later may not have heard of it yet.
+        bool hasNone = groups.Catalog is null && directory.Founders.Any(node => node.NodeId == directory.Self.NodeId);
         IReadOnlyList<StoreInfo> stores =
-            groups.Catalog is null ? [] : await catalog.ListAsync(cancellationToken).ConfigureAwait(false);
-        return [.. stores.Where(store => store.IsInCatalog).Select(store => store.Name)];
+            hasNone ? [] : await catalog.ListAsync(cancellationToken).ConfigureAwait(false);
+        return
+        [
+            .. stores.Where(store => store.IsInCatalog)
+                .SelectMany(store => ListedGroup.Of(store.Name, store.Replicas, store.Partitions)),
+        ];
     }
 
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
@@ -49,6 +73,14 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
         HostedGroup group = groups.Find(request.Group) ?? throw new BackupException(
             BackupError.Invalid,
             $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
+        GroupLayout? layout = group.Record.IsPlaced ? LayoutOf(group, request) : null;
+        if (request.IsStateOnly)
+        {
+            await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
+            await group.Client.LeaveStepAsync();
+            return Describe(group, directory.Incarnation) with { Layout = layout };
+        }
+
         if (directory.IsEncrypted && !request.AllowsEncryptedSource)
         {
             throw new BackupException(
@@ -72,6 +104,7 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
             GroupState state = group.Engine is null
                 ? await ExportMachineAsync(group, request, read, output, cancellationToken).ConfigureAwait(false)
                 : await ExportEngineAsync(group, request, output, cancellationToken).ConfigureAwait(false);
+            state = state with { Layout = layout };
             return request.IncludesFloors && ReadFloors() is { Count: > 0 } floors
                 ? state with { Floors = floors }
                 : state;
@@ -103,6 +136,23 @@ internal sealed class HostBackupSource(HostedGroups groups, DataDirectory direct
             // A store that cannot be written, or has no revisions, needs its backup all the same.
             return false;
         }
+    }
+
+    private GroupLayout LayoutOf(HostedGroup group, ExportRequest request)
+    {
+        (ClusterView view, string store) = (placement.View, PartitionName.StoreOf(group.Name));
+        if (!request.RecordsLayout)
+        {
+            throw new BackupException(
+                BackupError.Invalid,
+                $"This client cannot record the replicas and partitions of '{store}'. Back it up with the tool or "
+                + "client of release 0.3 or later.");
+        }
+
+        return view.FindGroup(group.Name)?.Id == group.Id && view.FindStore(store)?.Info is { Replicas: int n } info
+            ? new(n, info.Id.Value)
+            : throw new BackupException(
+                BackupError.Unavailable, $"'{store}' was deleted, or this node's catalog lags behind. Retry.");
     }
 
     private Dictionary<string, int> ReadFloors() =>

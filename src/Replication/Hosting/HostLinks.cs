@@ -4,6 +4,7 @@ using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
@@ -15,10 +16,12 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
 
     public CancellationToken Stopping => _stop.Token;
 
-    public LinkEnvironment NewEnvironment() =>
+    public LinkEnvironment NewEnvironment(GroupRecord group) =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
         {
             ProtocolVersionOf = parts.Transport.ProtocolVersionOf,
+            IsPlaced = group.IsPlaced,
+            ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
             Limits = parts.Options.KeyValue,
             ClockDrift = parts.Options.ClockDriftMax,
             WriteTimeout = parts.Options.WriteTimeout,

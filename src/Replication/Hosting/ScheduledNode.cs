@@ -1,58 +1,116 @@
+using System.Collections.Concurrent;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
 using Replication.Backup.Scheduling;
 using Replication.Encryption;
-using Replication.Geo.State;
+using Replication.Geo;
+using Replication.Hosting.Placing;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Hosting;
 
 /// <summary>Shows a host to its backup schedule. Thread-safe.</summary>
 internal sealed class ScheduledNode(
-    ReplicaHostDefinition definition, HostedGroups groups, IBackupSource source, string[] named) : IScheduledNode
+    ReplicaHostDefinition definition, HostedGroups groups, HostPlacement placement, IBackupSource source,
+    string[] named) : IScheduledNode
 {
+    private const int MaxParallelSurveys = 8;
+
     private readonly string[] _named = [.. named.Order(StringComparer.Ordinal)];
+    private readonly ConcurrentDictionary<GroupId, GroupState> _surveyed = [];
 
     public IBackupSource Source => source;
 
     public IKeyWrapper? Keys => definition.Options.Keys;
 
-    // If no named group exists, some node must still try, and report that.
-    public bool IsLeader => Find(_named.Concat(groups.Names)).FirstOrDefault()?.Client.Status.Raft.Role
-        == RaftRole.Leader;
+    public bool IsLeader => FindDecidingGroup()?.Client.Status.Raft.Role == RaftRole.Leader;
 
     public ClusterHistory History
     {
         get
         {
             Dictionary<string, GroupState> states = [];
-            (bool follows, bool leads) = (false, false);
-            foreach (HostedGroup group in Scheduled)
+            IEnumerable<GroupState> placed = PlacedIn(placement.View).SelectMany(StatesOf);
+            foreach (GroupState state in Unplaced.Select(Describe).Concat(placed))
             {
-                GroupHead? head = (GroupHead?)group.Duties?.Machine.PublishedHead ?? group.LogMachine?.PublishedHead;
-                follows |= head is { IsPrimary: false };
-                leads |= head is { IsPrimary: true, Geo.Links.Length: > 0 };
-                states[group.Name] =
-                    new(group.Name, group.Record.Kind!.Value, "", definition.Directory.Incarnation, 0, 0, 0)
-                    {
-                        Origin = head is { Epochs.Length: > 0 } ? CopyOrigin.Of(head) : null,
-                        IsInCatalog = group.Record.IsFromCatalog,
-                    };
+                states[state.Name] = state;
             }
 
+            bool follows = states.Values.Any(state => state.Origin is { Role: not GeoRole.Primary });
+            bool leads = states.Values.Any(state => state is { Origin.Role: GeoRole.Primary, IsLinked: true });
             return new(definition.Options.ClusterId, states, IsStandby: follows && !leads);
         }
     }
 
-    private IEnumerable<HostedGroup> Scheduled => Find(_named.Length > 0 ? _named : groups.Names);
+    private IEnumerable<HostedGroup> Unplaced => FindUnplaced(_named.Length > 0 ? _named : groups.Names);
+
+    public async Task<bool> SurveyAsync(bool isLeader, CancellationToken cancellationToken)
+    {
+        GroupView[] placed = isLeader ? [.. PlacedIn(placement.View).SelectMany(store => store.Groups)] : [];
+        foreach (GroupId stale in _surveyed.Keys.Except(placed.Select(group => group.Id)))
+        {
+            _surveyed.TryRemove(stale, out _);
+        }
+
+        ParallelOptions limits =
+            new() { MaxDegreeOfParallelism = MaxParallelSurveys, CancellationToken = cancellationToken };
+        await Parallel.ForEachAsync(placed, limits, async (group, token) =>
+            _surveyed[group.Id] = await source.ExportWithRetriesAsync(
+                new(group.Name, 0, default, 0, 0) { IsStateOnly = true }, _ => Task.CompletedTask,
+                () => Task.CompletedTask, definition.TimeProvider, token).ConfigureAwait(false)).ConfigureAwait(false);
+        return placed.Length > 0;
+    }
 
     public async Task CatchUpAsync(CancellationToken cancellationToken)
     {
-        foreach (HostedGroup group in Scheduled)
+        foreach (HostedGroup group in Unplaced)
         {
             await group.Client.ReadIndexForManyAsync(mayUseLease: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    private IEnumerable<HostedGroup> Find(IEnumerable<string> names) => names.Select(groups.Find).OfType<HostedGroup>();
+    // All nodes choose the same group, and its leader runs the schedule. Null if it is not on this node.
+    private HostedGroup? FindDecidingGroup()
+    {
+        ClusterView view = placement.View;
+        StoreView[] stores = [.. PlacedIn(view)];
+        if (stores.Length == 0)
+        {
+            // If no named group exists, some node must still try, and report that.
+            return FindUnplaced(_named.Concat(groups.Names)).FirstOrDefault()
+                ?? (_named.Length > 0 ? groups.Catalog : null);
+        }
+
+        // That node reads every store, so the residency rules must allow all of them there.
+        HashSet<NodeId> barred =
+        [
+            .. view.Nodes.Members.Select(node => node.Id).Where(node => Array.Exists(stores, s => IsBarred(s, node))),
+        ];
+        return barred.Any(view.Nodes.MayLead) && stores.SelectMany(store => store.Groups)
+            .FirstOrDefault(group => !group.IsLost && !group.Members.Any(node => barred.Contains(node.Id))) is { } safe
+                ? groups.Find(safe.Name)
+                : groups.Catalog;
+    }
+
+    // The region of a node that is down may be unknown here, but one that holds a replica was allowed to.
+    private bool IsBarred(StoreView store, NodeId node) => !placement.Allows(store.Info.Name, node)
+        && !store.Groups.Any(group => group.Members.Any(member => member.Id == node));
+
+    private IEnumerable<StoreView> PlacedIn(ClusterView view) => view.Stores.Where(store =>
+        store.Info.Replicas is not null && (_named.Length == 0 || _named.Contains(store.Info.Name)));
+
+    private IEnumerable<GroupState> StatesOf(StoreView store) => store.Groups.Select(group =>
+        StateOf(group) with { IsInCatalog = true, Layout = new(store.Info.Replicas!.Value, store.Info.Id.Value) });
+
+    private GroupState StateOf(GroupView group) => _surveyed.GetValueOrDefault(group.Id)
+        ?? (groups.Find(group.Name) is { Client.IsServing: true } hosted && hosted.Id == group.Id
+            ? Describe(hosted)
+            : new(group.Name, group.Kind, "", definition.Directory.Incarnation, 0, 0, 0));
+
+    private GroupState Describe(HostedGroup group) =>
+        HostBackupSource.Describe(group, definition.Directory.Incarnation);
+
+    private IEnumerable<HostedGroup> FindUnplaced(IEnumerable<string> names) =>
+        names.Select(groups.Find).OfType<HostedGroup>().Where(group => !group.Record.IsPlaced);
 }

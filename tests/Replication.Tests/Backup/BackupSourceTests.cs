@@ -162,13 +162,24 @@ public sealed class BackupSourceTests : BackupTestBase
     public async Task The_catalog_completes_the_list_of_a_lagging_node()
     {
         await Source.CreateStoreAsync("new");
-        await Source.CreateStoreAsync("elsewhere");
-        await Source.RemoveGroupAsync("elsewhere");
 
         BackupInfo backup = await CreateAsync(new AlteredSource(Source.BackupSource) { Groups = ["kv"] });
 
         Assert.Equal(["kv", "new"], backup.Groups.Select(group => group.Name));
-        Warns("'elsewhere' is in the catalog", backup);
+    }
+
+    [Fact]
+    public async Task A_default_backup_fails_if_it_cannot_cover_the_catalog()
+    {
+        await Source.CreateStoreAsync("elsewhere");
+        await Source.RemoveGroupAsync("elsewhere");
+        AlteredSource noCatalog = new(Source.BackupSource) { HasCatalogQuorum = false };
+
+        await FailsAsync(BackupError.Unavailable, "'elsewhere' is in the catalog", BackUpAsync());
+        await FailsAsync(BackupError.Unavailable, "catalog cannot be read", CreateAsync(noCatalog));
+
+        Assert.Empty(Directory.GetFiles(Folder));
+        await BackupWriter.CreateAsync(noCatalog, Location, new() { Groups = ["kv"] }, TimeProvider.System, default);
     }
 
     private static void Warns(string pattern, BackupInfo backup) =>
@@ -187,10 +198,14 @@ public sealed class BackupSourceTests : BackupTestBase
         /// <summary>Gets whether it reports no origin, like a node of release 0.2.</summary>
         public bool DropsOrigin { get; init; }
 
+        public bool HasCatalogQuorum { get; init; } = true;
+
         public async Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken token) =>
             Groups ?? await inner.GetGroupsAsync(token);
 
-        public Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken token) => inner.GetCatalogAsync(token);
+        public Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken token) => HasCatalogQuorum
+            ? inner.GetCatalogAsync(token)
+            : throw new Replication.Errors.QuorumUnavailableException("No leader.", default, default);
 
         public ValueTask ReleaseAsync(string store, long holdId, CancellationToken token) =>
             inner.ReleaseAsync(store, holdId, token);

@@ -21,7 +21,7 @@ public sealed class TraitTests
     {
         Assert.Equal([1], Calls(traits => traits.Sender == LinkSender.Anyone));
         Assert.Equal([0, .. Enumerable.Range(10, 15), 30, 31, 63], Calls(traits => traits.AllowsPeer));
-        Assert.Equal([30, 31, .. Enumerable.Range(40, 8), 50, 51, 52, 60], Calls(traits => traits.IsAdministration));
+        Assert.Equal([30, 31, .. Enumerable.Range(40, 9), 50, 51, 52, 60], Calls(traits => traits.IsAdministration));
         Assert.Equal([20, 21, 22, 23, 24, 50, 51, 52], Calls(traits => traits.IsMesh));
         Assert.Equal([17, 18, 24], Calls(traits => traits.IsStream));
 

@@ -8,7 +8,7 @@ namespace Replication.Backup.Creating;
 
 /// <summary>Creates one backup: the data of each group, and then the manifest.</summary>
 internal sealed class BackupWriter(
-    IBackupSource source, IBackupStorage storage, BackupLocation location, DataFileCodec codec)
+    IBackupSource source, IBackupStorage storage, BackupLocation location, DataFileCodec codec, TimeProvider time)
 {
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
@@ -17,6 +17,7 @@ internal sealed class BackupWriter(
     private readonly ArrayBufferWriter<byte> _buffer = new(codec.ContentBytes);
     private readonly List<DataFile> _files = [];
     private readonly BackupRanking _ranking = new(location, []);
+    private int _lastPart;
 
     public static async Task<BackupInfo> CreateAsync(
         IBackupSource source, IBackupStorage storage, BackupOptions options, TimeProvider time, CancellationToken token)
@@ -30,8 +31,8 @@ internal sealed class BackupWriter(
         location.Keys = options.KeyWrapper;
         BackupCipher? cipher =
             location.Keys is { } keys ? await BackupCipher.CreateAsync(keys, token).ConfigureAwait(false) : null;
-        BackupWriter writer = new(source, storage, location, new(options.Compress, cipher));
-        return await writer.RunAsync(options, time, token).ConfigureAwait(false);
+        BackupWriter writer = new(source, storage, location, new(options.Compress, cipher), time);
+        return await writer.RunAsync(options, token).ConfigureAwait(false);
     }
 
     // A hold expires, and files without a manifest are never restored, so the outcome does not depend on this.
@@ -66,7 +67,7 @@ internal sealed class BackupWriter(
         }
     }
 
-    private async Task<BackupInfo> RunAsync(BackupOptions options, TimeProvider time, CancellationToken token)
+    private async Task<BackupInfo> RunAsync(BackupOptions options, CancellationToken token)
     {
         Manifest? newest = options.Incremental && location.Complete.Any()
             ? await location.ReadManifestAsync(location.Complete.Max()).ConfigureAwait(false)
@@ -90,17 +91,19 @@ internal sealed class BackupWriter(
             foreach (string name in selection.Names)
             {
                 started.Add(name);
-                if (await CopyAsync(name, selection, basis, options, token).ConfigureAwait(false) is { } copy)
-                {
-                    groups.Add(copy);
-                }
+                groups.Add(await CopyAsync(name, selection, basis, options, token).ConfigureAwait(false));
+            }
+
+            if (GroupLayout.FindGap(groups.Select(group => group.State)) is { } gap)
+            {
+                throw new BackupException(BackupError.Unavailable, $"The backup {gap}. Back it up again as a whole.");
             }
 
             RequireSameSource(IsPlaceholder(previous) ? null : previous, groups);
             ParentBackup? parent = groups.Exists(group => group.IsIncremental) ? new(basis!.Number, basis.Id) : null;
             manifest = new(_number, _id, time.GetUtcNow(), parent, [.. groups])
             {
-                Omissions = [.. selection.FindOmissions(groups.ConvertAll(group => group.State.Name), previous)],
+                Omissions = [.. selection.FindOmissions(previous)],
                 ScheduledBy = options.ScheduledBy,
                 Encryption = codec.Cipher?.Header,
                 IsCompressed = options.Compress,
@@ -180,7 +183,7 @@ internal sealed class BackupWriter(
     // The first file goes last, because it keeps another writer from using this number. With it, the file after the
     // last confirmed one can only be this writer's too, and its reply may have been lost.
     private Task RemoveFilesAsync() => CleanUpAsync(
-        Enumerable.Range(1, _files.Count == 0 ? 0 : _files.Count + 1).Reverse(),
+        Enumerable.Range(1, _lastPart == 0 ? 0 : _lastPart + 1).Reverse(),
         (part, end) => new(storage.DeleteAsync(BackupLocation.DataName(_number, part), end)));
 
     // A restore takes the newest backup, so one from the wrong cluster would hide the right ones.
@@ -209,8 +212,7 @@ internal sealed class BackupWriter(
     private Task ReleaseAsync(Manifest? backup) => backup is null ? Task.CompletedTask
         : ReleaseAsync(backup.Groups.Where(group => group.State.IsHeld).Select(group => group.State.Name), backup.Id);
 
-    // Returns null for a group of the catalog that no contacted node hosts.
-    private async Task<GroupCopy?> CopyAsync(
+    private async Task<GroupCopy> CopyAsync(
         string name, GroupSelection selection, Manifest? basis, BackupOptions options, CancellationToken token)
     {
         int first = _files.Count;
@@ -224,11 +226,18 @@ internal sealed class BackupWriter(
         GroupState state;
         try
         {
-            state = await source.ExportAsync(request, AppendAsync, token).ConfigureAwait(false);
+            state = await (selection.MayMove(name)
+                ? source.ExportWithRetriesAsync(request, AppendAsync, () => DiscardAsync(first), time, token)
+                : source.ExportAsync(request, AppendAsync, token)).ConfigureAwait(false);
         }
-        catch (BackupException error) when (error.Error == BackupError.Invalid && !selection.Required.Contains(name))
+        catch (BackupException error)
+            when (error.Error == BackupError.Invalid && selection.IsAll && selection.Listed!.ContainsKey(name))
         {
-            return null;
+            throw new BackupException(
+                BackupError.Unavailable,
+                $"'{name}' is in the catalog, but no contacted node has it. Retry, back up through a node that hosts "
+                + $"it, or name the other groups. {error.Message}",
+                error);
         }
 
         // An edge has the primary's history id and revisions, but only some of its changes.
@@ -244,8 +253,18 @@ internal sealed class BackupWriter(
         }
 
         await FlushAsync().ConfigureAwait(false);
-        state = state with { IsInCatalog = selection.Listed?.Contains(name) ?? state.IsInCatalog };
+        bool isListed = selection.Listed?.ContainsKey(name) ?? state.IsInCatalog;
+        state = state with { IsInCatalog = isListed || state.Layout is not null };
         return new GroupCopy(state, request.HistoryId != 0 || state.Log?.After > 0, [.. _files.Skip(first)]);
+    }
+
+    // Drops the files of an interrupted export. Part 1 stays unused, because it reserves the backup's number.
+    private Task DiscardAsync(int kept)
+    {
+        string[] names = [.. _files.Skip(kept).Select(file => file.Name).Except([BackupLocation.DataName(_number, 1)])];
+        _files.RemoveRange(kept, _files.Count - kept);
+        _buffer.ResetWrittenCount();
+        return CleanUpAsync(names, (name, end) => new(storage.DeleteAsync(name, end)));
     }
 
     private async Task AppendAsync(ReadOnlyMemory<byte> chunk)
@@ -261,7 +280,8 @@ internal sealed class BackupWriter(
     private async Task FlushAsync()
     {
         _files.Add(
-            await location.WriteAsync(_number, _files.Count + 1, _buffer.WrittenMemory, codec).ConfigureAwait(false));
+            await location.WriteAsync(_number, _lastPart + 1, _buffer.WrittenMemory, codec).ConfigureAwait(false));
+        _lastPart++;
         _buffer.ResetWrittenCount();
     }
 }

@@ -1,62 +1,97 @@
+using Replication.Access;
 using Replication.Backup.Format;
 using Replication.Errors;
+using Replication.Primitives;
 
 namespace Replication.Backup.Creating;
 
-/// <summary>The groups that a backup should have.</summary>
-/// <param name="Required">Those that the caller named, or else those of the contacted node.</param>
-/// <param name="Listed">Those in the catalog, which a lagging node may not host yet; null if it is unreadable.</param>
+/// <summary>The groups that a backup must have.</summary>
+/// <param name="Names">Those that the caller named, or else those of the contacted node and of the catalog.</param>
+/// <param name="Listed">Those in the catalog, by name; null if it is unreadable.</param>
 /// <param name="IsAll">Whether the caller named none.</param>
-internal sealed record GroupSelection(IReadOnlyList<string> Required, IReadOnlyList<string>? Listed, bool IsAll)
+internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string, ListedGroup>? Listed, bool IsAll)
 {
-    public IEnumerable<string> Names => Required.Union(IsAll ? Listed ?? [] : []).Order(StringComparer.Ordinal);
-
     public static async Task<GroupSelection> ReadAsync(
         IBackupSource source, IReadOnlyList<string> named, CancellationToken token)
     {
-        IReadOnlyList<string> required =
-            named.Count > 0 ? named : await source.GetGroupsAsync(token).ConfigureAwait(false);
-        if (required.Count == 0)
+        bool isAll = named.Count == 0;
+        IReadOnlyList<string> own = isAll ? await source.GetGroupsAsync(token).ConfigureAwait(false) : [];
+        Dictionary<string, ListedGroup>? listed =
+            await ReadCatalogAsync(source, isRequired: isAll, token).ConfigureAwait(false);
+        if (named.FirstOrDefault(name => listed?.GetValueOrDefault(name) is { IsPlaced: true }
+            && PartitionName.StoreOf(name) != name) is { } partition)
         {
-            throw new BackupException(BackupError.Invalid, "The node has no groups to back up.");
+            throw new BackupException(
+                BackupError.Invalid,
+                $"'{partition}' is one partition. Back up the whole of '{PartitionName.StoreOf(partition)}'.");
         }
 
+        IEnumerable<string> known = listed?.Keys ?? await TryListAsync(source, token).ConfigureAwait(false);
+        ILookup<string, string> groups = known.ToLookup(PartitionName.StoreOf);
+        IEnumerable<string> wanted = isAll
+            ? own.Concat(known)
+            : named.SelectMany(name => groups[name].Contains(name) ? [name] : groups[name].DefaultIfEmpty(name));
+        string[] names = [.. wanted.Distinct().Order(StringComparer.Ordinal)];
+        return names.Length > 0
+            ? new(names, listed, isAll)
+            : throw new BackupException(BackupError.Invalid, "The node has no groups to back up.");
+    }
+
+    /// <summary>Lists the catalog. Returns null if that fails and is not required.</summary>
+    public static async Task<Dictionary<string, ListedGroup>?> ReadCatalogAsync(
+        IBackupSource source, bool isRequired, CancellationToken token)
+    {
         try
         {
-            return new(required, await source.GetCatalogAsync(token).ConfigureAwait(false), named.Count == 0);
+            return (await source.GetCatalogAsync(token).ConfigureAwait(false)).ToDictionary(group => group.Name);
         }
-        catch (ReplicationException error)
+        catch (CatalogException error) when (error.Error == CatalogError.MembersNotReady)
         {
-            bool hasNoCatalog = error is CatalogException { Error: CatalogError.MembersNotReady };
-            return new(required, hasNoCatalog ? [] : null, named.Count == 0);
+            return [];
+        }
+        catch (ReplicationException error) when (!isRequired || error is not AccessDeniedException)
+        {
+            return !isRequired ? null : throw new BackupException(
+                BackupError.Unavailable,
+                "The catalog cannot be read, so the backup could lack stores and logs. Retry, or name the groups to "
+                + $"back up. {error.Message}",
+                error);
         }
     }
 
-    /// <summary>Says which groups a backup lacks, compared with the catalog and with the previous backup.</summary>
-    public IEnumerable<string> FindOmissions(IReadOnlyList<string> copied, Manifest? previous)
+    public bool MayMove(string group) =>
+        Listed?.GetValueOrDefault(group)?.IsPlaced ?? (Listed is null && PartitionName.TryParse(group, out _));
+
+    /// <summary>Says which groups a backup lacks, compared with the previous backup.</summary>
+    public IEnumerable<string> FindOmissions(Manifest? previous)
     {
-        if (IsAll && Listed is null)
-        {
-            yield return "The catalog could not be read, so recently created stores and logs may be missing. Back up "
-                + "through a voter.";
-        }
-
-        foreach (string name in Names.Except(copied))
-        {
-            yield return $"'{name}' is in the catalog but not in this backup. Back up through a node that hosts it.";
-        }
-
-        string[] before = Array.ConvertAll(previous?.Groups ?? [], copy => copy.State.Name);
-        if (before.Except(copied).ToArray() is [_, ..] dropped)
+        GroupState[] before = Array.ConvertAll(previous?.Groups ?? [], copy => copy.State);
+        string[] dropped = [.. before.ExceptBy(Names, state => state.Name).Select(state => state.Store).Distinct()];
+        if (dropped.Length > 0)
         {
             yield return $"Backup {previous!.Number} has groups that this one lacks: {string.Join(", ", dropped)}. To "
                 + "restore them, select that backup by its number.";
         }
 
         // A deleted group is reported once, but one that is left out on purpose stays missing.
-        foreach (string omission in !IsAll && !copied.Except(before).Any() ? previous?.Omissions ?? [] : [])
+        bool hasMore = Names.Except(before.Select(state => state.Name)).Any();
+        foreach (string omission in IsAll || hasMore ? [] : previous?.Omissions ?? [])
         {
             yield return omission;
+        }
+    }
+
+    // The node's own list also names the partitions, and needs no majority.
+    private static async Task<IEnumerable<string>> TryListAsync(IBackupSource source, CancellationToken token)
+    {
+        try
+        {
+            return await source.GetGroupsAsync(token).ConfigureAwait(false);
+        }
+        catch (ReplicationException)
+        {
+            // The export reports why the cluster does not respond.
+            return [];
         }
     }
 }

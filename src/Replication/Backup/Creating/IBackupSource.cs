@@ -1,20 +1,32 @@
 using Replication.Backup.Format;
+using Replication.Primitives;
 
 namespace Replication.Backup.Creating;
 
 /// <summary>A cluster to back up, through a host or a client.</summary>
 internal interface IBackupSource
 {
+    /// <summary>Gets how long the export of a placed group is retried, for example because its replica moved.</summary>
+    TimeSpan RetryTime => TimeSpan.Zero;
+
     Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken cancellationToken);
 
     /// <summary>Lists the groups in the catalog, linearizably.</summary>
-    Task<IReadOnlyList<string>> GetCatalogAsync(CancellationToken cancellationToken);
+    Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken);
 
     /// <summary>Streams a group, including every write acknowledged before the call.</summary>
     Task<GroupState> ExportAsync(
         ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken cancellationToken);
 
     ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken);
+}
+
+/// <summary>A group in the catalog. Each partition is one.</summary>
+internal sealed record ListedGroup(string Name, bool IsPlaced)
+{
+    public static IEnumerable<ListedGroup> Of(string store, int? replicas, int? partitions) =>
+        (partitions is int count ? PartitionName.GroupsOf(store, count) : [store])
+            .Select(name => new ListedGroup(name, replicas is not null));
 }
 
 /// <summary>Asks for the changes after a revision, or for the whole state if the history id is 0.</summary>
@@ -28,4 +40,10 @@ internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, l
 
     /// <summary>Gets whether the caller encrypts the backup, or was told to store plain text.</summary>
     public bool AllowsEncryptedSource { get; init; }
+
+    /// <summary>Gets whether the caller records <see cref="GroupState.Layout"/>. Release 0.2 does not.</summary>
+    public bool RecordsLayout { get; init; } = true;
+
+    /// <summary>Gets whether it asks only for the history and role of a placed group, without data.</summary>
+    public bool IsStateOnly { get; init; }
 }

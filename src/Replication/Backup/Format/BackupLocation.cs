@@ -319,6 +319,11 @@ internal sealed partial class BackupLocation(
             throw Damaged(ManifestName(number), "belongs to another backup");
         }
 
+        if (GroupLayout.FindGap(manifest.Groups.Select(group => group.State)) is { } gap)
+        {
+            throw Damaged(ManifestName(number), gap);
+        }
+
         foreach (DataFile file in manifest.Groups.SelectMany(group => group.Files))
         {
             _owners[file] = number;

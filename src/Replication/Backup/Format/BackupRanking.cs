@@ -55,10 +55,10 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
     public async Task<List<string>> WarningsForAsync(Manifest backup)
     {
         List<string> warnings = [];
-        foreach (string name in backup.Groups.Where(Matters).Select(copy => copy.State.Name))
+        foreach (GroupState state in backup.Groups.Where(Matters).Select(copy => copy.State))
         {
-            CopyOrigin? origin = await location.ReadOriginAsync(backup, name).ConfigureAwait(false);
-            warnings.AddRange(origin?.WarningsFor(name) ?? []);
+            CopyOrigin? origin = await location.ReadOriginAsync(backup, state.Name).ConfigureAwait(false);
+            warnings.AddRange(origin?.WarningsFor(state.Store).Except(warnings).ToArray() ?? []);
         }
 
         warnings.AddRange(location.ReadWarning is { } unread ? [unread] : []);
@@ -69,7 +69,7 @@ internal sealed class BackupRanking(BackupLocation location, IReadOnlyList<strin
         state.Origin is { } origin ? (origin.HistoryId, origin.Revision) : (state.HistoryId, state.Revision);
 
     private bool Matters(GroupCopy copy) =>
-        PointOf(copy.State).HistoryId != 0 && (groups.Count == 0 || groups.Contains(copy.State.Name));
+        PointOf(copy.State).HistoryId != 0 && (groups.Count == 0 || groups.Contains(copy.State.Store));
 
     private async Task<string?> CompareAsync(Manifest older, Manifest newer, GroupState state)
     {

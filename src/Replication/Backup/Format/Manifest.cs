@@ -35,19 +35,36 @@ internal sealed record Manifest(int Number, long Id, DateTimeOffset CreatedAt, P
     /// <summary>Gets the lowest format that fits. Release 0.2 reads format 1, and ignores unknown properties.</summary>
     [JsonIgnore]
     public int Format =>
-        Encryption is not null || IsCompressed || Array.Exists(Groups, group => group.State.IsUpgraded)
+        Encryption is not null || IsCompressed
+        || Array.Exists(Groups, group => group.State is { IsUpgraded: true } or { Layout: not null })
             ? NewestFormat
             : 1;
 
     public GroupCopy? Find(string name) => Array.Find(Groups, group => group.State.Name == name);
 
-    public BackupInfo ToInfo() => new(Number, CreatedAt, Array.ConvertAll(Groups, group => new GroupBackupInfo(
-        group.State.Name, group.State.Kind, group.State.Position, group.IsIncremental, group.State.IsHeld,
-        group.Files.Sum(file => (long)file.Bytes))))
+    public BackupInfo ToInfo() => new(
+        Number, CreatedAt, GroupLayout.Combine(Groups.Select(group => (group.State, InfoOf(group))), Combine))
     {
         Parent = Parent?.Number,
         KeyId = Encryption?.KeyId,
         IsCompressed = IsCompressed,
+    };
+
+    private static GroupBackupInfo InfoOf(GroupCopy group) => new(
+        group.State.Name, group.State.Kind, group.State.Position, group.IsIncremental, group.State.IsHeld,
+        group.Files.Sum(file => (long)file.Bytes))
+    {
+        Replicas = group.State.Layout?.Replicas,
+    };
+
+    private static GroupBackupInfo Combine(string store, GroupBackupInfo[] partitions) => partitions[0] with
+    {
+        Name = store,
+        Position = new(0, 0, 0, new(partitions.Min(partition => partition.Position.Timestamp.Value))),
+        IsIncremental = Array.Exists(partitions, partition => partition.IsIncremental),
+        IsHistoryHeld = Array.TrueForAll(partitions, partition => partition.IsHistoryHeld),
+        Bytes = partitions.Sum(partition => partition.Bytes),
+        Partitions = partitions,
     };
 }
 
@@ -93,6 +110,21 @@ internal sealed record GroupState(
     /// the first group of a backup has them.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public Dictionary<string, int>? Floors { get; init; }
+
+    /// <summary>Gets the layout of a placed group; null for others.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public GroupLayout? Layout { get; init; }
+
+    /// <summary>Gets whether the group has a link. Only a state without data tells.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsLinked { get; init; }
+
+    /// <summary>Gets which partition this is; null if it is none, whatever its name.</summary>
+    internal PartitionName? Partition =>
+        Layout is not null && PartitionName.TryParse(Name, out PartitionName name) ? name : null;
+
+    /// <summary>Gets the name that users select it by, which all partitions share.</summary>
+    internal string Store => Partition?.Store ?? Name;
 
     [JsonIgnore]
     public StorePosition Position =>

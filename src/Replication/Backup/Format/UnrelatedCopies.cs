@@ -7,12 +7,12 @@ internal static class UnrelatedCopies
 {
     /// <summary>Warns only in the first backup after the change, which may be intended.</summary>
     public static IAsyncEnumerable<string> ForBackupAsync(BackupLocation location, Manifest backup) =>
-        FindAsync(location, backup.Number, backup.Groups.Select(copy => copy.State), searchesAll: false);
+        FindAsync(location, backup.Number, backup.Groups.Select(copy => copy.State), searchesAll: false).Distinct();
 
     /// <summary>Warns for as long as the location has the unrelated copy.</summary>
     public static IAsyncEnumerable<string> ForRestoreAsync(
         BackupLocation location, int backup, IEnumerable<GroupState> restored) =>
-        FindAsync(location, backup, restored, searchesAll: true);
+        FindAsync(location, backup, restored, searchesAll: true).Distinct();
 
     private static long? LineageOf(GroupState state) =>
         (state.Origin?.HistoryId ?? state.HistoryId) is not 0 and long id ? HistoryIds.LineageOf(id) : null;
@@ -32,7 +32,7 @@ internal static class UnrelatedCopies
                 // A log that never had a record is no loss.
                 if (LineageOf(before) is { } lineage && lineage != LineageOf(state) && before.Origin?.Revision != 0)
                 {
-                    yield return $"Backup {older.Number} has an unrelated '{state.Name}', whose data this one lacks. "
+                    yield return $"Backup {older.Number} has an unrelated '{state.Store}', whose data this one lacks. "
                         + "The group was created again, or is not linked between the clusters that were backed up. "
                         + $"To restore that data, select backup {older.Number} by its number.";
                     break;

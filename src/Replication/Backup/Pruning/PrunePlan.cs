@@ -111,14 +111,14 @@ internal sealed class PrunePlan
             var good = copies.Where(copy => copy.Entry.IsGood).ToList();
             if (good.Count == 0)
             {
-                Keep(copies.Select(copy => copy.Entry), $"there is no good backup of '{group.Name}'");
+                Keep(copies.Select(copy => copy.Entry), $"there is no good backup of '{group.Store}'");
                 continue;
             }
 
             // The copy that a restore takes is usually also the one that is furthest ahead.
             BackupEntry furthest = good.MaxBy(copy =>
                 (BackupEntry.EpochOf(copy.State), copy.State.Origin?.Revision ?? copy.State.Revision)).Entry;
-            Keep([good[0].Entry, furthest], $"last good backup of '{group.Name}'");
+            Keep([good[0].Entry, furthest], $"last good backup of '{group.Store}'");
             _lastCopies.AddRange([good[0].Entry, furthest]);
         }
     }

@@ -14,19 +14,30 @@ namespace Replication.Backup.Restoring;
 /// learn from it which groups to host, and the epoch floors of the others.</summary>
 internal static class CatalogRestore
 {
+    public static GroupRecord RecordOf(GroupState state, Membership members)
+    {
+        GroupRecord record =
+            new(GroupId.FromName(state.Name), state.Name, state.Kind) { StateMachineType = state.MachineType };
+        return state.Layout is null
+            ? record
+            : record with { Founders = members, IsFromCatalog = true, IsPlaced = true };
+    }
+
     public static void Write(
         IFileSystem files, WalBatch batch, GroupState[] restored, Membership members, int incarnation,
         ReadOnlyMemory<byte> attachment)
     {
         CatalogChange[] changes =
         [
-            .. from state in restored
+            .. from state in restored.OrderBy(state => state.Store, StringComparer.Ordinal)
+                   .ThenBy(state => state.Partition?.Index)
                where state.IsInCatalog
-               select new CatalogChange(new(GroupId.FromName(state.Name), state.Name, state.Kind), incarnation),
+               let replicas = state.Layout?.Replicas ?? 0
+               select new CatalogChange(RecordOf(state, members), incarnation) { Replicas = replicas },
         ];
         CatalogChange[] floors =
         [
-            .. EpochFloors.Read(files).List().ExceptBy(restored.Select(state => state.Name), each => each.Store)
+            .. EpochFloors.Read(files).List().ExceptBy(restored.Select(state => state.Store), each => each.Store)
                 .Select(each => new CatalogChange(GroupRecord.OfFloor(each.Store, each.Floor), incarnation)),
         ];
         if (changes.Length + floors.Length == 0)
@@ -42,7 +53,7 @@ internal static class CatalogRestore
         FilePath.CreateDurableDirectory(files, folder);
         SnapshotFile.Write(
             files, FilePath.Combine(folder, SnapshotFileFormat.NameOf(last)), last, attachment,
-            state => state.Write(CatalogCodec.WriteChanges(changes)));
+            state => state.Write(CatalogMachine.Seed(changes)));
         files.SyncDirectory(folder);
         batch.SetHardState(id, new HardState(last.Term, NodeId.None));
         batch.Install(id, last, MembershipCodec.Write(members));

@@ -62,14 +62,19 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
         {
             (GroupState state, GroupId id) = (plan.Last, GroupId.FromName(plan.Last.Name));
             StorePosition position = restore.Run(plan, out LogId last, out bool isEtcd);
-            restored.Add(new(state.Name, state.Kind, position) { IsInCatalog = state.IsInCatalog, IsEtcd = isEtcd });
+            restored.Add(new(state.Name, state.Kind, position)
+            {
+                IsInCatalog = state.IsInCatalog,
+                IsEtcd = isEtcd,
+                Replicas = state.Layout?.Replicas,
+            });
             batch.SetHardState(id, new HardState(last.Term, NodeId.None));
             batch.Install(id, last, MembershipCodec.Write(members));
 
             // A machine without a type name can only come from the host's definition.
             if (state.Kind != GroupKind.StateMachine || state.MachineType.Length > 0)
             {
-                GroupCatalog.Write(files, new(id, state.Name, state.Kind) { StateMachineType = state.MachineType });
+                GroupCatalog.Write(files, CatalogRestore.RecordOf(state, members));
             }
         }
 

@@ -112,14 +112,14 @@ internal sealed class GroupRestore(
 
         // A fenced store of release 0.2 knows its successor's epoch only from the link.
         head?.LearnEpoch(saved!.Geo.Epoch);
-        RestoreEpochs.Prepare(head, copy.State.Name, _floors);
+        RestoreEpochs.Prepare(head, copy.State.Store, _floors);
         bool keepsNumbers = isStore;
         LogChain? chain = copy.IsIncremental ? new(location, plan, reader, id) : null;
         if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)
         {
             log.IsLog = true;
             log.Metadata =
-                RestoreEpochs.BranchLog(chain?.EncodeHead() ?? reader.Metadata, copy.State.Name, incarnation, _floors);
+                RestoreEpochs.BranchLog(chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, incarnation, _floors);
             keepsNumbers = log.Metadata is not null;
         }
         else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])

@@ -43,7 +43,10 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
             .FirstOrDefaultAsync(backup => backup.CreatedAt.ToUnixTimeMilliseconds() <= time.UnixMilliseconds)
             .ConfigureAwait(false);
         string[] names =
-            [.. (before?.Groups ?? []).Select(copy => copy.State.Name).Where(name => chosen.Find(name) is null)];
+        [
+            .. (before?.Groups ?? []).Where(copy => chosen.Find(copy.State.Name) is null)
+                .Select(copy => copy.State.Store).Distinct(),
+        ];
         return names.Length == 0 ? null
             : $"Backup {before!.Number}, the last before that time, has groups that were not restored: "
                 + $"{string.Join(", ", names)}. To restore them, select that backup by its number.";
@@ -109,7 +112,7 @@ internal sealed record RestoreChoice(Manifest Backup, RestorePlan[] Plans)
         }
 
         foreach (GroupState log in backup.Groups.Select(copy => copy.State)
-            .Where(state => options.Groups.Count == 0 || options.Groups.Contains(state.Name))
+            .Where(state => options.Groups.Count == 0 || options.Groups.Contains(state.Store))
             .Where(state => state.Kind == GroupKind.ReplicatedLog))
         {
             // That copy may be an increment of an earlier chain.

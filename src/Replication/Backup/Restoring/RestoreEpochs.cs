@@ -26,7 +26,7 @@ internal static class RestoreEpochs
         {
             foreach ((GroupState state, _, _) in await ReadGroupsAsync(location, number).ConfigureAwait(false))
             {
-                Raise(state.Name, Math.Max(state.Position.Epoch, state.Origin?.HighestEpoch ?? 0) + 1);
+                Raise(state.Store, Math.Max(state.Position.Epoch, state.Origin?.HighestEpoch ?? 0) + 1);
                 foreach ((string store, int floor) in state.Floors ?? [])
                 {
                     Raise(store, floor);

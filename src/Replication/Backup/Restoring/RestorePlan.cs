@@ -15,7 +15,7 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
     /// <summary>Checks the options against a chain of backups, before anything is written.</summary>
     public static RestorePlan[] Create(List<Manifest> chain, RestoreOptions options)
     {
-        string[] all = Array.ConvertAll(chain[^1].Groups, group => group.State.Name);
+        string[] all = [.. chain[^1].Groups.Select(group => group.State.Store).Distinct()];
         if (options.Groups.Except(all).FirstOrDefault() is { } unknown)
         {
             throw OutOfRange($"The backup has no group '{unknown}'. Its groups are: {string.Join(", ", all)}.");
@@ -28,11 +28,23 @@ internal sealed record RestorePlan(GroupCopy Full, GroupCopy[] Increments)
 
         RestorePlan[] plans =
         [
-            .. from name in all
-               where options.Groups.Count == 0 || options.Groups.Contains(name)
+            .. from copy in chain[^1].Groups
+               where options.Groups.Count == 0 || options.Groups.Contains(copy.State.Store)
+               let name = copy.State.Name
                select Of(name, chain.FindAll(manifest => manifest.Find(name) is not null), options.Timestamp),
         ];
+        if (GroupLayout.FindGap(plans.Select(plan => plan.Last)) is { } gap)
+        {
+            throw OutOfRange($"A restore to that time {gap}. Select a backup by its number, without a time.");
+        }
+
         RestorePlan[] stores = Array.FindAll(plans, plan => plan.Last.HistoryId != 0);
+        if (options.Revision is not null && Array.Find(stores, plan => plan.Last.Partition?.Count > 1) is { } split)
+        {
+            throw Invalid(
+                $"Each partition of '{split.Last.Store}' has its own revisions. Restore to a time, or leave it out.");
+        }
+
         if (options.Revision is not null && stores.Length != 1)
         {
             throw Invalid(

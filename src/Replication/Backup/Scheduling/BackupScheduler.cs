@@ -55,6 +55,11 @@ internal sealed class BackupScheduler(
         try
         {
             View view = await LookAsync(token).ConfigureAwait(false);
+            if (await node.SurveyAsync(isLeader, token).ConfigureAwait(false))
+            {
+                view = await LookAsync(token).ConfigureAwait(false);
+            }
+
             if (isLeader && !view.BelongsToPrimary && (IsDue(view) || NeedsPruning(view)))
             {
                 _isRunning = true;
@@ -283,12 +288,13 @@ internal sealed class BackupScheduler(
     private async Task PruneAsync(View view, CancellationToken token)
     {
         BackupInventory inventory = await BackupInventory.OpenAsync(storage, token).ConfigureAwait(false);
-        GroupSelection groups = await GroupSelection.ReadAsync(node.Source, [], token).ConfigureAwait(false);
+        Dictionary<string, ListedGroup>? catalog =
+            await GroupSelection.ReadCatalogAsync(node.Source, isRequired: false, token).ConfigureAwait(false);
         ClusterHistory history = node.History;
         PrunePolicy policy = new(_keep, time.GetUtcNow())
         {
             IsOwn = history.IsOwn,
-            MayDrop = group => groups.Listed is { } catalog && history.IsDeleted(group, catalog),
+            MayDrop = group => catalog is not null && history.IsDeleted(group, catalog.Keys),
             MaxGap = _timetable.AgeLimit,
         };
         PrunePlan plan = await BackupPruner.RunAsync(inventory, policy, isDryRun: false).ConfigureAwait(false);

@@ -28,7 +28,7 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
                 || (pair.Then.IsInCatalog && BackupEntry.LineageOf(pair.Then) != BackupEntry.LineageOf(pair.Now))));
 
     /// <summary>Tells whether a backup has this node's groups, which the node that took it may not host. All nodes
-    /// host those of the catalog, so a new one of those waits for the next interval.</summary>
+    /// reach those of the catalog, so a new one of those waits for the next interval.</summary>
     public bool IsCoveredBy(Manifest backup) =>
         Groups.Values.All(group => group.IsInCatalog || backup.Find(group.Name) is not null);
 
@@ -36,13 +36,19 @@ internal sealed record ClusterHistory(Guid ClusterId, IReadOnlyDictionary<string
     public bool IsRelated(Manifest backup) =>
         PairsOf(backup).Where(pair => BackupEntry.HistoryOf(pair.Then) != 0).ToList() is [_, ..] comparable
             ? comparable.Exists(pair => BackupEntry.LineageOf(pair.Then) == BackupEntry.LineageOf(pair.Now))
+
+                // A node without placed replicas cannot tell. It only reports the age; the leader knows them all.
+                || (comparable.FindAll(pair => pair.Now.Layout is not null) is [_, ..] placed
+                    && placed.TrueForAll(pair => IsUnknown(pair.Now)))
             : backup.ScheduledBy == ClusterId && PairsOf(backup).Any();
 
     /// <summary>Tells whether a backup's group was deleted on purpose, given the names in the catalog.</summary>
-    public bool IsDeleted(GroupState group, IReadOnlyList<string> catalog) =>
+    public bool IsDeleted(GroupState group, IReadOnlyCollection<string> catalog) =>
         group.IsInCatalog && (Groups.TryGetValue(group.Name, out GroupState? now)
-            ? BackupEntry.LineageOf(now) != BackupEntry.LineageOf(group)
+            ? !IsUnknown(now) && BackupEntry.LineageOf(now) != BackupEntry.LineageOf(group)
             : !catalog.Contains(group.Name));
+
+    private static bool IsUnknown(GroupState group) => group is { Layout: not null, Origin: null };
 
     private IEnumerable<(GroupState Then, GroupState Now)> PairsOf(Manifest backup) =>
         from copy in backup.Groups

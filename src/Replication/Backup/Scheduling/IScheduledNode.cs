@@ -16,6 +16,10 @@ internal interface IScheduledNode
     /// <summary>Gets the node's own view, which may be out of date.</summary>
     ClusterHistory History { get; }
 
-    /// <summary>Waits until <see cref="History"/> includes everything that was committed before the call.</summary>
+    /// <summary>Reads the current histories of placed groups on the leader, and forgets them elsewhere.</summary>
+    /// <returns>Whether any were read.</returns>
+    Task<bool> SurveyAsync(bool isLeader, CancellationToken cancellationToken);
+
+    /// <summary>Waits until <see cref="History"/> includes all that unplaced groups have committed so far.</summary>
     Task CatchUpAsync(CancellationToken cancellationToken);
 }

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Errors;
 using Replication.Kv;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;
@@ -37,6 +38,12 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
 
     /// <summary>Gets what starts a background loop outside the current step.</summary>
     public Func<Func<Task>, Task> Spawn { get; init; } = Task.Run;
+
+    /// <summary>Gets whether the group is placed, and so moves between nodes.</summary>
+    public bool IsPlaced { get; init; }
+
+    /// <summary>Gets what lists the cluster's nodes. It returns null without a catalog.</summary>
+    public Func<Membership?> ClusterNodes { get; init; } = () => null;
 
     public KeyValueLimits Limits { get; init; } = new();
 

@@ -3,6 +3,7 @@ using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Geo.Merging;
 using Replication.Geo.State;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Geo.Shell;
@@ -77,6 +78,23 @@ internal sealed class LinkContacts(LinkedReplica replica)
     public async Task<GroupProfile> DescribeAsync(
         ClusterAddress at, string group, CancellationToken cancellationToken) =>
         (await CallAsync(at, group, new(LinkCall.Describe, ""), cancellationToken).ConfigureAwait(false)).Profile!;
+
+    /// <summary>Describes the group that this one would copy. A partition's name includes the count.</summary>
+    public async Task<GroupProfile> DescribeSourceAsync(ClusterAddress at, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await DescribeAsync(at, replica.Group.Name, cancellationToken).ConfigureAwait(false);
+        }
+        catch (LinkException error) when (error.Error == LinkError.NotFound && replica.Environment.IsPlaced
+            && PartitionName.TryParse(replica.Group.Name, out PartitionName name))
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"{at} has no '{name.Store}' with {name.Count} partitions. Both ends of a link need the same name and "
+                + "number of partitions. Compare 'store list' of both clusters.");
+        }
+    }
 
     /// <summary>Fails unless this cluster and a peer of its active-active link still accept each other's changes.
     /// </summary>

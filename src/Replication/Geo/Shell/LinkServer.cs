@@ -81,6 +81,11 @@ internal sealed class LinkServer(
 
     private async Task<LinkMessage> DispatchAsync(LinkMessage request, CancellationToken cancellationToken)
     {
+        if (replica.Environment.IsPlaced)
+        {
+            LinkChecks.RequireManualFailover(replica.Group.Name, request);
+        }
+
         LinkMessage reply = LinkMessage.Reply;
         switch (request)
         {
@@ -139,6 +144,7 @@ internal sealed class LinkServer(
             _ => await DoneAsync(request switch
             {
                 { Call: LinkCall.Create, Definition: { } link } => setup.CreateAsync(link, cancellationToken),
+                { Call: LinkCall.CheckCreate, Definition: { } link } => setup.CheckAsync(link, cancellationToken),
                 { Call: LinkCall.Pause or LinkCall.Resume } => setup.PauseAsync(request, cancellationToken),
                 { Call: LinkCall.DeleteReport } => DeleteReportAsync(request.ReportId, cancellationToken),
                 _ => throw Unknown(request),

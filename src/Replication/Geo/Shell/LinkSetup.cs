@@ -9,8 +9,8 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
 {
     private string Group => replica.Group.Name;
 
-    /// <summary>On the target: checks everything, registers the link at the source, and becomes a standby.</summary>
-    public async Task CreateAsync(LinkDefinition definition, CancellationToken cancellationToken)
+    /// <summary>On the target: returns the link to create, or null if it exists. Creates nothing.</summary>
+    public async Task<Link?> CheckAsync(LinkDefinition definition, CancellationToken cancellationToken)
     {
         await replica.Data.WaitForUpgradeAsync(cancellationToken).ConfigureAwait(false);
         Link link = await ResolveAsync(definition, cancellationToken).ConfigureAwait(false);
@@ -20,10 +20,21 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
 
             // The source may have deleted its end.
             await contacts.ProbeAsync(same, cancellationToken).ConfigureAwait(false);
-            return;
+            return null;
         }
 
         RequireUnused(replica.State);
+        return link;
+    }
+
+    /// <summary>On the target: checks everything, registers the link at the source, and becomes a standby.</summary>
+    public async Task CreateAsync(LinkDefinition definition, CancellationToken cancellationToken)
+    {
+        if (await CheckAsync(definition, cancellationToken).ConfigureAwait(false) is not { } link)
+        {
+            return;
+        }
+
         await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);
 
         // A group that has just been created gets its format only during that wait.
@@ -163,7 +174,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         LinkChecks.Validate(definition);
         GroupProfile own = replica.Profile;
         GroupProfile source =
-            await contacts.DescribeAsync(definition.Source, Group, cancellationToken).ConfigureAwait(false);
+            await contacts.DescribeSourceAsync(definition.Source, cancellationToken).ConfigureAwait(false);
         LinkChecks.RequireCompatible(source, own, Group);
         if (own.Kind != GroupKind.KeyValueStore && !definition.Prefix.IsEmpty)
         {

@@ -60,7 +60,7 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
     {
         replica.RequireUpgrade(Feature);
         ClusterAddress at = update.Source ?? old.Peer;
-        GroupProfile profile = await contacts.DescribeAsync(at, Group, cancellationToken).ConfigureAwait(false);
+        GroupProfile profile = await contacts.DescribeSourceAsync(at, cancellationToken).ConfigureAwait(false);
         LinkChecks.RequireCompatible(profile, replica.Profile, Group);
         LinkChecks.RequireUpgraded(profile, Feature);
         at = at with { ClusterId = profile.ClusterId };

@@ -46,10 +46,11 @@ internal sealed class LinkedReplica(
     public GroupProfile Profile =>
         new(environment.ClusterId, data.Kind, environment.Limits) { IsUpgraded = IsUpgraded };
 
+    /// <summary>Gets where other clusters reach this group. Any node forwards to a placed one.</summary>
     public IReadOnlyList<Uri> Endpoints =>
     [
-        .. group.Status.Raft.Membership.Members.Where(member => member.HoldsData).Take(16)
-            .Select(member => new Uri(member.Address)),
+        .. ((environment.IsPlaced ? environment.ClusterNodes() : null) ?? group.Status.Raft.Membership).Members
+            .Where(member => member.HoldsData).Take(16).Select(member => new Uri(member.Address)),
     ];
 
     /// <summary>Gets the size that batches aim for. An entry carries at most twice as much.</summary>

@@ -41,8 +41,8 @@ internal readonly record struct LinkCallTraits(LinkSender Sender, bool IsMesh = 
         LinkCall.Pull => new(LinkSender.Peer, IsMesh: true, IsStream: true),
         LinkCall.Pause or LinkCall.Resume => new(LinkSender.OperatorOrPeer),
         LinkCall.Create or LinkCall.Switchover or LinkCall.Failover or LinkCall.Failback or LinkCall.Delete
-            or LinkCall.ReadReport or LinkCall.DeleteReport or LinkCall.Update or LinkCall.RaiseEpoch =>
-            new(LinkSender.Operator),
+            or LinkCall.ReadReport or LinkCall.DeleteReport or LinkCall.Update or LinkCall.RaiseEpoch
+            or LinkCall.CheckCreate => new(LinkSender.Operator),
         LinkCall.CreateMesh or LinkCall.RemovePeer or LinkCall.ReadConflicts => new(LinkSender.Operator, IsMesh: true),
     };
 #pragma warning restore CS8524

@@ -1,4 +1,5 @@
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Geo.State;
 
@@ -101,6 +102,26 @@ internal static class LinkChecks
             throw new LinkException(
                 LinkError.WrongState,
                 $"Link '{link}' already exists with the {part} {current}, not {wanted}. Use 'link update'.");
+        }
+    }
+
+    /// <summary>Refuses the requests that a placed group or partition does not support.</summary>
+    public static void RequireManualFailover(string group, LinkMessage request)
+    {
+        string? feature = request switch
+        {
+            _ when LinkCallTraits.Of(request.Call).IsMesh => "have an active-active link",
+            { Call: LinkCall.Arbitrate } => "be an arbiter's store",
+            { Definition.Arbiter: not null } or { End.Arbiter: not null }
+                or { Update: { Arbiter: not null } or { MaxLag: not null } } => "have an arbiter",
+            _ => null,
+        };
+        if (feature is not null)
+        {
+            throw new LinkException(
+                LinkError.Incompatible,
+                $"'{PartitionName.StoreOf(group)}' is placed or partitioned, so it cannot {feature}. Use an "
+                + "active-passive link with manual failover, or a store without --replicas and --partitions.");
         }
     }
 

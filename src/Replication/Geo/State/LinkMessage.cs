@@ -46,6 +46,7 @@ internal enum LinkCall
     ReadReport = 45,
     DeleteReport = 46,
     Update = 47,
+    CheckCreate = 48,
     CreateMesh = 50,
     RemovePeer = 51,
     ReadConflicts = 52,

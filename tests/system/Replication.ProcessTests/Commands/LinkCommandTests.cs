@@ -60,6 +60,41 @@ public sealed class LinkCommandTests : ToolTestBase
         });
     });
 
+    [Fact]
+    public Task A_partitioned_store_fails_over_and_back_under_one_name() => WithDevAsync(["--nodes", "1"], async () =>
+    {
+        string[] east = Connection;
+        string[] store = ["--store", "orders"];
+        await SucceedAsync("store", "create", "orders", "--partitions", "2");
+        await WithDevAsync(["--nodes", "1"], async () =>
+        {
+            string[] west = Connection;
+            await SucceedAsync("store", "create", "orders", "--partitions", "2");
+            await SucceedAsync(["link", "create", "dr", "--source", east[1], .. store]);
+            using CancellationTokenSource patience = new(TimeSpan.FromMinutes(2));
+            while ((await SucceedAsync(["link", "status", .. store])).Contains("copying", StringComparison.Ordinal))
+            {
+                await Task.Delay(100, patience.Token);
+            }
+
+            int paused = Primitives.PartitionKey.PartitionOf("lost", 2);
+            await SucceedAsync(["link", "pause", "dr", "--partition", $"{paused}", .. store]);
+            ProgramResult partial = await RunAsync(["link", "switchover", "dr", .. store]);
+            Assert.Equal(9, partial.ExitCode);
+            Assert.Matches($"Partition {paused}: failed.*paused", partial.Output);
+            Connection = east;
+            await SucceedAsync(["put", "lost", "1", .. store]);
+            Connection = west;
+            Assert.Matches($"{paused}: primary", await SucceedAsync(["link", "failover", "dr", "--yes", .. store]));
+
+            Connection = east;
+            Assert.Matches("1 lost change", await SucceedAsync(["link", "failback", "dr", "--yes", .. store]));
+            await SucceedAsync(["link", "divergence", "--export", PathOf("lost.jsonl"), .. store]);
+            JsonNode change = JsonNode.Parse(await File.ReadAllTextAsync(PathOf("lost.jsonl")))!;
+            Assert.Equal($"{paused} lost", $"{change["partition"]} {change["key"]}");
+        });
+    });
+
     private string[] Identity(string site, string name) =>
     [
         "--authority", PathOf($"{site}/ca.pem"), "--certificate", PathOf($"{site}/{name}.pem"),

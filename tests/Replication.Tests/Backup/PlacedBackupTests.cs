@@ -1,0 +1,301 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Access;
+using Replication.Backup;
+using Replication.Backup.Creating;
+using Replication.Backup.Format;
+using Replication.Backup.Scheduling;
+using Replication.Errors;
+using Replication.Hosting;
+using Replication.Partitioning;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Tests.Backup.Scheduling;
+using Replication.Tests.Catalog;
+using Replication.Tests.Hosting;
+using Replication.Tests.Placement;
+using Replication.Transport;
+using static Replication.Tests.Catalog.CatalogCluster;
+
+namespace Replication.Tests.Backup;
+
+public sealed class PlacedBackupTests
+{
+    private readonly MemoryStorage _storage = new();
+
+    [Fact]
+    public async Task A_chain_continues_after_a_move_and_restores_as_a_store_that_spreads_again()
+    {
+        await using (HostCluster cluster = await PlacedCluster.StartAsync(3))
+        {
+            await cluster.CreatePlacedAsync("items", 2, 3);
+            await cluster.CreatePlacedAsync("events", 1, 2, GroupKind.ReplicatedLog);
+            await FillAsync(cluster.Node(1), "old");
+            await AppendAsync(cluster.Node(1).OpenLog("events#1/2"));
+            await BackUpAsync(cluster.Node(1));
+            await FillAsync(cluster.Node(1), "new");
+            ReplicaHost target = await MoveAsync(cluster, "items#0/3");
+
+            BackupInfo backup = await BackUpAsync(target, new() { Incremental = true });
+
+            Assert.Equal(["events", "items"], backup.Groups.Select(group => group.Name));
+            Assert.Equal([true, true, true], backup.Groups[1].Partitions.Select(part => part.IsIncremental));
+        }
+
+        await using HostCluster restored = await RestoreAsync(new());
+        ReplicaHost first = restored.Node(1);
+        StoreInfo items = (await RetryAsync(() => first.ListStoresAsync())).Single(store => store.Name == "items");
+        Assert.Equal((2, 3), (items.Replicas, items.Partitions));
+        await restored.AddNodeAsync(2);
+        await RetryAsync(() => first.Cluster.RebalanceAsync());
+
+        Assert.All(PartitionName.GroupsOf("items", 3), group => Assert.Equal(2, restored.HostsOf(group).Length));
+        await AssertFilledAsync(restored.Node(2), "new");
+        Assert.True(await AppendAsync(first.OpenLog("events#1/2")) > 1);
+    }
+
+    [Fact]
+    public async Task A_store_is_selected_and_rolled_back_as_a_whole()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await cluster.CreatePlacedAsync("items", 1, 12);
+        ReplicaHost host = cluster.Node(1);
+        BackupOptions items = new() { Groups = ["items"] };
+        await FillAsync(host, "old");
+        long end = (await BackUpAsync(host, items)).Groups[0].Partitions.Max(part => part.Position.Timestamp.Value);
+        await Task.Delay(50);
+        await FillAsync(host, "new");
+        await BackUpAsync(host, items);
+
+        await using HostCluster restored = await RestoreAsync(new() { Groups = ["items"], Timestamp = new(end) });
+
+        await AssertFilledAsync(restored.Node(1), "old");
+        await FailsAsync("its own revisions", RestoreAsync(new() { Revision = 2 }));
+        await FailsAsync("groups are: items.", RestoreAsync(new() { Groups = ["items#0/12"] }));
+        await FailsAsync("one partition", BackUpAsync(host, new() { Groups = ["items#0/12"] }));
+        ExportRequest released = new("items#0/12", 1, default, 0, 0) { RecordsLayout = false };
+        await FailsAsync("release 0.3", host.BackupSource.ExportAsync(released, _ => Task.CompletedTask, default));
+
+        BackupLocation location = await BackupLocation.OpenAsync(_storage, default);
+        Manifest whole = await location.ReadManifestAsync(2);
+        await location.WriteAsync(whole with { Number = 3, Groups = whole.Groups[1..] });
+        await FailsAsync("lacks the partition 'items#0/12'", BackupArchive.VerifyAsync(_storage));
+        await FailsAsync("lacks the partition 'items#0/12'", RestoreAsync(new()));
+    }
+
+    [Fact]
+    public async Task A_store_that_is_created_again_during_a_backup_fails_it()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await cluster.CreatePlacedAsync("items", 1, 2);
+        OnFirstFile(async () =>
+        {
+            await DeleteAsync(cluster.Node(1), "items");
+            await cluster.CreatePlacedAsync("items", 1, 2);
+        });
+
+        await FailsAsync("created again", cluster.Node(1).BackupAsync(_storage, new() { Groups = ["items"] }));
+
+        Assert.Empty(_storage.Files);
+    }
+
+    [Fact]
+    public async Task An_export_survives_the_move_of_its_replica()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreatePlacedAsync("items", 1, 1);
+        ReplicaHost source = cluster.HostsOf("items#0/1")[0];
+        string large = new('x', 400_000);
+        await FillAsync(source, large);
+        OnFirstFile(() => MoveAsync(cluster, "items#0/1"));
+
+        await source.BackupAsync(_storage, new() { Groups = ["items"] });
+
+        Assert.Null(source.Fault);
+        Assert.Null(source.FindGroup("items#0/1"));
+        await using HostCluster restored = await RestoreAsync(new());
+        await AssertFilledAsync(restored.Node(1), large);
+    }
+
+    [Fact]
+    public async Task An_interrupted_export_starts_again_without_its_earlier_bytes()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await cluster.CreatePlacedAsync("items", 1, 2);
+        await FillAsync(cluster.Node(1), "kept");
+
+        await BackupWriter.CreateAsync(
+            new InterruptedSource(cluster.Node(1).BackupSource), _storage, new() { Groups = ["items"] },
+            TimeProvider.System, default);
+
+        Assert.DoesNotContain(BackupLocation.DataName(1, 2), _storage.Files.Keys);
+        await using HostCluster restored = await RestoreAsync(new());
+        await AssertFilledAsync(restored.Node(1), "kept");
+    }
+
+    [Fact]
+    public async Task One_node_runs_the_schedule_and_any_can_continue_it()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await cluster.CreatePlacedAsync("all", 1, 2);
+        await HostCluster.UntilUpgradedAsync(cluster.Hosts);
+        await HostCluster.UntilAsync(() => cluster.Hosts.Count(host => host.NodeFor(new()).IsLeader) == 1);
+        ReplicaHost idle = cluster.Hosts.First(host => host.Groups.Count == 0);
+        Clock clock = new();
+
+        // Each node recognizes the backups of the others, although they share no scheduled group.
+        foreach (ReplicaHost leader in cluster.Hosts)
+        {
+            clock.Now += TimeSpan.FromHours(1);
+            await StepAsync(leader, isLeader: true);
+            await StepAsync(idle, isLeader: true);
+        }
+
+        Assert.Equal("1 2+ 3+", await _storage.DescribeAsync());
+        Assert.Equal(3, await StepAsync(idle, isLeader: false));
+        await RetryAsync(() => idle.Links("all#1/2").RaiseEpochAsync(9));
+        await StepAsync(idle, isLeader: true);
+        Assert.Equal("1 2+ 3+ 4", await _storage.DescribeAsync());
+
+        async Task<int?> StepAsync(ReplicaHost host, bool isLeader)
+        {
+            BackupScheduleOptions options = new() { Groups = "all" };
+            BackupScheduler scheduler = new(host.NodeFor(options), _storage, options, clock, NullLogger.Instance);
+            await scheduler.StepAsync(isLeader, default);
+            Assert.Null(scheduler.Status.Error);
+            return scheduler.Status.LastBackup;
+        }
+    }
+
+    [Fact]
+    public async Task Only_a_node_in_an_allowed_region_takes_backups()
+    {
+        NodeId allowed = default;
+        await using HostCluster cluster =
+            await PlacedCluster.StartAsync(3, wrap: transport => new OneRegion(transport, () => allowed));
+        await RetryAsync(() => cluster.Node(1).Placement.FoundAsync(default));
+        NodeId leader = cluster.Node(1).CatalogGroup!.Client.Status.Raft.Leader;
+        ReplicaHost inside = cluster.Hosts.First(host => host.NodeId != leader);
+        allowed = inside.NodeId;
+        await cluster.CreatePlacedAsync("items", 1, 2, via: inside);
+
+        await HostCluster.UntilAsync(() => cluster.Hosts.All(host => host.NodeFor(new()).IsLeader == (host == inside)));
+        await Assert.ThrowsAsync<AccessDeniedException>(() => BackUpAsync(cluster.Hosts.First(host => host != inside)));
+
+        Assert.Equal(1, (await BackUpAsync(inside)).Number);
+    }
+
+    private static async Task FailsAsync(string text, Task call) => Assert.Contains(
+        text, (await Assert.ThrowsAsync<BackupException>(() => call)).Message, StringComparison.Ordinal);
+
+    private static async Task<long> AppendAsync(IReplicatedLog log)
+    {
+        long position = 0;
+        await HostCluster.UntilAsync(async () => (position = (await log.AppendAsync(new byte[1])).Position) > 0);
+        return position;
+    }
+
+    private static async Task FillAsync(ReplicaHost host, string value)
+    {
+        PartitionedStore store = await host.OpenPartitionedStoreAsync("items");
+        foreach (string key in Enumerable.Range(0, 30).Select(number => $"k{number}"))
+        {
+            await RetryAsync(() => store.PartitionFor(key).PutAsync(key, value));
+        }
+    }
+
+    private static async Task AssertFilledAsync(ReplicaHost host, string value)
+    {
+        PartitionedStore store = await host.OpenPartitionedStoreAsync("items");
+        Assert.Equal(Enumerable.Repeat(value, 30), await RetryAsync(
+            () => store.EnumerateAsync("").Select(item => HostCluster.Text(item.Value)).ToListAsync().AsTask()));
+    }
+
+    private static async Task<ReplicaHost> MoveAsync(HostCluster cluster, string group)
+    {
+        ReplicaHost[] hosts = cluster.HostsOf(group);
+        ReplicaHost target = cluster.Hosts.Except(hosts).First();
+        await cluster.MoveAsync(group, hosts[0].NodeId.Value, target.NodeId.Value);
+        return target;
+    }
+
+    private void OnFirstFile(Func<Task> action) => _storage.Before = (call, _) =>
+        call == $"create {BackupLocation.DataName(1, 1)}" ? action() : Task.CompletedTask;
+
+    private Task<BackupInfo> BackUpAsync(ReplicaHost host, BackupOptions? options = null) => RetryAsync(async () =>
+    {
+        try
+        {
+            return await host.BackupAsync(_storage, options);
+        }
+        catch (BackupException error) when (error.InnerException is QuorumUnavailableException election)
+        {
+            throw election;
+        }
+    });
+
+    private async Task<HostCluster> RestoreAsync(RestoreOptions options)
+    {
+        InMemoryFileSystem disk = new();
+        await BackupArchive.RestoreAsync(_storage, disk, HostCluster.ClusterId, HostCluster.Member(1), options);
+        HostCluster cluster = new() { Configure = CatalogCluster.Configure, Define = PlacedCluster.DefineNothing };
+        await cluster.StartNodeAsync(1, disk);
+        return cluster;
+    }
+
+    private sealed class Clock : TimeProvider
+    {
+        public DateTimeOffset Now { get; set; } = new(2025, 1, 6, 0, 10, 0, TimeSpan.Zero);
+
+        public override DateTimeOffset GetUtcNow() => Now;
+    }
+
+    private sealed class OneRegion(ITransport inner, Func<NodeId> allowed) : ITransport, IPlacementPolicy
+    {
+        public bool AllowsPlacement(string group, NodeId peer) => peer == allowed();
+
+        public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
+            inner.StartAsync(handler, cancellationToken);
+
+        public void Send(NodeId receiver, PeerMessage message) => inner.Send(receiver, message);
+
+        public int ProtocolVersionOf(NodeId peer) => inner.ProtocolVersionOf(peer);
+
+        public void SetMembers(IReadOnlyList<ClusterMember> members) => inner.SetMembers(members);
+
+        public ValueTask DisposeAsync() => inner.DisposeAsync();
+    }
+
+    /// <summary>Breaks off its first export in the middle of a later file.</summary>
+    private sealed class InterruptedSource(IBackupSource inner) : IBackupSource
+    {
+        private int _exports;
+
+        public TimeSpan RetryTime => HostCluster.Patience;
+
+        public Task<IReadOnlyList<string>> GetGroupsAsync(CancellationToken token) => inner.GetGroupsAsync(token);
+
+        public Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken token) =>
+            inner.GetCatalogAsync(token);
+
+        public ValueTask ReleaseAsync(string store, long holdId, CancellationToken token) =>
+            inner.ReleaseAsync(store, holdId, token);
+
+        public async Task<GroupState> ExportAsync(
+            ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken token)
+        {
+            if (_exports++ > 0)
+            {
+                return await inner.ExportAsync(request, write, token);
+            }
+
+            for (int i = 0; i < 17; i++)
+            {
+                await write(new byte[1 << 20]);
+            }
+
+            throw GroupRemovedException.Moved(request.Group);
+        }
+    }
+}
