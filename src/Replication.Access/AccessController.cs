@@ -41,6 +41,9 @@ public sealed class AccessController : IAsyncDisposable
     /// </summary>
     internal Func<string, string[], string?>? ReplicaProblem { get; set; }
 
+    /// <inheritdoc cref="AccessPolicy.IsOrdinaryGroup"/>
+    internal Func<string, bool>? IsOrdinaryGroup { get; set => field = _policy.IsOrdinaryGroup = value; }
+
     /// <summary>Enforces a policy file, and applies its changes within about a second.</summary>
     /// <exception cref="YamlFileException">The file is unreadable or invalid. Later errors are audited instead.
     /// </exception>
@@ -55,7 +58,9 @@ public sealed class AccessController : IAsyncDisposable
     /// <summary>Replaces the policy, for open streams too.</summary>
     public void Update(AccessPolicy policy)
     {
-        _policy = policy ?? throw new ArgumentNullException(nameof(policy));
+        ArgumentNullException.ThrowIfNull(policy);
+        policy.IsOrdinaryGroup ??= IsOrdinaryGroup;
+        _policy = policy;
         RecordLoaded(policy);
         Changed?.Invoke(this, EventArgs.Empty);
     }
@@ -85,7 +90,7 @@ public sealed class AccessController : IAsyncDisposable
     /// <see cref="AccessRights.Admin"/> is audited too.</summary>
     public void DemandAll(Principal principal, AccessRights rights, string store, KeyRange range, string operation)
     {
-        if (rights.HasFlag(AccessRights.Write) && store == Audit.LogName)
+        if (rights.HasFlag(AccessRights.Write) && store == Audit.LogName && principal is not { IsHost: true })
         {
             throw Deny(principal, store, operation, "only the nodes write the audit log");
         }
@@ -152,6 +157,7 @@ public sealed class AccessController : IAsyncDisposable
         Principal principal, string store, string operation, string? target, string reason)
     {
         ArgumentNullException.ThrowIfNull(principal);
+        store = Policy.StoreOf(store);
         AuditKind kind = principal.IsAuthenticated ? AuditKind.Denied : AuditKind.Unauthenticated;
         Audit.Record(AuditEvent.Of(kind, principal, store, operation, target) with { Detail = reason });
         string where = (target is null ? "" : $" on {target}")

@@ -4,6 +4,7 @@ using System.Text;
 using Replication.Access.Rules;
 using Replication.Access.Yaml;
 using Replication.Kv;
+using Replication.Primitives;
 
 namespace Replication.Access;
 
@@ -46,6 +47,9 @@ public sealed class AccessPolicy
 
     internal PolicyDocument Document { get; }
 
+    /// <summary>Gets or sets what tells that a group is not a partition, whatever its name looks like.</summary>
+    internal Func<string, bool>? IsOrdinaryGroup { get; set; }
+
     /// <summary>Reads a policy file.</summary>
     /// <exception cref="YamlFileException">The file is unreadable or invalid.</exception>
     public static AccessPolicy Load(string path) => new(YamlReader.ReadFile(path), path);
@@ -65,7 +69,7 @@ public sealed class AccessPolicy
     }
 
     /// <summary>Gets a caller's rights in a store, log or state machine. Repeated calls do not allocate.</summary>
-    public StoreRights RightsOf(Principal principal, string store) => ProfileOf(principal).In(store);
+    public StoreRights RightsOf(Principal principal, string store) => ProfileOf(principal).In(StoreOf(store));
 
     /// <summary>Tells whether a region may store every key of a range. Null is an unknown region.</summary>
     public bool AllowsPlacement(string store, KeyRange range, string? region) =>
@@ -78,6 +82,7 @@ public sealed class AccessPolicy
     /// <summary>Describes the rules that apply to a caller in a range, one per line, for people.</summary>
     public IReadOnlyList<string> Explain(Principal principal, string store, KeyRange range)
     {
+        store = StoreOf(store);
         AccessRule[] rules = ProfileOf(principal).Rules;
         ILookup<IdentityMatch, string> names = NamesOf(principal);
         return
@@ -104,13 +109,19 @@ public sealed class AccessPolicy
             $"{Source}:{scope.Line}: {string.Join("; ", effects.OfType<string>())}";
     }
 
+    /// <summary>Gets the name by which rules know a group. A partition has that of its store.</summary>
+    internal string StoreOf(string group) =>
+        PartitionName.TryParse(group, out PartitionName name) && IsOrdinaryGroup?.Invoke(group) != true
+            ? name.Store
+            : group;
+
     internal bool Names(string store) => _stores.Contains(store);
 
     private bool IsTrusted(Principal principal) =>
         principal.IsAuthenticated && (principal.Gateway is not { } gateway || IsGateway(gateway));
 
     private IEnumerable<ResidencyRule> ResidencyOf(string store, KeyRange range) =>
-        Document.Residency.Where(rule => rule.Scope.Restricts(store) && rule.Scope.Overlaps(range));
+        Document.Residency.Where(rule => rule.Scope.Restricts(StoreOf(store)) && rule.Scope.Overlaps(range));
 
     private ILookup<IdentityMatch, string> NamesOf(Principal principal) =>
         (IsTrusted(principal) ? Document.Principals.Keys.Append(PolicyParser.Everyone) : []).ToLookup(name =>
@@ -137,6 +148,12 @@ public sealed class AccessPolicy
             .Where(rule => possible.Overlaps(rule.Item.Principals) && !certain.Overlaps(rule.Item.Principals)
                 && (rule.Item.Restricted != 0 || rule.Item.Audit))
             .Select(rule => (Document.Rules.Length + rule.Index, rule.Item with { Allow = 0 })));
+        if (principal.IsHost)
+        {
+            const AccessRights All = AccessRights.Read | AccessRights.Write | AccessRights.Admin;
+            rules = [(int.MaxValue, new(new(0, [AllStores], [KeyRange.All]), [], All, 0, [], Audit: false))];
+        }
+
         var unmet = Document.Residency.Index().Where(rule => !rule.Item.MaySendTo(principal)).ToList();
         string key = string.Join(',', rules.Select(rule => rule.Index).Concat(unmet.Select(rule => ~rule.Index)));
         if (!_profiles.ContainsKey(key) && _profiles.Count >= MaxProfiles)

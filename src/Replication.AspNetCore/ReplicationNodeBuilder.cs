@@ -23,7 +23,7 @@ public sealed class ReplicationNodeBuilder
     /// <returns>This builder.</returns>
     public ReplicationNodeBuilder AddKeyValueStore(string name)
     {
-        Services.AddStore(name, provider => new NodeStore(provider.GetRequiredService<ReplicationNode>(), name));
+        AddCatalogStore(name);
         _groups.AddKeyValueStore(name);
         return this;
     }
@@ -54,9 +54,23 @@ public sealed class ReplicationNodeBuilder
     /// <returns>This builder.</returns>
     public ReplicationNodeBuilder AddReplicatedLog(string name)
     {
+        AddCatalogLog(name);
+        _groups.AddReplicatedLog(name);
+        return this;
+    }
+
+    /// <summary>Makes a store of the cluster's catalog injectable, wherever it is placed. Does not create it.</summary>
+    public ReplicationNodeBuilder AddCatalogStore(string name)
+    {
+        Services.AddStore(name, provider => new NodeStore(provider.GetRequiredService<ReplicationNode>(), name));
+        return this;
+    }
+
+    /// <summary>Makes a log of the cluster's catalog injectable, wherever it is placed. Does not create it.</summary>
+    public ReplicationNodeBuilder AddCatalogLog(string name)
+    {
         Services.AddNamed<IReplicatedLog>(
             name, provider => new NodeLog(provider.GetRequiredService<ReplicationNode>(), name));
-        _groups.AddReplicatedLog(name);
         return this;
     }
 

@@ -3,6 +3,7 @@ using Grpc.Core;
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Remote;
@@ -85,6 +86,9 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             catch (RpcException error)
             {
                 cancellationToken.ThrowIfCancellationRequested();
+
+                // A node that may not forward the export names the replicas, which the next attempt asks first.
+                endpoints.Routes.Learn(ErrorDetails.Find(error)?.Route);
                 failures.Add(error.StatusCode != StatusCode.OutOfRange ? (node.Address, error.Status)
                     : throw new BackupException(BackupError.FullBackupRequired, error.Status.Detail));
             }

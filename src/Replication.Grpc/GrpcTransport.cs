@@ -37,7 +37,8 @@ namespace Replication.Grpc;
 /// Clients are answered with status Unavailable until <see cref="Serve(ReplicaHost)"/> names the host. Callable from
 /// any thread.
 /// </remarks>
-public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy, ILivenessServer, IRoutingTransport
+public sealed class GrpcTransport
+    : ITransport, ILinkTransport, IFallbackTransport, IPlacementPolicy, ILivenessServer, IRoutingTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -346,6 +347,8 @@ public sealed class GrpcTransport : ITransport, ILinkTransport, IPlacementPolicy
     /// </summary>
     /// <returns>Completes when the port is free.</returns>
     public ValueTask DisposeAsync() => new(_closed.Value);
+
+    Uri? IFallbackTransport.FallbackAddressOf(NodeId peer) => _links.Find(peer)?.FallbackAddress;
 
     bool IPlacementPolicy.AllowsPlacement(string group, NodeId peer) =>
         _gate is null || (peer == _judge.Hello.Identity.NodeId

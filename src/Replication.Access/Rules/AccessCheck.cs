@@ -8,7 +8,7 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
     public StoreRights Rights { get; } = access.Policy.RightsOf(principal, store);
 
     /// <summary>Gets whether leases and retry sessions are bound to their principal.</summary>
-    public bool Binds { get; } = access.Policy.Document.BindsToPrincipal;
+    public bool Binds { get; } = access.Policy.Document.BindsToPrincipal && !principal.IsHost;
 
     public Principal Principal => principal;
 
@@ -93,8 +93,9 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
 
     private bool IsLocal(Principal? receiver) => receiver is null
         || (receiver.Region?.Equals(access.Region, StringComparison.OrdinalIgnoreCase) == true
-            && IsLocal(receiver.Gateway));
+            && IsLocal(receiver.Gateway) && IsLocal(receiver.Relay));
 
     private void Record(AccessRights rights, string target) => access.Audit.Record(AuditEvent.Of(
-        (rights & AccessRights.Admin) != 0 ? AuditKind.Admin : AuditKind.Allowed, principal, store, operation, target));
+        (rights & AccessRights.Admin) != 0 ? AuditKind.Admin : AuditKind.Allowed,
+        principal, access.Policy.StoreOf(store), operation, target));
 }

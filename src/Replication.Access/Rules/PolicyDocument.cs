@@ -47,7 +47,8 @@ internal sealed record ResidencyRule(RuleScope Scope, string[]? Placement, strin
     public static bool Permits(string[]? regions, string? region) =>
         regions is null || (region is not null && regions.Contains(region, StringComparer.OrdinalIgnoreCase));
 
-    /// <summary>Data passes through every gateway on its way to the caller.</summary>
+    /// <summary>Data passes through every gateway and forwarding node on its way to the caller.</summary>
     public bool MaySendTo(Principal principal) =>
-        Permits(Egress, principal.Region) && (principal.Gateway is not { } gateway || MaySendTo(gateway));
+        Permits(Egress, principal.Region) && (principal.Gateway is not { } gateway || MaySendTo(gateway))
+        && (principal.Relay is not { } node || MaySendTo(node));
 }

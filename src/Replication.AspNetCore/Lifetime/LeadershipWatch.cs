@@ -47,7 +47,8 @@ internal sealed class LeadershipWatch(TimeProvider time)
     }
 
     private Term? LedTerm(ReplicaHost host, string group) =>
-        host.Status(group).Raft is { Role: RaftRole.Leader } status
+        (host.Router.IsPlaced(group) ? host.FindGroup(group)?.Client.Status : host.Status(group))?.Raft
+            is { Role: RaftRole.Leader } status
             && !_isStopped && host is { Fault: null, IsStopping: false } ? status.CurrentTerm : null;
 
     private void Check(ReplicaHost host, string group)

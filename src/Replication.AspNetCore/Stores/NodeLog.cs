@@ -16,7 +16,7 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
     public async IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        ReplicatedLog log = (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name);
+        IReplicatedLog log = (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name);
         await foreach (LogRecord record in log.ReadAsync(from, consistency, cancellationToken).ConfigureAwait(false))
         {
             yield return record;
@@ -26,7 +26,7 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
     public async IAsyncEnumerable<LogRecord> SubscribeAsync(
         long from, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        ReplicatedLog log = (await node.WaitForStartAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name);
+        IReplicatedLog log = (await node.WaitForStartAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name);
         await foreach (LogRecord record in log.SubscribeAsync(from, cancellationToken).ConfigureAwait(false))
         {
             yield return record;
@@ -36,7 +36,7 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
     public async IAsyncEnumerable<LogRecord> ReadAfterAsync(
         LogCursor cursor, ReadConsistency consistency, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        ReplicatedLog log = (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name);
+        IReplicatedLog log = (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name);
         await foreach (var record in log.ReadAfterAsync(cursor, consistency, cancellationToken).ConfigureAwait(false))
         {
             yield return record;
@@ -46,7 +46,7 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
     public async IAsyncEnumerable<LogRecord> SubscribeAfterAsync(
         LogCursor cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        ReplicatedLog log = (await node.WaitForStartAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name);
+        IReplicatedLog log = (await node.WaitForStartAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name);
         await foreach (LogRecord record in log.SubscribeAfterAsync(cursor, cancellationToken).ConfigureAwait(false))
         {
             yield return record;
@@ -55,12 +55,12 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
 
     public async ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken) =>
-        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
+        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name)
             .WithDurability(level).AppendAsync(record, request, cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<LogAppendResult> TrimAsync(
         long before, RequestId request, CancellationToken cancellationToken) =>
-        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
+        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name)
             .WithDurability(level).TrimAsync(before, request, cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<LogAppendResult> AppendBatchAsync(
@@ -105,13 +105,13 @@ internal sealed class NodeLog(ReplicationNode node, string name, WriteDurability
             .DeleteConsumerAsync(name, cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<ClientSession> OpenSessionAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
+        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name)
             .OpenSessionAsync(timeout, cancellationToken).ConfigureAwait(false);
 
     public async ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken) =>
-        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name)
+        await (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name)
             .CloseSessionAsync(session, cancellationToken).ConfigureAwait(false);
 
     private async ValueTask<IReplicatedLog> OpenAsync(CancellationToken cancellationToken) =>
-        (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).ReplicatedLog(name).WithDurability(level);
+        (await node.GetHostAsync(cancellationToken).ConfigureAwait(false)).OpenLog(name).WithDurability(level);
 }

@@ -12,6 +12,12 @@ internal sealed record NodeChannelOptions
     /// <summary>Gets the source of the bearer token; null for none.</summary>
     public ClientTokens? Tokens { get; init; }
 
+    /// <summary>Gets whether a node makes the calls, for its own host unless they say otherwise.</summary>
+    public bool IsFromNode { get; init; }
+
+    /// <summary>Gets what is called when a response tells where a placed group is.</summary>
+    public Action<Api.V1.GroupRoute?>? RouteReceived { get; init; }
+
     /// <summary>Gets the longest time to wait for a connection, TLS handshake included.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 

@@ -40,8 +40,18 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             request.Headers.TryAddWithoutValidation("authorization", header);
         }
 
+        if (_options.IsFromNode && !request.Headers.NonValidated.Contains(RoutingHeaders.Forwarded)
+            && !HealthMethods.HasRoute(request.RequestUri!.AbsolutePath))
+        {
+            request.Headers.TryAddWithoutValidation(RoutingHeaders.Forwarded, RoutingHeaders.ForHost);
+        }
+
         HttpResponseMessage response = await _invoker.SendAsync(request, cancellationToken).ConfigureAwait(false);
         attempt?.Response = response;
+        if (response.Headers.NonValidated.TryGetValues(RoutingHeaders.Route, out var route))
+        {
+            _options.RouteReceived?.Invoke(RoutingHeaders.Decode(route.ToString()));
+        }
 
         // Nodes do not send this header.
         if (response.Headers.NonValidated.Contains("server"))

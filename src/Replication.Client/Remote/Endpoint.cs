@@ -20,7 +20,7 @@ internal sealed class Endpoint : IDisposable
 
     public Endpoint(
         Uri address, ReplicationClientOptions options, TimeProvider time, ClientTls tls, HostResolver resolver,
-        ClientTokens? tokens = null)
+        ClientTokens? tokens = null, EndpointSet? owner = null)
     {
         Address = address;
         (_failed, Used, Served, Listed) = (new(time), new(time), new(time), new(time));
@@ -34,9 +34,12 @@ internal sealed class Endpoint : IDisposable
                 new NodeChannelOptions
                 {
                     Tls = address.Scheme == Uri.UriSchemeHttps
-                        ? (stream, token) => tls.SecureAsync(stream, address.Host, token)
+                        ? (stream, token) => owner?.Peers?.SecureAsync(stream, address, token)
+                            ?? tls.SecureAsync(stream, address.Host, token)
                         : null,
                     Tokens = tokens,
+                    IsFromNode = owner?.Peers is not null,
+                    RouteReceived = route => owner?.Routes.Learn(route),
                     ConnectTimeout = options.ConnectTimeout,
                     AllowsManyConnections = true,
                     MaxMessageBytes = ResponseLimits.MaxMessageBytes,
@@ -47,7 +50,7 @@ internal sealed class Endpoint : IDisposable
         }
 
         Health = new EndpointHealth(
-            new NodeProbe(_connections[0].Channel, silenceTimeout),
+            new NodeProbe(_connections[0].Channel, silenceTimeout) { ListsMembers = owner?.Peers is null },
             options.ConnectTimeout,
             () => Array.ForEach(_connections, connection => connection.Reconnect()),
             time);

@@ -13,7 +13,8 @@ internal sealed class EndpointSelector : IDisposable
     public EndpointSelector(EndpointSet endpoints, TimeProvider time)
     {
         (_endpoints, _time) = (endpoints, time);
-        _preferred = endpoints.All[0];
+        // A node's own client has no endpoints at first. It chooses only by routes.
+        _preferred = endpoints.All.FirstOrDefault()!;
         Nearest = new NearestEndpoint(endpoints, time);
         _timer = time.CreateTimer(_ => CheckNodes(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }

@@ -25,6 +25,7 @@ internal sealed class EndpointSet : IDisposable
     {
         (_options, _time, _tls, _resolver) = (options, time, new ClientTls(options, time, logger), resolver);
         _tokens = new ClientTokens(options, time);
+        Routes = new RouteTable(this, time);
         foreach (Uri address in options.Endpoints)
         {
             if (Find(address) is null)
@@ -37,12 +38,26 @@ internal sealed class EndpointSet : IDisposable
     /// <summary>Gets a snapshot of all nodes, the configured ones first. Do not change it.</summary>
     public Endpoint[] All => _endpoints;
 
+    public RouteTable Routes { get; }
+
+    /// <summary>Gets the cluster as a node knows it, if this is that node's own client.</summary>
+    public IPeerDirectory? Peers { get; init; }
+
+    /// <summary>Lists the nodes to ask for a group. Its replicas come first if it is known to be placed.</summary>
+    public IEnumerable<Endpoint> For(string group) =>
+        (Routes.Of(group)?.Replicas ?? []).Union(Peers is null ? All : []);
+
+    public Endpoint? Resolve(NodeHint node) =>
+        FindOrAdd(Peers is null ? node.Address : Peers.AddressOf(node.NodeId)?.OriginalString);
+
     /// <summary>Gets whether the client was closed: no further attempt has a chance.</summary>
     public bool IsDisposed => _isDisposed;
 
     /// <summary>Finds or adds a node that the cluster has named.</summary>
     /// <returns>Null if the options do not allow its address.</returns>
-    public Endpoint? Learn(string? address)
+    public Endpoint? Learn(string? address) => Peers is null ? FindOrAdd(address) : null;
+
+    private Endpoint? FindOrAdd(string? address)
     {
         if (!Uri.TryCreate(address, UriKind.Absolute, out Uri? uri)
             || !ReplicationClientOptionsValidation.IsUsable(uri, _options))
@@ -80,7 +95,8 @@ internal sealed class EndpointSet : IDisposable
             Remove(discovered.MinBy(e => e.Listed.Timestamp)!);
         }
 
-        Endpoint endpoint = new(address, _options, _time, _tls, _resolver, _tokens) { IsConfigured = isConfigured };
+        Endpoint endpoint =
+            new(address, _options, _time, _tls, _resolver, _tokens, this) { IsConfigured = isConfigured };
         endpoint.Health.MembersListed += members => Update(endpoint, members);
         _endpoints = [.. _endpoints, endpoint];
         return endpoint;
@@ -94,7 +110,7 @@ internal sealed class EndpointSet : IDisposable
         }
 
         // The list of a node that is not ready may be out of date.
-        if (source.Health.IsReady)
+        if (source.Health.IsReady && Peers is null)
         {
             lock (_lock)
             {

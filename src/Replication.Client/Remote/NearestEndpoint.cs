@@ -40,7 +40,7 @@ internal sealed class NearestEndpoint(EndpointSet endpoints, TimeProvider time)
 
     private static TimeSpan DistanceOf(Endpoint endpoint) => endpoint.Health.RoundTrips.Shortest;
 
-    private static Endpoint? Choose(IEnumerable<Endpoint> candidates)
+    public static Endpoint? Choose(IEnumerable<Endpoint> candidates)
     {
         Endpoint[] measured = [.. candidates.Where(endpoint => endpoint.Health.RoundTrips.IsMeasured)];
         TimeSpan limit = (measured.Select(DistanceOf).DefaultIfEmpty().Min() * Tolerance) + SameRegion;

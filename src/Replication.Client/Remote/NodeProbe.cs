@@ -13,14 +13,18 @@ internal sealed class NodeProbe(NodeChannel channel, TimeSpan timeout)
     // Naming one group keeps the status of a node with many groups small.
     private volatile string _group = "";
 
+    /// <summary>Gets whether to ask for members and readiness. A node only needs to know that its peer responds.
+    /// </summary>
+    public bool ListsMembers { get; init; } = true;
+
     /// <summary>Asks whether the node can serve current data.</summary>
     /// <exception cref="CallException">The node did not respond.</exception>
     public async Task<bool> IsReadyAsync()
     {
         try
         {
-            HealthCheckResponse response =
-                await channel.UnaryAsync(HealthMethods.Check, Readiness, new(timeout)).ConfigureAwait(false);
+            HealthCheckResponse response = await channel
+                .UnaryAsync(HealthMethods.Check, ListsMembers ? Readiness : new(), new(timeout)).ConfigureAwait(false);
             return response.Status == HealthCheckResponse.Types.ServingStatus.Serving;
         }
         catch (CallException e) when (e.IsFromServer)
@@ -36,6 +40,11 @@ internal sealed class NodeProbe(NodeChannel channel, TimeSpan timeout)
     {
         try
         {
+            if (!ListsMembers)
+            {
+                return await IsReadyAsync().ConfigureAwait(false) ? [] : null;
+            }
+
             StatusResponse status = await channel
                 .UnaryAsync(KeyValueMethods.Status, new StatusRequest { Group = _group }, new(timeout))
                 .ConfigureAwait(false);

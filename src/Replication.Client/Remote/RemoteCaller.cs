@@ -29,7 +29,16 @@ internal sealed class RemoteCaller(
     public RemoteCaller WithoutAttemptTimeout() => new(endpoints, selector, callTimeout, callTimeout, time);
 
     /// <summary>Sends later calls to a leader, if it is ready.</summary>
-    public void MoveTo(string leader) => selector.LeaderIs(leader);
+    public void MoveTo(string group, string leader)
+    {
+        if (endpoints.Routes.Of(group) is null)
+        {
+            selector.LeaderIs(leader);
+        }
+    }
+
+    /// <inheritdoc cref="ReplicaRoute.IsDetour"/>
+    public bool IsDetour(string group, Endpoint node) => endpoints.Routes.Of(group)?.IsDetour(node) == true;
 
     /// <summary>Makes a call.</summary>
     /// <param name="method">The method.</param>
@@ -72,13 +81,21 @@ internal sealed class RemoteCaller(
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
-            Endpoint? endpoint = await ChooseAsync(route, isLocal, cancellationToken).ConfigureAwait(false);
+            Endpoint? endpoint = await (endpoints.Routes.Find(request) is { } replicas
+                ? ChooseReplicaAsync(replicas, route, isLocal, cancellationToken)
+                : ChooseAsync(route, isLocal, cancellationToken)).ConfigureAwait(false);
             TimeSpan left = TimeLeft(start);
             if (endpoint is null || left <= TimeSpan.Zero || cancellationToken.IsCancellationRequested)
             {
                 if (IsGroupUnknown(result.Error, route.Excluded) || HasTooManyWatchers(result.Error))
                 {
                     return result;
+                }
+
+                if (endpoints.Peers is not null && endpoints.Routes.Find(request) is null)
+                {
+                    ReplicationError deleted = new() { Reason = RejectReason.UnknownGroup };
+                    return result with { Failure = new(StatusCode.NotFound, "It was deleted."), Error = deleted };
                 }
 
                 await PauseAsync(attempt, isElsewhere: false, cancellationToken).ConfigureAwait(false);
@@ -93,7 +110,7 @@ internal sealed class RemoteCaller(
                 CallLimits options = new(limit, cancellationToken);
                 NodeConnection node = endpoint.NextConnection(isPipelined);
                 TResponse response = await method.CallAsync(node, request, isPipelined, options).ConfigureAwait(false);
-                Succeeded(endpoint, kind, method.LeaderOf(response));
+                Succeeded(request, endpoint, kind, method.LeaderOf(response));
                 return new() { Response = response, Endpoint = endpoint, MayHaveEntered = result.MayHaveEntered };
             }
             catch (OperationCanceledException)
@@ -107,6 +124,28 @@ internal sealed class RemoteCaller(
                 ReplicationError? error = ErrorDetails.Find(e);
                 FailureVerdict verdict = FailureVerdict.Of(e, error, kind);
                 result = Record(result, e, error, verdict);
+                if (RouteAfter(request, error) is { } placed)
+                {
+                    if (!verdict.MayRetry)
+                    {
+                        Leave(verdict.IsUnreachable || verdict.MayHaveEntered ? placed : null, endpoint, error);
+                        return result with { Endpoint = endpoint };
+                    }
+
+                    // Each replica is asked once without a pause.
+                    bool isBusy = error?.Reason is RejectReason.Overloaded or RejectReason.CredentialsExpired;
+                    bool isRepeat = isBusy || route.Tried.Contains(endpoint);
+                    Leave(isBusy && !verdict.IsUnreachable ? null : placed, endpoint, error);
+                    route = route with { Tried = isRepeat ? [] : [.. route.Tried, endpoint] };
+                    if (isRepeat)
+                    {
+                        await PauseAsync(isBusy ? attempt : attempt / 4, isElsewhere: false, cancellationToken)
+                            .ConfigureAwait(false);
+                    }
+
+                    continue;
+                }
+
                 route = Redirect(route, endpoint, error, verdict);
                 route = kind == CallKind.LocalRead ? route with { Tried = [.. route.Tried.Union([endpoint])] } : route;
                 if (!verdict.MayRetry)
@@ -125,9 +164,13 @@ internal sealed class RemoteCaller(
     }
 
     /// <summary>Steers later calls away from a node whose stream has failed.</summary>
-    public void StreamFailed(Endpoint endpoint)
+    public void StreamFailed(Endpoint endpoint, ReplicationError? error)
     {
-        if (!endpoint.IsAvoided)
+        if (endpoints.Routes.Learn(error?.Route) is { } placed)
+        {
+            placed.Failed(endpoint, error);
+        }
+        else if (!endpoint.IsAvoided)
         {
             endpoint.Avoid();
             selector.Failed(endpoint);
@@ -153,8 +196,54 @@ internal sealed class RemoteCaller(
     private bool MayAttempt(long start, CancellationToken cancellationToken) =>
         !cancellationToken.IsCancellationRequested && !endpoints.IsDisposed && TimeLeft(start) > TimeSpan.Zero;
 
+    private ReplicaRoute? RouteAfter<TRequest>(TRequest request, ReplicationError? error)
+    {
+        if (error is { Reason: RejectReason.UnknownGroup })
+        {
+            endpoints.Routes.Forget(error.Group);
+            return null;
+        }
+
+        return HasTooManyWatchers(error)
+            ? null
+            : endpoints.Routes.Learn(error?.Route) ?? endpoints.Routes.Find(request);
+    }
+
+    private void Leave(ReplicaRoute? placed, Endpoint endpoint, ReplicationError? error)
+    {
+        placed?.Failed(endpoint, error);
+        if (placed is not null && (endpoint.IsAvoided || !placed.Replicas.Contains(endpoint)))
+        {
+            selector.Failed(endpoint);
+        }
+    }
+
+    // Any other node forwards the call, so a first attempt does not wait for the check of a replica.
+    private async ValueTask<Endpoint?> ChooseReplicaAsync(
+        ReplicaRoute replicas, Route route, bool isLocal, CancellationToken token)
+    {
+        bool isFirst = route is { Tried: [], Excluded: [] };
+        Endpoint? chosen = isFirst ? replicas.TryChoose(isLocal) : null;
+        if (chosen is null && (!isFirst || endpoints.Peers is not null))
+        {
+            TimeSpan limit = TimeLeft(route.Start) / 2;
+            chosen = await replicas.ChooseAsync([.. route.Tried, .. route.Excluded], limit, token).ConfigureAwait(false)
+                ?? await replicas.ChooseAsync(route.Excluded, default, token).ConfigureAwait(false);
+        }
+
+        // Once all replicas have failed, another node may know better ones.
+        return chosen is not null && (endpoints.Peers is not null || !route.Tried.Contains(chosen))
+            ? chosen
+            : await ChooseAsync(route with { Tried = [] }, isLocal, token).ConfigureAwait(false);
+    }
+
     private ValueTask<Endpoint?> ChooseAsync(in Route route, bool isLocal, CancellationToken cancellationToken)
     {
+        if (endpoints.Peers is not null)
+        {
+            return default;
+        }
+
         if (route.Tried.Length > 0 && selector.Nearest.After(route.Tried) is { } next)
         {
             return new(next);
@@ -175,7 +264,7 @@ internal sealed class RemoteCaller(
         return new(selector.ChooseAsync(isLocal, route.Excluded, limit, cancellationToken));
     }
 
-    private void Succeeded(Endpoint endpoint, CallKind kind, NodeHint? leader)
+    private void Succeeded<TRequest>(TRequest request, Endpoint endpoint, CallKind kind, NodeHint? leader)
     {
         endpoint.Health.Responded();
         if (kind != CallKind.LocalRead)
@@ -183,7 +272,7 @@ internal sealed class RemoteCaller(
             endpoint.Served.Record();
         }
 
-        if (leader is not null)
+        if (leader is not null && (endpoints.Routes.Learn(leader.Route) ?? endpoints.Routes.Find(request)) is null)
         {
             selector.ForwardedTo(leader.Address);
         }
@@ -217,7 +306,8 @@ internal sealed class RemoteCaller(
     // A discovered node may host other groups only, so its word counts only if no other member is left to ask.
     private bool IsGroupUnknown(ReplicationError? error, Endpoint[] withoutGroup) =>
         error is { Reason: RejectReason.UnknownGroup }
-        && (withoutGroup.Any(e => e.IsConfigured) || !endpoints.All.Except(withoutGroup).Any(e => e.IsMember));
+        && (endpoints.Peers is not null || withoutGroup.Any(e => e.IsConfigured)
+            || !endpoints.All.Except(withoutGroup).Any(e => e.IsMember));
 
     private CallException NoResponse()
     {

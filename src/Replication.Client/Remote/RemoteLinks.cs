@@ -24,7 +24,7 @@ internal sealed class RemoteLinks(string group, RemoteCaller caller, TimeSpan ca
         if (isStatus && result.Response?.Leader is { } leader && !Interlocked.Exchange(ref _hasSoughtLeader, true))
         {
             // Only the leader knows why copying fails. Later calls follow it in the background.
-            caller.MoveTo(leader.Address);
+            caller.MoveTo(group, leader.Address);
             return await CallAsync(message, token).ConfigureAwait(false);
         }
 

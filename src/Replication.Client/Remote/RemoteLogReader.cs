@@ -130,6 +130,10 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCurso
         {
             node.Used.Record();
             yield return page;
+            if (caller.IsDetour(name, node))
+            {
+                yield break;
+            }
         }
 
         if (stream.Failure is { StatusCode: StatusCode.Unimplemented })
@@ -139,7 +143,7 @@ internal sealed class RemoteLogReader(string name, RemoteCaller caller, LogCurso
         else if (stream.Failure is { StatusCode: not StatusCode.Unauthenticated } failure && !caller.IsDisposed
             && FailureVerdict.Of(failure, ErrorDetails.Find(failure), CallKind.Read).MayRetry)
         {
-            caller.StreamFailed(node);
+            caller.StreamFailed(node, ErrorDetails.Find(failure));
         }
     }
 

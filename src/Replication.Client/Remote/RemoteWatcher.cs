@@ -66,7 +66,8 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         {
             using Subscription watch = started.Response ?? throw calls.ReadFailure(started, token);
             List<KeyValueChange> changes = [];
-            while (await watch.WaitAsync(token).ConfigureAwait(false))
+            bool isDetour = false;
+            while (!isDetour && await watch.WaitAsync(token).ConfigureAwait(false))
             {
                 if (watch.Take().Join(changes) is not { } batch)
                 {
@@ -74,6 +75,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
                 }
 
                 bool isWanted = position is null || batch.Changes.Count > 0 || ++quiet >= progressEvery;
+                isDetour = position is not null && caller.IsDetour(name, started.Endpoint!);
                 (position, changes) = (batch.Position, []);
                 if (isWanted)
                 {
@@ -92,7 +94,12 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
                 };
             }
 
-            await LeaveAsync(started.Endpoint!, watch.Failure!, request, requireLeader, token).ConfigureAwait(false);
+            if (!isDetour)
+            {
+                await LeaveAsync(started.Endpoint!, watch.Failure!, request, requireLeader, token)
+                    .ConfigureAwait(false);
+            }
+
             started = await ResumeAsync(request, requireLeader, token).ConfigureAwait(false);
         }
     }
@@ -102,6 +109,12 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         Endpoint node, CallException failure, ChangesRequest request, bool requireLeader, CancellationToken token)
     {
         RemoteResult<Subscription> ended = new() { Failure = failure, Error = ErrorDetails.Find(failure) };
+        if (ended.Error is { Moved: true })
+        {
+            caller.StreamFailed(node, ended.Error);
+            return;
+        }
+
         bool needsLeader = requireLeader && ended.Error?.Reason is RejectReason.NoQuorum or RejectReason.NotLeader;
         if (!MayRetry(ended) || (needsLeader && caller.HasOneEndpoint))
         {
@@ -110,7 +123,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
 
         if (ended.Error?.Reason != RejectReason.CredentialsExpired)
         {
-            caller.StreamFailed(node);
+            caller.StreamFailed(node, ended.Error);
         }
 
         await Task.Delay(ResumePause, caller.Time, token).ConfigureAwait(false);

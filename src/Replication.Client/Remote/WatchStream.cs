@@ -94,6 +94,14 @@ internal sealed class WatchStream
     /// <returns>False if the stream is idle and should close.</returns>
     private bool Dispatch(WatchEvents message)
     {
+        for (int i = 0; i < message.Events.Count; i++)
+        {
+            if (message.Events[i].Route is { } route)
+            {
+                _channel.RouteReceived?.Invoke(route);
+            }
+        }
+
         lock (_lock)
         {
             foreach (WatchEvent each in message.Events)

@@ -1,13 +1,16 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Authorization;
+using Replication.Grpc.Forwarding;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 
 /// <summary>Serves <c>replication.v1.History</c>.</summary>
-internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger logger) : History.HistoryBase
+internal sealed class HistoryService(KeyValueApi api, CallForwarder forwarder, TimeProvider time, ILogger logger)
+    : History.HistoryBase
 {
     // With a policy, two watches of the same keys may see different changes.
     private readonly ChangeEncoder _encoder = new() { SharesBatches = !api.HasPolicy };
@@ -25,9 +28,12 @@ internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger
         ServerCallContext context)
     {
         KeyValueApi view = api.For(context);
+        CallOrigin origin = new(context.GetHttpContext(), Caller.Of(context));
         ServedWatches watches = new(
-            (request, send, token) => RunWatchAsync(view, request, send, token),
-            _encoder, responseStream, logger, context.WorkToken());
+            (request, send, token) => forwarder.WatchAsync(
+                origin, request, own => RunWatchAsync(view, request, batch => EncodeAsync(request, batch, own), token),
+                send, token),
+            responseStream, logger, context.WorkToken());
         return context.ResetOnStopAsync(watches.ServeAsync(requestStream, time));
     }
 
@@ -55,6 +61,14 @@ internal sealed class HistoryService(KeyValueApi api, TimeProvider time, ILogger
                 .ConfigureAwait(false);
             return new HoldResponse();
         }).AsTask();
+
+    private async Task EncodeAsync(ChangesRequest request, ChangeBatch batch, Func<WatchEvent, Task> send)
+    {
+        foreach (Google.Protobuf.ByteString response in _encoder.Encode(request, batch))
+        {
+            await send(new WatchEvent { Response = response }).ConfigureAwait(false);
+        }
+    }
 
     private static async Task SendAsync(
         IServerStreamWriter<ChangesResponse> stream, ChangeBatch batch, CancellationToken token)

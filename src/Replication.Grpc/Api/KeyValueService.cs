@@ -2,6 +2,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Forwarding;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 
@@ -10,6 +11,8 @@ namespace Replication.Grpc.Api;
 /// <summary>Binds <c>replication.v1.KeyValue</c> to a <see cref="KeyValueApi"/>.</summary>
 internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogger logger) : KeyValue.KeyValueBase
 {
+    public CallForwarder? Forwarder { get; init; }
+
     public override Task<GetResponse> Get(GetRequest request, ServerCallContext context) =>
         WithTokenAsync(
             api.For(context).Reads.GetAsync(request, new(TimeLeft(context), context.ShortWorkToken())), r => r.Header);
@@ -83,6 +86,11 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
         return response;
     }
 
-    private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context) =>
-        new ServedPipeline(api, time, logger, stream) { Caller = Caller.Of(context) }.ServeAsync(context.WorkToken());
+    private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context)
+    {
+        Caller? caller = Caller.Of(context);
+        IPipelineApi calls =
+            Forwarder is null ? api : new RoutedPipeline(api, Forwarder, new(context.GetHttpContext(), caller), caller);
+        return new ServedPipeline(calls, time, logger, stream) { Caller = caller }.ServeAsync(context.WorkToken());
+    }
 }

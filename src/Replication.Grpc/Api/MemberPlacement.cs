@@ -43,11 +43,11 @@ internal sealed class MemberPlacement(GrpcTransportOptions options, TlsSettings 
     }
 
     /// <summary>Tells whether a connected peer could be added to a group. An unknown region meets no rule.</summary>
-    public bool Allows(AccessPolicy policy, string group, NodeId peer)
-    {
-        string? region = _regions.GetValueOrDefault(peer);
-        return policy.AllowsPlacement(group, KeyRange.All, region) && policy.AllowsEgress(group, KeyRange.All, region);
-    }
+    public bool Allows(AccessPolicy policy, string group, NodeId peer) =>
+        Allows(policy, group, _regions.GetValueOrDefault(peer));
+
+    public static bool Allows(AccessPolicy policy, string group, string? region) =>
+        policy.AllowsPlacement(group, KeyRange.All, region) && policy.AllowsEgress(group, KeyRange.All, region);
 
     public async Task DemandAsync(
         Caller caller, string group, Membership current, MembershipChange change, string operation,

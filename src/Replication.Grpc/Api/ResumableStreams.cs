@@ -11,6 +11,13 @@ internal static class ResumableStreams
     // The HTTP/2 error that gRPC clients report as UNAVAILABLE. It invites a retry, which is safe for a read.
     private const int RefusedStream = 7;
 
+    /// <summary>Resets a forwarded stream when this node stops, until the result is disposed.</summary>
+    public static CancellationTokenRegistration ResetOnStop(this ServerCallContext context)
+    {
+        IHttpResetFeature stream = context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>();
+        return context.ConnectionToken().Register(() => stream.Reset(RefusedStream));
+    }
+
     // A status would queue behind responses that the client has not read, and the server would wait for it.
     public static async Task ResetOnStopAsync(this ServerCallContext context, Task serving)
     {

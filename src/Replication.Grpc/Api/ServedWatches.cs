@@ -1,21 +1,18 @@
 using System.Collections.Concurrent;
-using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
-using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 
 /// <summary>The watches of one <c>WatchMany</c> stream. Each has at most one unconfirmed response.</summary>
 /// <param name="run">Runs a watch until it fails or is canceled, and awaits each send.</param>
-/// <param name="encoder">Serializes the batches.</param>
 /// <param name="responses">The response stream.</param>
 /// <param name="logger">Receives internal errors.</param>
 /// <param name="ending">Fires when the client has gone or the node stops.</param>
 internal sealed class ServedWatches(
-    Func<ChangesRequest, Func<ChangeBatch, Task>, CancellationToken, Task> run, ChangeEncoder encoder,
+    Func<ChangesRequest, Func<WatchEvent, Task>, CancellationToken, Task> run,
     IServerStreamWriter<WatchEvents> responses, ILogger logger, CancellationToken ending)
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
@@ -118,14 +115,12 @@ internal sealed class ServedWatches(
 
         _watches.TryRemove(id, out _);
 
-        async Task SendAsync(ChangeBatch batch)
+        async Task SendAsync(WatchEvent next)
         {
-            foreach (ByteString response in encoder.Encode(request, batch))
-            {
-                // The previous response is usually confirmed by now, so a delivery wakes the watch only once.
-                await watch.Credit.WaitAsync(token).ConfigureAwait(false);
-                _events.Add([new WatchEvent { Id = id, Response = response }]);
-            }
+            // The previous response is usually confirmed by now, so a delivery wakes the watch only once.
+            await watch.Credit.WaitAsync(token).ConfigureAwait(false);
+            next.Id = id;
+            _events.Add([next]);
         }
     }
 

@@ -46,6 +46,15 @@ internal sealed class AccessGate : IAsyncDisposable
 
     public Authenticator Authenticator => _authenticator;
 
+    /// <summary>Gets the identity on whose behalf a gateway sent a request; empty for none.</summary>
+    public static string IdentityIn(object? request) => request switch
+    {
+        GetRequest get => get.OnBehalfOf,
+        ScanRequest scan => scan.OnBehalfOf,
+        RangeRequest range => range.OnBehalfOf,
+        _ => "",
+    };
+
     /// <summary>Takes the server's region from its certificate.</summary>
     public void SetCertificate(X509Certificate2? own) =>
         Access.Region = own is null ? null : Principal.FromCertificate(own).Region;
@@ -64,13 +73,7 @@ internal sealed class AccessGate : IAsyncDisposable
         }
 
         Caller caller = await _authenticator.AuthenticateAsync(context, tokenOf).ConfigureAwait(false);
-        caller = caller.OnBehalfOf(request switch
-        {
-            GetRequest get => get.OnBehalfOf,
-            ScanRequest scan => scan.OnBehalfOf,
-            RangeRequest range => range.OnBehalfOf,
-            _ => "",
-        });
+        caller = caller.OnBehalfOf(IdentityIn(request));
         RouteRules.Rule rule = _rules.Find(route)
             ?? throw Access.Deny(caller.Principal, AccessPolicy.AllStores, route, "The route has no access rule.");
         HttpContext http = context.GetHttpContext();

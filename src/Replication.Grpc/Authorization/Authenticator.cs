@@ -18,14 +18,15 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
     private readonly TokenValidator? _tokens = keys is null ? null : new(keys, audience!, time);
 
     // Only verified credentials are cached, so an unauthenticated client cannot evict them.
-    private readonly ConcurrentDictionary<(string Connection, string Header), Caller> _callers = new();
+    private readonly ConcurrentDictionary<CallerKey, Caller> _callers = new();
 
     /// <exception cref="RpcException">The credentials are missing or invalid.</exception>
     public ValueTask<Caller> AuthenticateAsync(
         ServerCallContext context, Func<ServerCallContext, CancellationToken> tokenOf)
     {
         HttpContext http = context.GetHttpContext();
-        (string, string) key = (http.Connection.Id, http.Request.Headers.Authorization.ToString());
+        CallerKey key =
+            new(http.Connection.Id, http.Request.Headers.Authorization.ToString(), ForwardedCall.Of(http)?.Key);
         return _callers.TryGetValue(key, out Caller? known) && known.IsCurrent
             ? new(known)
             : VerifyAsync(context, key, tokenOf(context));
@@ -73,11 +74,18 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
     }
 
     private async ValueTask<Caller> VerifyAsync(
-        ServerCallContext context, (string Connection, string Header) key, CancellationToken cancellationToken)
+        ServerCallContext context, CallerKey key, CancellationToken cancellationToken)
     {
         HttpContext http = context.GetHttpContext();
         Caller caller = await VerifyAsync(http, http.Connection.ClientCertificate, context.Method, cancellationToken)
             .ConfigureAwait(false);
+        if (ForwardedCall.Of(http) is { Node: { } node } forwarded)
+        {
+            Caller original = caller;
+            Principal relayed = caller.Principal.RelayedBy(Principal.FromCertificate(node), forwarded.IsHost);
+            caller = new(access, relayed, () => original.IsCurrent && forwarded.IsMember());
+        }
+
         if (_callers.Count >= MaxCachedCallers)
         {
             _callers.Clear();
@@ -103,4 +111,6 @@ internal sealed class Authenticator(AccessController access, SigningKeys? keys, 
     // OAuth lists scopes in one string.
     private static IEnumerable<KeyValuePair<string, string>> ValuesOf(string name, string value) =>
         (name is "scope" or "scp" ? value.Split(' ') : [value]).Select(part => KeyValuePair.Create(name, part));
+
+    private readonly record struct CallerKey(string Connection, string Header, string? Forwarded);
 }

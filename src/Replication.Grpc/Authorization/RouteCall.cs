@@ -21,7 +21,8 @@ internal readonly record struct RouteCall(Caller Caller, X509Certificate2? Certi
         Caller.Access.DemandPlacement(Caller.Principal, group, range, region, Operation);
 
     public void AuditAdministration(string group) =>
-        Caller.Access.Audit.Record(AuditEvent.Of(AuditKind.Admin, Caller.Principal, group, Operation, null));
+        Caller.Access.Audit.Record(
+            AuditEvent.Of(AuditKind.Admin, Caller.Principal, Caller.Access.Policy.StoreOf(group), Operation, null));
 
     public AccessDeniedException Deny(string group, string reason) =>
         Caller.Access.Deny(Caller.Principal, group, Operation, reason);

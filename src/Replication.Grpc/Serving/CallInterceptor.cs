@@ -6,13 +6,15 @@ using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Forwarding;
 using Replication.Grpc.Wire;
 using Activity = System.Diagnostics.Activity;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>Applies authorization, the connection limit, compression and error mapping to every call.</summary>
-internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, CancellationToken stopping) : Interceptor
+/// <summary>Applies routing, authorization, the connection limit, compression and error mapping to calls.</summary>
+internal sealed class CallInterceptor(
+    AccessGate? gate, CallForwarder? forwarder, ILogger logger, CancellationToken stopping) : Interceptor
 {
     private const int MaxPlainLinkBytes = 4096;
 
@@ -24,7 +26,40 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
         UnaryAsync(request, context, continuation);
 
     // Not virtual, because each call of a generic virtual method needs a lookup.
-    public async Task<TResponse> UnaryAsync<TRequest, TResponse>(
+    public Task<TResponse> UnaryAsync<TRequest, TResponse>(
+        TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
+        where TRequest : class
+        where TResponse : class =>
+        forwarder?.Intercepts(context, request) == true
+            ? RouteAsync(request, context, continuation)
+            : ServeAsync(request, context, continuation);
+
+    private async Task<TResponse> RouteAsync<TRequest, TResponse>(
+        TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
+        where TRequest : class
+        where TResponse : class
+    {
+        try
+        {
+            if (await forwarder!.IdentifyAsync(context, request).ConfigureAwait(false) is not { } origin)
+            {
+                return await ServeAsync(request, context, continuation).ConfigureAwait(false);
+            }
+
+            Admit(context);
+            TResponse response = await forwarder
+                .UnaryAsync(origin, request, context, () => ServeAsync(request, context, continuation))
+                .ConfigureAwait(false);
+            await (IsCompressed(context) ? AcceptAsync(context) : Task.CompletedTask).ConfigureAwait(false);
+            return response;
+        }
+        catch (Exception e) when (e is not RpcException)
+        {
+            throw FailureOf(e, context);
+        }
+    }
+
+    private async Task<TResponse> ServeAsync<TRequest, TResponse>(
         TRequest request, ServerCallContext context, UnaryServerMethod<TRequest, TResponse> continuation)
         where TRequest : class
         where TResponse : class
@@ -62,16 +97,22 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
     public override Task ServerStreamingServerHandler<TRequest, TResponse>(
         TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context,
         ServerStreamingServerMethod<TRequest, TResponse> continuation) =>
-        StreamAsync(context, request, responseStream, responses => continuation(request, responses, context));
+        RouteStreamAsync(context, request, responseStream, responses => continuation(request, responses, context));
 
     public override Task DuplexStreamingServerHandler<TRequest, TResponse>(
         IAsyncStreamReader<TRequest> requestStream, IServerStreamWriter<TResponse> responseStream,
         ServerCallContext context, DuplexStreamingServerMethod<TRequest, TResponse> continuation) =>
-        StreamAsync(context, null, responseStream, responses => continuation(requestStream, responses, context));
+        RouteStreamAsync<TRequest, TResponse>(
+            context, null, responseStream, responses => continuation(requestStream, responses, context));
 
     // Most clients accept gzip by default, so only a compressed request shows that it is worth the CPU time.
     private static bool IsCompressed(ServerCallContext context) =>
         context.GetHttpContext().Request.Headers.GrpcEncoding == BoundedGzip.Name;
+
+    // A call that moves between replicas may have sent its headers already.
+    private static Task AcceptAsync(ServerCallContext context) => context.GetHttpContext().Response.HasStarted
+        ? Task.CompletedTask
+        : context.WriteResponseHeadersAsync(IsCompressed(context) ? CompressResponse : Metadata.Empty);
 
     private void Admit(ServerCallContext context)
     {
@@ -97,6 +138,32 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
         }
     }
 
+    private async Task RouteStreamAsync<TRequest, TResponse>(
+        ServerCallContext context, TRequest? request, IServerStreamWriter<TResponse> responses,
+        Func<IServerStreamWriter<TResponse>, Task> handler)
+        where TRequest : class
+        where TResponse : class
+    {
+        try
+        {
+            if (forwarder?.Intercepts(context, request) != true
+                || await forwarder.IdentifyAsync(context, request).ConfigureAwait(false) is not { } origin)
+            {
+                await StreamAsync(context, request, responses, handler).ConfigureAwait(false);
+                return;
+            }
+
+            Admit(context);
+            await forwarder.StreamAsync(
+                origin, request!, responses, context, writer => StreamAsync(context, request, writer, handler),
+                () => AcceptAsync(context)).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is not RpcException)
+        {
+            throw FailureOf(e, context);
+        }
+    }
+
     private async Task StreamAsync<T>(
         ServerCallContext context, object? request, IServerStreamWriter<T> responses,
         Func<IServerStreamWriter<T>, Task> handler)
@@ -110,8 +177,7 @@ internal sealed class CallInterceptor(AccessGate? gate, ILogger logger, Cancella
             Admit(context);
 
             // Clients send no call until the headers show that the stream was accepted.
-            await context.WriteResponseHeadersAsync(IsCompressed(context) ? CompressResponse : Metadata.Empty)
-                .ConfigureAwait(false);
+            await AcceptAsync(context).ConfigureAwait(false);
             await handler(guard?.Wrap(responses) ?? responses).ConfigureAwait(false);
         }
         catch (Exception e) when (e is not RpcException || guard?.Denial is not null)

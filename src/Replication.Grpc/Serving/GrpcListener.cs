@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net;
 using Grpc.AspNetCore.Server;
+using Grpc.Core;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
@@ -13,6 +14,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Forwarding;
 using Replication.Grpc.Security;
 
 namespace Replication.Grpc.Serving;
@@ -41,13 +43,15 @@ internal sealed class GrpcListener : IAsyncDisposable
         TimeSpan stopGrace,
         ConnectionFilter? filter = null,
         ConnectionLimiter? limiter = null,
-        AccessGate? gate = null)
+        AccessGate? gate = null,
+        CallForwarder? forwarder = null)
     {
         _stopGrace = stopGrace;
         // An empty builder reads no configuration or environment variables. Its host is never started.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton<ILoggerFactory>(new ServerLoggerFactory(loggers));
-        services.Register(builder.Services, new(gate, loggers.CreateLogger("Replication.Grpc"), _stopping.Token));
+        services.Register(
+            builder.Services, new(gate, forwarder, loggers.CreateLogger("Replication.Grpc"), _stopping.Token));
         builder.WebHost.UseKestrelCore().ConfigureKestrel(options =>
         {
             options.AddServerHeader = false;
@@ -97,6 +101,7 @@ internal sealed class GrpcListener : IAsyncDisposable
             .Last(factory => factory is not ReceiveBuffers).Create();
         _server = _container.Services.GetRequiredService<IServer>();
         _application = services.Build(_container.Services);
+        forwarder?.Methods = Methods.ToDictionary(method => method.FullName);
     }
 
     /// <summary>
@@ -105,8 +110,10 @@ internal sealed class GrpcListener : IAsyncDisposable
     public Uri Address => new(_server.Features.Get<IServerAddressesFeature>()!.Addresses.First());
 
     /// <summary>Gets the path of every method that is served.</summary>
-    public IEnumerable<string> Routes => _container.Services.GetRequiredService<EndpointDataSource>().Endpoints
-        .Select(endpoint => endpoint.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.FullName).OfType<string>();
+    public IEnumerable<string> Routes => Methods.Select(method => method.FullName);
+
+    private IEnumerable<IMethod> Methods => _container.Services.GetRequiredService<EndpointDataSource>().Endpoints
+        .Select(endpoint => endpoint.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method).OfType<IMethod>();
 
     /// <summary>Binds and serves.</summary>
     /// <exception cref="IOException">The endpoint is in use or not of this machine.</exception>

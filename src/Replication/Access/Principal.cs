@@ -43,6 +43,13 @@ public sealed class Principal
     /// <summary>Gets the gateway that forwarded this identity; null for a direct caller.</summary>
     public Principal? Gateway { get; init; }
 
+    /// <summary>Gets the node that forwarded the call. Egress rules apply to its region too.</summary>
+    internal Principal? Relay { get; private set; }
+
+    /// <summary>Gets whether the caller is code in another node's process, which only residency rules restrict.
+    /// </summary>
+    internal bool IsHost { get; private set; }
+
     /// <summary>Gets whether there is a certificate name, a subject or a claim.</summary>
     public bool IsAuthenticated => CertificateNames.Count > 0 || !string.IsNullOrEmpty(Subject) || Claims.Count > 0;
 
@@ -93,6 +100,13 @@ public sealed class Principal
         { CertificateNames: [string name, ..] } => $"certificate:{CertificateNames.FirstOrDefault(IsNode, name)}",
         _ => IsAuthenticated ? "token" : "anonymous",
     } + (Gateway is null ? "" : $" via {Gateway}");
+
+    internal Principal RelayedBy(Principal node, bool isHost)
+    {
+        var copy = (Principal)MemberwiseClone();
+        (copy.Relay, copy.IsHost, copy.Profile) = (node, isHost, null);
+        return copy;
+    }
 
     /// <summary>Matches a certificate name, or its beginning if the pattern ends with <c>*</c>.</summary>
     internal bool HasName(string pattern)

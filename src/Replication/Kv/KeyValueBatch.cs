@@ -78,6 +78,15 @@ public sealed class KeyValueBatch
     internal ReadOnlySpan<KeyValueOperation> AsSpan() =>
         System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_operations);
 
+    /// <summary>Copies a batch with its keys and values.</summary>
+    internal static KeyValueBatch CopyOf(KeyValueBatch batch)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        KeyValueBatch copy = new(batch._operations.Count);
+        batch._operations.ForEach(op => copy.Add(op with { Key = op.Key.ToArray(), Value = op.Value.ToArray() }));
+        return copy;
+    }
+
     private KeyValueBatch Add(in KeyValueOperation operation)
     {
         _operations.Add(operation);

@@ -33,6 +33,18 @@ public sealed class KeyValueTransaction
     /// <summary>Adds operations that run if any condition does not hold.</summary>
     public KeyValueTransaction Else(params ReadOnlySpan<TxnOperation> operations) => Add(_else, operations);
 
+    /// <summary>Copies a transaction with its keys and values.</summary>
+    internal static KeyValueTransaction CopyOf(KeyValueTransaction transaction)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        KeyValueTransaction copy = new() { AllowsEmpty = transaction.AllowsEmpty };
+        copy._conditions.AddRange(transaction._conditions.Select(each =>
+            new TxnCondition(each.Target, each.Key.ToArray(), each.Comparison, each.Number, each.Bytes.ToArray())));
+        copy._then.AddRange(transaction._then.Select(each => each.Copy()));
+        copy._else.AddRange(transaction._else.Select(each => each.Copy()));
+        return copy;
+    }
+
     private KeyValueTransaction Add<T>(List<T> list, ReadOnlySpan<T> items)
         where T : class
     {

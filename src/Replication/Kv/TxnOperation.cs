@@ -33,6 +33,19 @@ public sealed class TxnOperation
 
     internal bool NeedsUpgrade => ExpiresAt is not null || Kind == TxnOperationKind.SetExpiry;
 
+    internal TxnOperation Copy() => new(Kind, Key.ToArray())
+    {
+        Value = Value.ToArray(),
+        Query = Query is not { Range: var range } ? null : Query with
+        {
+            Range = range with { From = range.From.ToArray(), To = range.To.ToArray() },
+        },
+        LeaseId = LeaseId,
+        Ttl = Ttl,
+        ExpiresAt = ExpiresAt,
+        Delta = Delta,
+    };
+
     /// <summary>Reads a key.</summary>
     public static TxnOperation Get(StoreBytes key) => new(TxnOperationKind.Get, key);
 

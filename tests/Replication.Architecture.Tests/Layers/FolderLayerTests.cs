@@ -47,7 +47,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Backup"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
-            "Replication.Parsing",
+            "Replication.Parsing", "Replication.Access.AccessDeniedException",
         ],
         ["Replication.Kv"] =
         [
@@ -74,7 +74,7 @@ public sealed partial class FolderLayerTests
             "Replication.Placement",
             "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
             "Replication.WriteFailedException",
-            "Replication.Catalog",
+            "Replication.Catalog", "Replication.Access.AccessDeniedException",
         ],
 
         // The root namespace holds the entry points for applications, and may use every folder.

@@ -71,5 +71,8 @@ public sealed class InMemoryNetwork
     internal bool TryDeliver(NodeId from, NodeId to, ReadOnlySpan<PeerMessage> messages) =>
         !_cuts.ContainsKey((from, to)) && Find(to) is { } receiver && receiver.TryEnqueue(from, messages);
 
+    internal InMemoryTransport? Reach(NodeId from, NodeId to) =>
+        _cuts.ContainsKey((from, to)) || _cuts.ContainsKey((to, from)) ? null : Find(to);
+
     private InMemoryTransport? Find(NodeId nodeId) => _nodes.GetValueOrDefault(nodeId);
 }

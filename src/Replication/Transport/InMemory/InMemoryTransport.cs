@@ -18,6 +18,12 @@ internal sealed class InMemoryTransport(InMemoryNetwork network, NodeId nodeId) 
     private int _count;
     private int _isDraining;
 
+    /// <summary>Gets or sets what serves the calls of other hosts.</summary>
+    public object? Owner { get; set; }
+
+    /// <summary>Gets the <see cref="Owner"/> of a peer; null if it is down or cut off.</summary>
+    public object? OwnerOf(NodeId peer) => network.Reach(nodeId, peer)?.Owner;
+
     public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();

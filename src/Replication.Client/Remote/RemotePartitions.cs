@@ -1,0 +1,32 @@
+using Grpc.Core;
+using Replication.Grpc.Api.V1;
+
+namespace Replication.Grpc.Remote;
+
+/// <summary>Asks for the partitions of a store or log.</summary>
+internal static class RemotePartitions
+{
+    private static readonly RemoteMethod<LocateRequest, LocateResponse> Locate =
+        new(static (channel, request, options) => channel.Routing.LocateAsync(request, options), static _ => null);
+
+    /// <summary>Learns their routes and returns their number. Gateways and older nodes have no partitions.</summary>
+    public static async Task<int?> CountAsync(
+        RemoteCaller caller, RouteTable routes, string name, CancellationToken token)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        var result = await caller.CallAsync(Locate, new LocateRequest { Group = name }, CallKind.LocalRead, token)
+            .ConfigureAwait(false);
+        if (result.Failure?.StatusCode == StatusCode.Unimplemented)
+        {
+            return null;
+        }
+
+        LocateResponse found = result.Response ?? throw RemoteOutcomes.OfFailedRead(result, name, token);
+        foreach (GroupRoute route in found.Routes)
+        {
+            routes.Learn(route);
+        }
+
+        return found.Partitions > 0 ? found.Partitions : null;
+    }
+}

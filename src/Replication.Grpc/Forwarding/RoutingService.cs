@@ -1,0 +1,26 @@
+using Grpc.Core;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Serving;
+using PartitionName = Replication.Primitives.PartitionName;
+
+namespace Replication.Grpc.Forwarding;
+
+/// <summary>Serves <c>replication.v1.Routing</c>.</summary>
+internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErrors errors) : Routing.RoutingBase
+{
+    public override Task<LocateResponse> Locate(LocateRequest request, ServerCallContext context) =>
+        calls.RunCheckedAsync("", WriteOutcome.Unspecified, async () =>
+        {
+            Hosting.HostedGroups.CheckName(request.Group, nameof(request));
+            int? count = await (peers.Router ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified))
+                .GetPartitionCountAsync(request.Group, context.WorkToken())
+                .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            string[] groups = count is null ? [request.Group] : PartitionName.GroupsOf(request.Group, count.Value);
+            return new LocateResponse
+            {
+                Partitions = count ?? 0,
+                Routes = { groups.Select(peers.Locate).OfType<GroupRoute>() },
+            };
+        });
+}

@@ -1,0 +1,151 @@
+using System.Runtime.CompilerServices;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Sessions;
+
+namespace Replication.Hosting.Routing;
+
+/// <summary>Runs a host's calls on a replica of one group, and on another if that one leaves. Thread-safe.</summary>
+internal sealed class RoutedCalls(GroupRouter router, string group)
+{
+    private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));
+
+    public string Group => group;
+
+    /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
+    public async ValueTask<T> RunAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token)
+    {
+        long start = router.Time.GetTimestamp();
+        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
+        for (int attempt = 0; ; attempt++)
+        {
+            if (router.Find(group, attempt) is { } replica)
+            {
+                try
+                {
+                    return await call(replica).ConfigureAwait(false);
+                }
+                catch (Exception e) when (HasLeft(replica, e))
+                {
+                    // Another replica is next.
+                }
+            }
+
+            await PauseAsync(IsLate(start) ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
+        }
+    }
+
+    public async ValueTask ExecuteAsync(Func<IGroupAccess, ValueTask> call, CancellationToken token) =>
+        await RunAsync<bool>(
+            async replica =>
+            {
+                await call(replica).ConfigureAwait(false);
+                return true;
+            },
+            token).ConfigureAwait(false);
+
+    /// <summary>Runs a write that returns its outcome. An unknown one is retried only with a request id.</summary>
+    public async ValueTask<T> WriteAsync<T>(
+        Func<IGroupAccess, ValueTask<T>> write, RequestId request, Func<T, (WriteOutcome, RejectReason)> outcomeOf,
+        T rejected, CancellationToken token)
+    {
+        long start = router.Time.GetTimestamp();
+        (T last, bool isUnknown) = (rejected, false);
+        for (int attempt = 0; attempt == 0 || !IsLate(start); attempt++)
+        {
+            T result;
+            try
+            {
+                await PauseAsync(attempt, token).ConfigureAwait(false);
+                result = await RunAsync(write, token).ConfigureAwait(false);
+            }
+            catch (Exception e) when (isUnknown || e is QuorumUnavailableException)
+            {
+                break;
+            }
+
+            (WriteOutcome outcome, RejectReason reason) = outcomeOf(result);
+            if (outcome is WriteOutcome.Committed or WriteOutcome.ConditionFailed)
+            {
+                return result;
+            }
+
+            // A later rejection says nothing about an attempt whose outcome is unknown.
+            last = isUnknown ? last : result;
+            isUnknown |= outcome == WriteOutcome.Indeterminate;
+            if (outcome == WriteOutcome.Indeterminate ? request.IsNone : !IsHandover(reason))
+            {
+                break;
+            }
+        }
+
+        return last;
+    }
+
+    /// <summary>Runs a stream. Each call of <paramref name="open"/> must continue after the last item.</summary>
+    /// <param name="open">Opens the stream on a replica.</param>
+    /// <param name="waits">Whether a stream that has begun waits through an outage.</param>
+    /// <param name="token">Ends the stream.</param>
+    public async IAsyncEnumerable<T> StreamAsync<T>(
+        Func<IGroupAccess, IAsyncEnumerable<T>> open, bool waits, [EnumeratorCancellation] CancellationToken token)
+    {
+        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
+        (long start, bool hasBegun) = (router.Time.GetTimestamp(), false);
+        for (int attempt = 0; ; attempt++)
+        {
+            if (router.Find(group, attempt) is { } replica)
+            {
+                IAsyncEnumerator<T>? items = null;
+                try
+                {
+                    while (true)
+                    {
+                        try
+                        {
+                            items ??= open(replica).GetAsyncEnumerator(token);
+                            if (!await items.MoveNextAsync().ConfigureAwait(false))
+                            {
+                                yield break;
+                            }
+                        }
+                        catch (Exception e) when (
+                            HasLeft(replica, e) || (waits && hasBegun && e is QuorumUnavailableException))
+                        {
+                            break;
+                        }
+
+                        attempt = 0;
+                        yield return items.Current;
+                    }
+                }
+                finally
+                {
+                    await (items?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
+                }
+
+                (start, hasBegun) = (attempt == 0 ? router.Time.GetTimestamp() : start, true);
+            }
+
+            bool isOver = IsLate(start) && !(waits && hasBegun);
+            await PauseAsync(isOver ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
+        }
+    }
+
+    private static bool IsHandover(RejectReason reason) =>
+        reason is RejectReason.NotLeader or RejectReason.TransferInProgress or RejectReason.Stopping;
+
+    private bool HasLeft(IGroupAccess replica, Exception error) => error switch
+    {
+        GroupRemovedException removed => removed.IsMoved,
+        ObjectDisposedException => replica != router,
+        QuorumUnavailableException refused => IsHandover(refused.Reason),
+        WriteFailedException { Outcome: WriteOutcome.Rejected } refused => IsHandover(refused.Reason),
+        SessionRefusedException refused => IsHandover(refused.Reason),
+        _ => false,
+    };
+
+    private bool IsLate(long start) => router.Time.GetElapsedTime(start) >= router.CallTimeout;
+
+    private Task PauseAsync(int attempt, CancellationToken token) =>
+        attempt == 0 ? Task.CompletedTask : Task.Delay(Retries.DelayOf(attempt), router.Time, token);
+}

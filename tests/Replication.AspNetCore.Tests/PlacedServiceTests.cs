@@ -1,0 +1,56 @@
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Replication.Errors;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Primitives;
+
+namespace Replication.AspNetCore.Tests;
+
+public sealed class PlacedServiceTests : Applications
+{
+    [Fact]
+    public async Task Injected_services_and_the_cache_work_on_nodes_without_a_replica()
+    {
+        IHost[] nodes =
+        [
+            .. Enumerable.Range(1, 3).Select(node => Build(SettingsOf(node), (services, section) => services
+                .AddKeyValueCache("placed").AddReplicationNode(section)
+                .AddKeyValueStore("orders").AddCatalogStore("placed").AddCatalogLog("events"))),
+        ];
+        await Task.WhenAll(nodes.Select(node => node.StartAsync()));
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        await ReadyAsync(nodes);
+        StoreLayout layout = new() { Replicas = 1 };
+        await RetryAsync(() => client.CreateStoreAsync("placed", GroupKind.KeyValueStore, layout));
+        await RetryAsync(() => client.CreateStoreAsync("events", GroupKind.ReplicatedLog, layout));
+        await Task.WhenAll(nodes.Select(node => RetryAsync(() => Node(node).Host.ListStoresAsync())));
+
+        await RetryAsync(() => CacheOf(nodes[0]).SetStringAsync("k", "v"));
+        await RetryAsync(() => LogOf(nodes[0]).SetRetentionAsync(new()).AsTask());
+
+        foreach (IHost node in nodes)
+        {
+            Assert.Equal("v", await CacheOf(node).GetStringAsync("k"));
+            Assert.Equal(WriteOutcome.Committed, (await LogOf(node).AppendAsync("r"u8.ToArray())).Outcome);
+        }
+
+        Assert.Single(nodes, node => !Node(node).GetLeadershipToken("placed").IsCancellationRequested);
+    }
+
+    private static IDistributedCache CacheOf(IHost node) => node.Services.GetRequiredService<IDistributedCache>();
+
+    private static IReplicatedLog LogOf(IHost node) => node.Services.GetRequiredService<IReplicatedLog>();
+
+    private static async Task RetryAsync(Func<Task> call)
+    {
+        using CancellationTokenSource limit = new(Patience);
+        while (await Record.ExceptionAsync(call) is { } error)
+        {
+            Assert.True(error is ReplicationException && !limit.IsCancellationRequested, error.ToString());
+            await Task.Delay(20);
+        }
+    }
+}

@@ -1,0 +1,153 @@
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
+using Grpc.Core;
+using Microsoft.AspNetCore.Http;
+using Replication.Errors;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Calls;
+using Replication.Grpc.Forwarding;
+using Replication.Hosting.Routing;
+using Replication.Kv;
+
+namespace Replication.Grpc.Tests.Placement;
+
+/// <summary>Plain gRPC calls to nodes without a replica. The groups have one replica, so their leaders stay.</summary>
+public sealed class ForwardingTests
+{
+    [Fact]
+    public void Every_request_that_names_a_group_is_routed_unless_it_is_about_one_node()
+    {
+        ServiceDescriptor[] services =
+        [
+            KeyValue.Descriptor, History.Descriptor, Leases.Descriptor, Grpc.Api.V1.Log.Descriptor, Imports.Descriptor,
+            Membership.Descriptor, LinkAdmin.Descriptor, GeoLinks.Descriptor, Backups.Descriptor,
+        ];
+
+        Assert.Equal(
+            ["Status"],
+            services.SelectMany(service => service.Methods).Where(method => !method.IsClientStreaming)
+                .Where(method => !method.InputType.ClrType.IsAssignableTo(typeof(IGroupRequest))).Select(m => m.Name));
+    }
+
+    [Fact]
+    public void A_route_header_may_lack_padding_and_a_malformed_one_is_ignored()
+    {
+        Random random = new(70);
+        for (int i = 0; i < 300; i++)
+        {
+            GroupRoute route = new() { Group = new('é', i % 9), Replicas = { new NodeHint { NodeId = i + 1 } } };
+            string text = RoutingHeaders.Encode(route).TrimEnd('=');
+            Assert.Equal(route, RoutingHeaders.Decode(text));
+            Assert.NotEqual(route, RoutingHeaders.Decode(text[..random.Next(text.Length - 1)]));
+        }
+    }
+
+    [Fact]
+    public async Task Calls_and_streams_take_one_hop_and_an_outage_is_not_an_unknown_group()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(3);
+        await cluster.CreateAsync("a", replicas: 1);
+        (int owner, int other) = (cluster.NodesOf("a")[0], cluster.NodeWithout("a"));
+        using NodeChannel entry = Dial(cluster, other);
+        GetRequest get = new() { Group = "a", Key = Bytes("k") };
+        using var watch = entry.History.Watch(new() { Group = "a" });
+        Assert.True(await watch.ResponseStream.MoveNext());
+
+        WriteResponse put = await entry.KeyValue.PutAsync(new() { Group = "a", Key = get.Key, Value = Bytes("v") });
+
+        Assert.Equal(owner, put.Header.NodeId);
+        Assert.Equal("v", (await entry.KeyValue.GetAsync(get)).Value.ToStringUtf8());
+        Assert.True(await watch.ResponseStream.MoveNext());
+        Assert.Equal(get.Key, Assert.Single(watch.ResponseStream.Current.Changes).Item.Key);
+        Assert.True((await entry.Leases.GrantAsync(new() { Group = "a", TtlMs = 600_000 })).Found);
+        Assert.Equal(owner, (await entry.Membership.GetMembersAsync(new() { Group = "a" })).NodeId);
+        Assert.False((await entry.Links.LocateAsync(new() { Group = "a" })).IsLeader);
+        Assert.Equal(RejectReason.UnknownGroup, (await FailAsync(entry.Log.ReadAsync(new() { Group = "a" }))).Reason);
+        Metadata secondHop = new() { { RoutingHeaders.Forwarded, RoutingHeaders.ForCaller } };
+        Assert.True((await FailAsync(entry.KeyValue.GetAsync(get, secondHop))).Moved);
+
+        // The third node stops too, so the catalog has no quorum.
+        await cluster[6 - owner - other].DisposeAsync();
+        await cluster[owner].DisposeAsync();
+
+        RpcException ended = await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext());
+        Assert.Equal(StatusCode.Unavailable, ended.StatusCode);
+        ReplicationError[] errors = await Task.WhenAll(
+            FailAsync(entry.KeyValue.GetAsync(new(get) { Level = Grpc.Api.V1.ReadLevel.Eventual })),
+            FailAsync(entry.KeyValue.GetAsync(new(get) { Group = "maybe-new" })),
+            FailAsync(entry.KeyValue.PutAsync(new() { Group = "a", Key = get.Key })));
+        Assert.All(errors, e => Assert.Equal((RejectReason.NoQuorum, WriteOutcome.Rejected), (e.Reason, e.Outcome)));
+    }
+
+    [Fact]
+    public async Task A_forwarded_write_whose_response_is_lost_is_indeterminate_and_not_repeated()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreateAsync("a", replicas: 1);
+        var peers = (PeerGroups)((IRoutingTransport)cluster.Nodes.Transports[cluster.NodeWithout("a")]).Peers!;
+        CallRouter router = new(peers, new(peers.Self, new()), TimeProvider.System);
+
+        Assert.Equal((2, null), await RunAsync(new PutRequest { Group = "a" }, wasSent: false));
+        Assert.Equal((2, null), await RunAsync(new GetRequest { Group = "a" }, wasSent: true));
+        Assert.Equal((1, WriteOutcome.Indeterminate), await RunAsync(new PutRequest { Group = "a" }, wasSent: true));
+
+        async Task<(int, WriteOutcome?)> RunAsync(IGroupRequest request, bool wasSent)
+        {
+            int attempts = 0;
+            CallException broken = new(StatusCode.Unavailable, "The connection broke.") { WasNeverSent = !wasSent };
+            Exception? failure = await Record.ExceptionAsync(() => router.RunAsync(new(
+                new(new DefaultHttpContext(), null), request, default, () => throw new InvalidOperationException(),
+                (_, _) => ++attempts == 1 ? throw broken : Task.CompletedTask)));
+            return (attempts, failure is null ? null : ErrorDetails.Find((RpcException)failure)!.Outcome);
+        }
+    }
+
+    [Fact]
+    public async Task The_whole_name_routes_by_key_and_refuses_what_needs_a_partition()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreateAsync("a", replicas: 1, partitions: 4);
+        using NodeChannel entry = Dial(cluster, 1);
+        KeyValueBatch spanning = new();
+        foreach (string key in Enumerable.Range(0, 12).Select(i => $"{{{i}}}k"))
+        {
+            WriteResponse put = await entry.KeyValue.PutAsync(new() { Group = "a", Key = Bytes(key) });
+            Assert.Equal($"a#{Primitives.PartitionKey.PartitionOf(key, 4)}/4", put.Header.Group);
+            RangeRead tag = new() { Keys = new() { Prefix = Bytes(key[..^1]) } };
+            Assert.Single((await entry.KeyValue.RangeAsync(new() { Group = "a", Query = tag })).Items);
+            spanning.Delete(Bytes(key).Memory);
+        }
+
+        ReplicationClient client = cluster.Connect(1);
+        RemoteKeyValueStore whole = client.KeyValueStore("a");
+        KeyValueTransaction tagged = new KeyValueTransaction().If(TxnCondition.Exists("{1}k"));
+        Assert.True((await whole.CommitAsync(tagged.Then(TxnOperation.Put("{1}j", "v")))).Succeeded);
+        ReplicationError[] refusals = await Task.WhenAll(
+            FailAsync(entry.KeyValue.ScanAsync(new() { Group = "a" })),
+            FailAsync(entry.KeyValue.GetAsync(
+                new() { Group = "a", Key = Bytes("k"), Options = new() { Revision = 1 } })),
+            FailAsync(entry.KeyValue.PutAsync(
+                new() { Group = "a", Key = Bytes("k"), Request = new() { SessionId = 1 } })),
+            FailAsync(entry.Leases.GrantAsync(new() { Group = "a" })));
+        Assert.All(refusals, e => Assert.Equal((RejectReason.InvalidArgument, 4), (e.Reason, e.Partitions)));
+        await Assert.ThrowsAsync<PartitionedNameException>(() => whole.WriteAsync(spanning).AsTask());
+        await Assert.ThrowsAsync<PartitionedNameException>(
+            () => whole.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync().AsTask());
+        Assert.Throws<PartitionedNameException>(() => cluster[1].KeyValueStore("a"));
+        Assert.Throws<PartitionedNameException>(() => cluster[1].OpenStore("a"));
+        var stale = await Assert.ThrowsAsync<ArgumentException>(
+            async () => await client.KeyValueStore("a#0/8").GetAsync("k"));
+        Assert.Contains("has 4 partitions", stale.Message, StringComparison.Ordinal);
+        Assert.Equal(4, await client.GetPartitionCountAsync("a", default));
+        Assert.Null(await client.GetPartitionCountAsync("kv", default));
+    }
+
+    private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
+
+    private static NodeChannel Dial(PlacedCluster cluster, int node) =>
+        new(new("127.0.0.1", cluster.AddressOf(node).Port), new() { ConnectTimeout = LoopbackCluster.Patience });
+
+    private static async Task<ReplicationError> FailAsync<T>(AsyncUnaryCall<T> call) =>
+        ErrorDetails.Find(await Assert.ThrowsAsync<RpcException>(() => call.ResponseAsync))!;
+}

@@ -1,0 +1,160 @@
+using System.Diagnostics;
+using Replication.Hosting.Routing;
+using Replication.Kv;
+using Replication.Partitioning;
+using Replication.Primitives;
+using Replication.Sessions;
+using Xunit.Abstractions;
+
+namespace Replication.Grpc.Tests.Placement;
+
+public sealed class RoutingTests(ITestOutputHelper output)
+{
+    [Fact]
+    public async Task A_client_finds_the_leader_of_each_partition_and_keeps_no_route_for_other_groups()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(4);
+        await cluster.CreateAsync("a", replicas: 3, partitions: 4);
+        ReplicationClient client = cluster.Connect(1);
+        PartitionedStore store = new("a", [.. PartitionName.GroupsOf("a", 4).Select(client.KeyValueStore)]);
+        await LoopbackCluster.UntilAsync(AllReachLeadersAsync);
+
+        // No node can forward from now on.
+        foreach (IRoutingTransport transport in cluster.Nodes.Transports.Values)
+        {
+            ((IDisposable)transport.Peers!).Dispose();
+        }
+
+        await LoopbackCluster.UntilAsync(AllReachLeadersAsync);
+        await client.KeyValueStore("kv").PutAsync("k", "v");
+        Assert.Null(client.Routes.Of("kv"));
+
+        async Task<bool> AllReachLeadersAsync()
+        {
+            KeyValueWriteResult[] writes = await Task.WhenAll(
+                Enumerable.Range(0, 32).Select(i => store.PutAsync(new[] { (byte)i }, "v"u8.ToArray()).AsTask()));
+            return writes.All(write => write.Outcome == WriteOutcome.Committed && write.Node == write.Leader);
+        }
+    }
+
+    [Fact]
+    public async Task Unreachable_advertised_addresses_leave_forwarding_which_carries_many_large_reads()
+    {
+        Uri closed = Peers.TestNode.Members(1)[0].Address;
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(
+            2, configure: (node, options) => options.AdvertisedAddresses[new(3 - node)] = closed);
+        await cluster.CreateAsync("a", replicas: 1);
+        RemoteKeyValueStore store = cluster
+            .Connect(options => options.AttemptTimeout = LoopbackCluster.Patience, cluster.NodeWithout("a"))
+            .KeyValueStore("a");
+        string value = new('x', 40_000);
+        await store.PutStringAsync("k", value);
+
+        await Task.WhenAll(
+            Enumerable.Range(0, 600).Select(async _ => Assert.Equal(value, await store.GetStringAsync("k"))));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public async Task Clients_and_hosts_keep_their_writes_leases_and_streams_through_a_move(int replicas)
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(4);
+        await cluster.CreateAsync("a", replicas);
+        await cluster.CreateAsync("log", replicas, kind: GroupKind.ReplicatedLog);
+        int from = cluster.NodesOf("a").MaxBy(node => cluster[node].Router.LeaderOf("a").Value == node);
+        int outside = cluster.NodeWithout("a");
+        ReplicationClient[] clients =
+        [
+            cluster.Connect(from), cluster.Connect(options => options.DiscoverMembers = false, from),
+            cluster.Connect(options => options.DiscoverMembers = false, outside),
+        ];
+        Hosting.ReplicaHost[] hosts = [cluster[from], cluster[outside]];
+        IKeyValueStore[] stores =
+            [.. clients.Select(each => each.KeyValueStore("a")), .. hosts.Select(each => each.OpenStore("a"))];
+        IReplicatedLog[] logs =
+            [.. clients.Select(each => each.ReplicatedLog("log")), .. hosts.Select(each => each.OpenLog("log"))];
+        using CancellationTokenSource moved = new(LoopbackCluster.Patience * 2);
+        TaskCompletionSource[] started =
+            [.. stores.Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];
+        Task load =
+            Task.WhenAll(stores.Select((store, i) => LoadAsync(store, logs[i], (byte)i, started[i], moved.Token)));
+        await await Task.WhenAny(load, Task.WhenAll(started.Select(each => each.Task)));
+
+        await cluster.DrainAsync(from);
+        if (replicas == 1)
+        {
+            await cluster.DrainAsync(cluster.NodesOf("log")[0]);
+        }
+
+        await moved.CancelAsync();
+        await load;
+
+        // The client's only endpoint goes away.
+        await cluster[from].DisposeAsync();
+        Assert.True((await stores[0].GetAsync(new byte[] { 0 })).Found);
+    }
+
+    [Fact]
+    public async Task Handles_report_a_deleted_store_and_find_the_next_one_of_its_name()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreateAsync("a", replicas: 1);
+        int outside = cluster.NodeWithout("a");
+        IKeyValueStore[] stores = [cluster.Connect(outside).KeyValueStore("a"), cluster[outside].OpenStore("a")];
+        await Task.WhenAll(stores.Select(async store => await store.PutStringAsync("k", "old")));
+
+        await PlacedCluster.RetryAsync(() => cluster[1].DeleteStoreAsync("a"));
+        await Task.WhenAll(stores.Select(store => LoopbackCluster.UntilAsync(
+            async () => await Record.ExceptionAsync(async () => await store.GetAsync("k")) is ArgumentException)));
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(cluster[3 - outside].FindGroup("a") is null));
+        await cluster.CreateAsync("a", replicas: 1);
+
+        await Task.WhenAll(stores.Select(async store => Assert.Null(await store.GetStringAsync("k"))));
+    }
+
+    // Each write must appear exactly once in the watch and in the subscription.
+    private async Task LoadAsync(
+        IKeyValueStore store, IReplicatedLog log, byte id, TaskCompletionSource started, CancellationToken moved)
+    {
+        using CancellationTokenSource patience = new(LoopbackCluster.Patience * 3);
+        CancellationToken token = patience.Token;
+        byte[] key = [id];
+        (ClientSession session, ClientSession logSession, LeaseInfo lease) = (null!, null!, default);
+        await PlacedCluster.RetryAsync(async () => (session, logSession, lease) = (
+            await store.OpenSessionAsync(null, token), await log.OpenSessionAsync(null, token),
+            await store.GrantLeaseAsync(TimeSpan.FromHours(1), token)));
+        await using var changes = store.WatchAsync(new ChangeQuery(KeyRange.Key(key)) { FromRevision = 1 }, token)
+            .SelectMany(batch => batch.Changes).GetAsyncEnumerator(token);
+        await using var records = log.SubscribeAsync(1, token).GetAsyncEnumerator(token);
+        (long position, double slowest, bool isLast) = (0, 0, false);
+        for (int i = 1; !isLast; i++)
+        {
+            isLast = moved.IsCancellationRequested;
+            (RequestId write, RequestId append) = (new(session.Id, i, i), new(logSession.Id, i, i));
+            long start = Stopwatch.GetTimestamp();
+            await LoopbackCluster.UntilAsync(
+                async () => (await store.AppendAsync(key, key, write, token)).Outcome == WriteOutcome.Committed);
+            slowest = i == 1 ? 0 : Math.Max(slowest, Stopwatch.GetElapsedTime(start).TotalMilliseconds);
+            byte[] record = [id, (byte)i];
+            await LoopbackCluster.UntilAsync(
+                async () => (await log.AppendAsync(record, append, token)).Outcome == WriteOutcome.Committed);
+
+            Assert.True(await changes.MoveNextAsync());
+            Assert.Equal(i, changes.Current.Item.Value.Length);
+            do
+            {
+                Assert.True(await records.MoveNextAsync());
+                Assert.Equal(++position, records.Current.Position);
+            }
+            while (records.Current.Value.Span[0] != id);
+
+            Assert.Equal(record, records.Current.Value.ToArray());
+            started.TrySetResult();
+            await Task.Delay(5, token);
+        }
+
+        await PlacedCluster.RetryAsync(async () => Assert.NotNull(await store.KeepAliveAsync(lease.Id, token)));
+        output.WriteLine($"Slowest write of handle {id}: {slowest:F0} ms");
+    }
+}

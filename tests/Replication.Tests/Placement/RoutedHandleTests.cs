@@ -1,0 +1,71 @@
+using Replication.Errors;
+using Replication.Hosting.Routing;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Tests.Hosting;
+using static Replication.Tests.Catalog.CatalogCluster;
+
+namespace Replication.Tests.Placement;
+
+public sealed class RoutedHandleTests
+{
+    [Fact]
+    public async Task A_handle_follows_its_group_away_and_back_and_fails_when_cut_off()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreatePlacedAsync("a", replicas: 1);
+        int owner = cluster.NodesOf("a")[0], other = 3 - owner;
+        IKeyValueStore store = cluster.Node(other).OpenStore("a");
+        using CancellationTokenSource patience = new(TimeSpan.FromMinutes(2));
+        await using var changes = store.WatchAsync(new ChangeQuery(KeyRange.All) { FromRevision = 1 }, patience.Token)
+            .SelectMany(batch => batch.Changes).GetAsyncEnumerator(patience.Token);
+
+        await WriteAndSeeAsync(1);
+        await cluster.MoveAsync("a", owner, other);
+        await WriteAndSeeAsync(2);
+        await cluster.MoveAsync("a", other, owner);
+        await WriteAndSeeAsync(3);
+
+        ArgumentException misuse = Assert.Throws<ArgumentException>(() => cluster.Node(other).KeyValueStore("a"));
+        Assert.Contains("Use OpenStore", misuse.Message, StringComparison.Ordinal);
+        cluster.Network.Isolate(new(owner));
+        Assert.Throws<QuorumUnavailableException>(() => cluster.Node(other).Router.BackupSourceOf("a"));
+
+        // The write waits for a replica, and must not see the caller's buffer change.
+        byte[] value = [4];
+        var waiting = store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("k", value)));
+        value[0] = 9;
+        cluster.Network.Heal();
+        Assert.Equal(WriteOutcome.Committed, (await waiting).Outcome);
+        Assert.Equal(4, (await store.GetAsync("k")).Value.Span[0]);
+
+        async Task WriteAndSeeAsync(byte key)
+        {
+            byte[] bytes = [key];
+            KeyValueTransaction once =
+                new KeyValueTransaction().If(TxnCondition.Absent(bytes)).Then(TxnOperation.Put(bytes, bytes));
+            while ((await store.CommitAsync(once, default, patience.Token)).Outcome != WriteOutcome.Committed)
+            {
+                await Task.Delay(20, patience.Token);
+            }
+
+            Assert.True(await changes.MoveNextAsync());
+            Assert.Equal(key, changes.Current.Item.Key.Span[0]);
+        }
+    }
+
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(7, 2)]
+    public async Task An_unknown_outcome_is_retried_only_with_an_id_and_never_becomes_a_rejection(int id, int attempts)
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        int made = 0;
+
+        WriteOutcome outcome = await new RoutedCalls(cluster.Node(1).Router, "a").WriteAsync(
+            _ => new(++made == 1 ? WriteOutcome.Indeterminate : WriteOutcome.Rejected), new(id, id, id),
+            result => (result, RejectReason.NoQuorum), WriteOutcome.Rejected, default);
+
+        Assert.Equal((WriteOutcome.Indeterminate, attempts), (outcome, made));
+    }
+}
