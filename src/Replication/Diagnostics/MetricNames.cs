@@ -128,6 +128,15 @@ public static class MetricNames
     /// <summary>Counter, on a leader: compaction steps for which writes had to wait.</summary>
     public const string CompactionStalls = "replication.storage.compaction.stalls";
 
+    /// <summary>Counter, on the catalog's leader: moves of replicas that ended, by outcome.</summary>
+    public const string PlacementMoves = "replication.placement.moves";
+
+    /// <summary>Gauge: moves of replicas that are in progress in the cluster.</summary>
+    public const string PlacementMoving = "replication.placement.moving";
+
+    /// <summary>Gauge: replicas of placed groups that this node has or is receiving.</summary>
+    public const string PlacementReplicas = "replication.placement.replicas";
+
     /// <summary>Gauge, bytes: memory that the block cache has allocated.</summary>
     public const string CacheUsage = "replication.storage.cache.usage";
 

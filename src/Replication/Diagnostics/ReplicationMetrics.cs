@@ -50,11 +50,15 @@ internal sealed class ReplicationMetrics : IDisposable
             MetricNames.CompactionStalls, "{stall}", "Leader: compaction steps for which writes had to wait.");
         _rejected = _meter.CreateCounter<long>(MetricNames.RejectedProposals, "{proposal}",
             "Proposals that were rejected.");
+        Moves = _meter.CreateCounter<long>(
+            MetricNames.PlacementMoves, "{move}", "Catalog leader: moves of replicas that ended.");
     }
 
     public NodeId Node { get; }
 
     public Histogram<double> RequestDuration { get; }
+
+    public Counter<long> Moves { get; }
 
     /// <summary>Gets whether anybody listens to commit durations or spans.</summary>
     public bool IsCommitDurationEnabled => _commitDuration.Enabled || Tracing.Source.HasListeners();

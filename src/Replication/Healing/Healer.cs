@@ -192,7 +192,8 @@ internal sealed class Healer
         bool hasBalanced = false;
         foreach (LedGroup group in _led.Values.Where(group => group.RetryAt <= _clock))
         {
-            Consider(group, _replacement.Decide(group));
+            // Only a move that the catalog has recorded may change a placed group's members.
+            Consider(group, group.Status.IsPlaced ? null : _replacement.Decide(group));
             Consider(group, _placement.DecideIfSlow(group, _flushLatency));
 
             // Each move changes the counts that the next one depends on.

@@ -25,10 +25,11 @@ internal sealed class HostHealing(
 
     public NodeId Id => parts.NodeId;
 
-    // The catalog's group copies the members of the others, and would undo a change made to it alone.
-    public IEnumerable<GroupId> Groups => parts.Catalog.Replicated is { } catalog && places.Count > 1
-        ? places.Keys.Where(group => group != catalog.Id)
-        : places.Keys;
+    // The catalog's group copies the members of the unplaced groups, and would undo a change made to it alone.
+    public IEnumerable<GroupId> Groups => parts.Catalog.Replicated is { } catalog
+        && places.Any(place => place.Key != catalog.Id && parts.Catalog.Find(place.Key) is not { IsPlaced: true })
+            ? places.Keys.Where(group => group != catalog.Id)
+            : places.Keys;
 
     public ITransport Transport => parts.Transport;
 

@@ -53,6 +53,10 @@ internal static partial class PeerMessageForm
                 WriteHead(ref writer, PeerMessageKind.Catalog, catalog.Group, HeadFields + 1);
                 writer.Write(catalog.Packet.AsSpan());
                 break;
+            case PlacementMessage placement:
+                WriteHead(ref writer, PeerMessageKind.Placement, placement.Group, HeadFields + 1);
+                writer.Write(placement.Packet.AsSpan());
+                break;
             case ResourceReport report:
                 WriteHead(ref writer, PeerMessageKind.ResourceReport, report.Group, ResourceReportFields);
                 writer.Write(report.IndexBytesMax);
@@ -95,6 +99,8 @@ internal static partial class PeerMessageForm
                 return new FormatReport(group, reader.ReadInt64(), reader.ReadByte(), NumberList.Read(ref reader));
             case PeerMessageKind.Catalog:
                 return new CatalogMessage(reader.ReadBytesArray());
+            case PeerMessageKind.Placement:
+                return new PlacementMessage(reader.ReadBytesArray());
             case PeerMessageKind.ResourceReport:
                 return new ResourceReport(
                     group, ReadNotNegative(ref reader, "memory quota"), reader.ReadBoolean(), reader.ReadBoolean());
@@ -139,7 +145,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,
             PeerMessageKind.ResourceReport => ResourceReportFields,
             PeerMessageKind.FormatReport => FormatReportFields,
-            PeerMessageKind.Catalog => HeadFields + 1,
+            PeerMessageKind.Catalog or PeerMessageKind.Placement => HeadFields + 1,
             _ => throw new MalformedMessageException(
                 $"Peer message kind {(byte)kind} is unknown in protocol version {PeerMessageCodec.VersionMax}."),
         };

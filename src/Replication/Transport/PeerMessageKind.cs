@@ -24,6 +24,7 @@ internal enum PeerMessageKind : byte
     ShipmentOffer = 41,
     HealthReport = 44,
     ClockReport = 45,
+    Placement = 46,
     TracedProposal = 48,
     RepairReport = 49,
     RepairEntries = 50,

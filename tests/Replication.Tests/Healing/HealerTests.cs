@@ -33,6 +33,16 @@ public sealed class HealerTests
     }
 
     [Fact]
+    public void The_members_of_a_placed_group_are_left_alone()
+    {
+        Leader leader = new() { IsPlaced = true };
+
+        leader.Run(3 * ReplaceSeconds);
+
+        Assert.Empty(leader.Proposed);
+    }
+
+    [Fact]
     public void A_pause_of_the_leader_is_no_silence_of_a_voter()
     {
         Leader leader = new();
@@ -141,6 +151,8 @@ public sealed class HealerTests
 
         public int PeerVersion { get; init; } = PeerMessageCodec.VersionMax;
 
+        public bool IsPlaced { get; init; }
+
         public bool IsAllowed { get; init; } = true;
 
         public CopyRule Rule { get; init; } = CopyRule.Majority;
@@ -187,6 +199,7 @@ public sealed class HealerTests
             CheckpointId = default,
             LogBytes = 0,
             CommitRule = Rule,
+            IsPlaced = IsPlaced,
         };
 
         public bool AllowsPlacement(string group, NodeId peer) => IsAllowed;

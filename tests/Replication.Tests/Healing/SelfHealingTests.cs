@@ -3,6 +3,7 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Tests.Catalog;
 using Replication.Tests.Hosting;
+using Replication.Tests.Placement;
 using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Healing;
@@ -43,6 +44,25 @@ public sealed class SelfHealingTests
             (await spare.KeyValueStore(Store).PutAsync(Bytes("b"), Bytes("2"))).Outcome == WriteOutcome.Committed);
         Assert.Equal("1", await spare.KeyValueStore(Store).GetStringAsync("a"));
         await CatalogCluster.CreateAsync(spare, "later");
+    }
+
+    [Fact]
+    public async Task The_catalog_replaces_its_own_dead_voter_if_all_other_groups_are_placed()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(3, options =>
+        {
+            options.ElectionTimeoutMin = TimeSpan.FromMilliseconds(500);
+            options.ElectionTimeoutMax = TimeSpan.FromMilliseconds(800);
+            options.SelfHealing = SelfHealingMode.On;
+            options.ReplaceVoterAfter = TimeSpan.FromSeconds(4);
+        });
+        await cluster.CreatePlacedAsync("orders", replicas: 3);
+        ReplicaHost spare = await cluster.AddNodeAsync(4);
+
+        await cluster.StopNodeAsync(cluster.Node(3));
+
+        await UntilAsync(() => CatalogCluster.MembersOfCatalog(spare) == "(1 2 4)");
+        await UntilAsync(() => spare.FindGroup("orders")?.Client.Status.Raft.Membership.ToString() == "(1 2 4)");
     }
 
     [Fact]

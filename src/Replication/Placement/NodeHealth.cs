@@ -1,0 +1,31 @@
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement;
+
+/// <summary>What one node knows about the condition of another, or its own.</summary>
+/// <param name="Id">The node.</param>
+/// <param name="Member">Its entry in the catalog's members; null if it has left them and still has replicas.</param>
+internal sealed record NodeHealth(NodeId Id, RaftMember? Member)
+{
+    public bool IsReachable { get; init; }
+
+    /// <summary>Gets whether no node has heard from it for <see cref="PlacementSettings.DeadAfter"/>.</summary>
+    public bool IsDead { get; init; }
+
+    public bool IsDraining { get; init; }
+
+    /// <summary>Gets the time since its last report to the observer.</summary>
+    public TimeSpan Silence { get; init; }
+
+    /// <summary>Gets its last report, however old.</summary>
+    public NodeReport? Report { get; init; }
+
+    public bool IsDiskFull { get; init; }
+
+    /// <summary>Gets how many placed replicas its disk held at its last report.</summary>
+    public int Replicas => Report?.Replicas ?? 0;
+
+    /// <summary>Gets whether it may receive replicas and leaders.</summary>
+    public bool IsUsable => this is { Member.HoldsData: true, IsReachable: true, IsDiskFull: false, IsDraining: false };
+}

@@ -1,0 +1,103 @@
+using System.Buffers;
+using MessagePack;
+using Replication.Codecs;
+using Replication.Errors;
+using Replication.Placement.Planning;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement;
+
+/// <summary>The MessagePack form of the values that placement's states, commands and packets share.</summary>
+internal static class PlacementFields
+{
+    private const byte Version = 1;
+
+    public delegate void Writer<in T>(ref MessagePackWriter writer, T value);
+
+    public delegate T Reader<out T>(ref StrictReader reader);
+
+    /// <summary>Writes the format version and a value.</summary>
+    public static byte[] Encode<T>(T value, Writer<T> write)
+    {
+        ArrayBufferWriter<byte> buffer = new();
+        MessagePackWriter writer = new(buffer);
+        writer.Write(Version);
+        write(ref writer, value);
+        writer.Flush();
+        return buffer.WrittenSpan.ToArray();
+    }
+
+    /// <exception cref="NewerFormatException">A later release wrote the bytes.</exception>
+    /// <exception cref="MessagePackSerializationException">The bytes are malformed.</exception>
+    public static T Decode<T>(ReadOnlyMemory<byte> bytes, Reader<T> read)
+    {
+        StrictReader reader = new(bytes);
+        if (reader.ReadByte() is not Version and var version)
+        {
+            throw new NewerFormatException(
+                $"Placement data has format {version}; this release reads {Version}. Upgrade this node.");
+        }
+
+        T value = read(ref reader);
+        return reader.End ? value : throw Malformed("trailing bytes");
+    }
+
+    public static void WriteList<T>(ref MessagePackWriter writer, IReadOnlyCollection<T> items, Writer<T> write)
+    {
+        writer.WriteArrayHeader(items.Count);
+        foreach (T item in items)
+        {
+            write(ref writer, item);
+        }
+    }
+
+    public static T[] ReadList<T>(ref StrictReader reader, Reader<T> read)
+    {
+        var items = new T[reader.ReadArrayHeader()];
+        for (int at = 0; at < items.Length; at++)
+        {
+            items[at] = read(ref reader);
+        }
+
+        return items;
+    }
+
+    public static void WriteNumbers(ref MessagePackWriter writer, params scoped ReadOnlySpan<long> numbers)
+    {
+        foreach (long number in numbers)
+        {
+            writer.Write(number);
+        }
+    }
+
+    public static void WriteNodes(ref MessagePackWriter writer, IReadOnlyCollection<NodeId> nodes) =>
+        WriteList(ref writer, nodes, static (ref w, node) => w.Write(node.Value));
+
+    public static NodeId[] ReadNodes(ref StrictReader reader)
+    {
+        NodeId[] nodes = ReadList(ref reader, ReadNode);
+        return nodes.Distinct().Count() == nodes.Length ? nodes : throw Malformed("a node that is listed twice");
+    }
+
+    public static void WriteGroupIds(ref MessagePackWriter writer, IReadOnlyCollection<GroupId> groups) =>
+        WriteList(ref writer, groups, static (ref w, group) => w.Write(group.Value));
+
+    public static GroupId ReadGroupId(ref StrictReader reader) => new(reader.ReadInt64());
+
+    public static NodeId ReadNode(ref StrictReader reader) => new((int)reader.ReadInRange(0, int.MaxValue));
+
+    public static long ReadNumber(ref StrictReader reader) => reader.ReadInRange(0, long.MaxValue / 2);
+
+    public static Term ReadTerm(ref StrictReader reader) => new(ReadNumber(ref reader));
+
+    public static LogId ReadLogId(ref StrictReader reader) => new(ReadTerm(ref reader), new(ReadNumber(ref reader)));
+
+    public static MoveCause ReadCause(ref StrictReader reader) =>
+        (MoveCause)reader.ReadInRange(0, (long)MoveCause.Balance);
+
+    public static string ReadName(ref StrictReader reader) =>
+        reader.ReadString() is { Length: > 0 and <= 128 } name ? name : throw Malformed("a bad name");
+
+    public static MessagePackSerializationException Malformed(string what) => new($"Placement data has {what}.");
+}

@@ -1,0 +1,29 @@
+namespace Replication.Placement;
+
+/// <summary>The settings of a <see cref="PlacementAgent"/>.</summary>
+/// <param name="Interval">The time between two reports, and between retries: the longest election timeout.</param>
+/// <param name="DeadAfter">How long no node must have heard from a node before it counts as dead.</param>
+/// <param name="BalanceAfter">How long the nodes must be unchanged before self-healing balances them.</param>
+internal sealed record PlacementSettings(TimeSpan Interval, TimeSpan DeadAfter, TimeSpan BalanceAfter)
+{
+    /// <summary>Gets whether dead nodes are replaced and replicas are balanced without a request.</summary>
+    public bool IsAutomatic { get; init; }
+
+    /// <summary>Gets whether the moves that nobody requested are only logged.</summary>
+    public bool IsDryRun { get; init; }
+
+    /// <summary>Gets the most moves at one time in the cluster.</summary>
+    public int MaxMoves { get; init; } = 4;
+
+    /// <summary>Gets the most moves at one time to or from one running node.</summary>
+    public int MaxMovesPerNode { get; init; } = 2;
+
+    /// <summary>Gets after how much silence a node counts as unreachable.</summary>
+    public TimeSpan ReportLifetime => 4 * Interval;
+
+    /// <summary>Gets how long a move waits for an unreachable node.</summary>
+    public TimeSpan AbandonAfter => 10 * Interval;
+
+    /// <summary>Gets how long a move, or the spreading of leaders, may make no progress.</summary>
+    public TimeSpan StuckAfter => 30 * Interval;
+}

@@ -1,0 +1,122 @@
+using Replication.Placement.Planning;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement;
+
+/// <summary>The cluster as one node sees it at one moment. The coordinator and a dry run both plan from it. Immutable.
+/// </summary>
+internal sealed class PlacementView(
+    PlacementState state, Membership members, IReadOnlyList<NodeHealth> nodes, Func<string, NodeId, bool> allows)
+{
+    private readonly Dictionary<NodeId, NodeHealth> _byId = nodes.ToDictionary(node => node.Id);
+
+    public PlacementState State => state;
+
+    /// <summary>Gets the catalog's members.</summary>
+    public Membership Members => members;
+
+    /// <summary>Gets the catalog's members and the other nodes that have replicas, in order of id.</summary>
+    public IReadOnlyList<NodeHealth> Nodes => nodes;
+
+    /// <summary>Gets the moves in progress, without repairs.</summary>
+    public IReadOnlyList<MoveProgress> Moves =>
+        [.. state.Moving.Where(group => !group.Move!.IsRepair).Select(ProgressOf)];
+
+    public NodeHealth HealthOf(NodeId node) => _byId.GetValueOrDefault(node) ?? new NodeHealth(node, null);
+
+    /// <summary>Gets the input for placing new groups.</summary>
+    public PlannerInput ToPlannerInput() => new(PlannerNodes(replacesDead: true), [.. PlannerGroups()], Allows);
+
+    /// <summary>Plans the moves that follow those in progress. A move from no node adds a missing replica.</summary>
+    /// <param name="balance">True to plan a rebalance, which also replaces dead nodes. False to plan only for draining
+    /// and removed nodes, and for missing replicas.</param>
+    public PlacementPlan Plan(bool balance = true) => Plan(balance, replacesDead: balance);
+
+    public PlacementPlan Plan(bool balance, bool replacesDead)
+    {
+        StandIns standIns = new(PlannerNodes(replacesDead));
+        PlannerGroup[] groups =
+            [.. PlannerGroups().Select(group => standIns.Complete(group, state.Find(group.Id)!.Replicas))];
+        PlacementPlan plan = PlacementPlanner.Plan(new PlannerInput(standIns.Nodes, groups, Allows), balance);
+
+        // To the planner, a running node that has left the catalog is dead too. Its replicas can go only afterwards.
+        int dead = plan.Moves.TakeWhile(move => move.Cause == MoveCause.DeadNode).Count();
+        PlannedMove[] moves =
+        [
+            .. plan.Moves.Select(move => move with { From = standIns.OriginalOf(move.From) })
+                .Select((move, at) => (Move: move, IsFirst: at < dead && !HealthOf(move.From).IsReachable))
+                .OrderByDescending(each => each.IsFirst).Select(each => each.Move),
+        ];
+        var obstacles = moves.DistinctBy(move => move.Group).ToDictionary(move => move.Group, LastingObstacleOf);
+        return new PlacementPlan(
+            [.. moves.Where(move => obstacles[move.Group] is null)],
+            [
+                .. plan.Blocked.Select(move => move with { From = standIns.OriginalOf(move.From) }),
+                .. moves.Where(move => obstacles[move.Group] is not null)
+                    .Select(move => new BlockedMove(move.Group, move.From, move.Cause, obstacles[move.Group]!)),
+            ]);
+    }
+
+    /// <summary>Tells why a planned move cannot start now; null if it only waits for its turn.</summary>
+    public string? ObstacleOf(PlannedMove move) =>
+        state.Find(move.Group) is { } group ? ObstacleOf(group, move.From) : null;
+
+    /// <summary>Gets what the leader of a group last reported about its move; null if nothing.</summary>
+    public MoveNote? NoteOf(PlacedGroup group) => group.Holders.Select(HealthOf).Where(node => node.IsReachable)
+        .SelectMany(node => node.Report?.Notes ?? [])
+        .FirstOrDefault(note => note.Group == group.Id && note.Generation == group.Generation);
+
+    /// <summary>Lists the nodes as the planner sees them.</summary>
+    public PlannerNode[] PlannerNodes(bool replacesDead) =>
+    [
+        .. nodes.Where(node => node.Member is { HoldsData: true }).Select(node => new PlannerNode(
+            node.Id,
+            node.Member!.Value.Region,
+            node.IsUsable ? PlannerNodeState.Active
+            : node.IsDraining && node.IsReachable ? PlannerNodeState.Draining
+            : node.IsDraining || (node.IsDead && replacesDead) ? PlannerNodeState.Dead
+            : PlannerNodeState.Frozen)),
+    ];
+
+    private IEnumerable<PlannerGroup> PlannerGroups() => state.Groups.Where(group => group.Nodes.Count > 0)
+        .Select(group => new PlannerGroup(group.Id, group.Store, group.ExpectedNodes));
+
+    // A node proves its region when it connects. An unreachable one receives nothing, and must not look forbidden.
+    private bool Allows(string store, NodeId node) => !HealthOf(node).IsReachable || allows(store, node);
+
+    private MoveProgress ProgressOf(PlacedGroup group)
+    {
+        ReplicaMove move = group.Move!;
+        MoveNote? note = NoteOf(group);
+        return move.IsCancelled
+            ? new(group, MovePhase.Cancelling, ObstacleOf(group, NodeId.None))
+            : new(group, note?.Phase ?? MovePhase.Starting, ObstacleOf(group, move.From) ?? note?.Obstacle);
+    }
+
+    // What keeps a group's first move from ever starting. A rebalance must not wait for it.
+    private string? LastingObstacleOf(PlannedMove move)
+    {
+        PlacedGroup group = state.Find(move.Group)!;
+        NodeHealth? gone = group.ExpectedNodes.Select(HealthOf)
+            .FirstOrDefault(node => node is { IsDead: true } or { IsDraining: true, IsReachable: false });
+        return !HasMajority(group, node => !node.IsDead) ? NoMajority(group)
+            : gone is not null && HealthOf(move.From).IsReachable
+                ? $"Node {gone.Id} has another replica and is down. Start that node, or replace it first."
+                : null;
+    }
+
+    private string? ObstacleOf(PlacedGroup group, NodeId from) =>
+        !HasMajority(group, node => node.IsReachable) ? NoMajority(group)
+        : HealthOf(from).IsReachable && Unreachable(group).FirstOrDefault() is { IsNone: false } down
+            ? $"Node {down} has another replica and is unreachable. Start that node, or drain it."
+            : null;
+
+    private bool HasMajority(PlacedGroup group, Func<NodeHealth, bool> counts) =>
+        2 * group.Nodes.Select(HealthOf).Count(counts) > group.Nodes.Count;
+
+    private IEnumerable<NodeId> Unreachable(PlacedGroup group) => group.Nodes.Where(id => !HealthOf(id).IsReachable);
+
+    private string NoMajority(PlacedGroup group) =>
+        $"The group has no majority. Start its unreachable nodes: {string.Join(", ", Unreachable(group))}.";
+}

@@ -1,0 +1,57 @@
+using Replication.Placement.Planning;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement;
+
+/// <summary>Presents missing replicas, and those on nodes that have left the catalog, as replicas on dead nodes.
+/// </summary>
+/// <remarks>Their region is unknown. A stand-in is in its group's fullest region, from where the planner may move it to
+/// any other.</remarks>
+internal sealed class StandIns(PlannerNode[] real)
+{
+    private readonly Dictionary<NodeId, string> _regions = real.ToDictionary(node => node.Id, node => node.Region);
+    private readonly Dictionary<(NodeId Original, int Slot, string Region), NodeId> _ids = [];
+    private readonly Dictionary<NodeId, NodeId> _originals = [];
+    private int _lastId;
+
+    /// <summary>Gets the real nodes and the stand-ins.</summary>
+    public List<PlannerNode> Nodes { get; } = [.. real];
+
+    /// <summary>Gets the node that an id of the plan stands for; none for a missing replica.</summary>
+    public NodeId OriginalOf(NodeId id) => _originals.GetValueOrDefault(id, id);
+
+    public PlannerGroup Complete(PlannerGroup group, int replicas)
+    {
+        if (group.Nodes.Count >= replicas && group.Nodes.All(_regions.ContainsKey))
+        {
+            return group;
+        }
+
+        string region = group.Nodes.Where(_regions.ContainsKey).GroupBy(node => _regions[node])
+            .MaxBy(same => same.Count())?.Key ?? string.Empty;
+        IEnumerable<NodeId> slots =
+            group.Nodes.Concat(Enumerable.Repeat(NodeId.None, Math.Max(0, replicas - group.Nodes.Count)));
+        return group with
+        {
+            Nodes = [.. slots.Select((node, slot) => _regions.ContainsKey(node) ? node : IdOf(node, slot, region))],
+        };
+    }
+
+    private NodeId IdOf(NodeId original, int slot, string region)
+    {
+        if (!_ids.TryGetValue((original, slot, region), out NodeId id))
+        {
+            do
+            {
+                id = new NodeId(++_lastId);
+            }
+            while (_regions.ContainsKey(id));
+
+            _ids[(original, slot, region)] = id;
+            _originals[id] = original;
+            Nodes.Add(new PlannerNode(id, region, PlannerNodeState.Dead));
+        }
+
+        return id;
+    }
+}

@@ -1,0 +1,67 @@
+using Replication.Groups;
+using Replication.Raft;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement;
+
+/// <summary>Finds a moment at which the future voters of a group are all caught up and alive.</summary>
+/// <remarks>Raft counts a node as active for an election timeout after it died, and longer in an idle group. So each
+/// one must also answer a probe that is sent after it has caught up.</remarks>
+internal sealed class SwapCheck(PlacementContext context)
+{
+    private readonly SortedSet<NodeId> _answered = [];
+    private ReplicaProbe? _probe;
+    private LogIndex _mark;
+    private TimeSpan _endsAt;
+    private long _round;
+
+    /// <summary>Gets a node that kept the last round from passing; none if there is none.</summary>
+    public NodeId Laggard { get; private set; }
+
+    /// <summary>Gets whether the laggard was caught up, and did not answer.</summary>
+    public bool IsLaggardSilent { get; private set; }
+
+    public static bool HasReached(GroupStatus status, NodeId node, LogIndex index) => status.Peers.Any(peer =>
+        peer is { IsActive: true, Mode: ProgressMode.Replicate } && peer.Peer == node && peer.MatchIndex >= index);
+
+    public void Received(NodeId from, ReplicaProbe reply)
+    {
+        if (reply with { IsReply = false } == _probe)
+        {
+            _answered.Add(from);
+        }
+    }
+
+    /// <summary>Advances the check. A success counts for this step only.</summary>
+    public bool Passes(PlacedGroup group, GroupStatus status, NodeId[] peers)
+    {
+        if (context.Clock >= _endsAt)
+        {
+            IsLaggardSilent = _probe is not null;
+            Laggard = _endsAt == TimeSpan.Zero ? NodeId.None : Array.Find(
+                peers, peer => IsLaggardSilent ? !_answered.Contains(peer) : !HasReached(status, peer, _mark));
+            (_probe, _mark, _endsAt) = (null, status.Raft.CommitIndex, context.Clock + context.Settings.Interval);
+        }
+
+        if (!peers.All(peer => HasReached(status, peer, _mark)))
+        {
+            return false;
+        }
+
+        if (_probe is null)
+        {
+            _probe = new ReplicaProbe(group.Id, group.Generation, status.Raft.CurrentTerm, ++_round, IsReply: false);
+            _endsAt = context.Clock + context.Settings.Interval;
+            _answered.Clear();
+            Array.ForEach(peers, peer => context.Send(peer, _probe));
+        }
+
+        if (!_answered.IsSupersetOf(peers))
+        {
+            return false;
+        }
+
+        (_probe, _endsAt, Laggard) = (null, TimeSpan.Zero, NodeId.None);
+        return true;
+    }
+}
