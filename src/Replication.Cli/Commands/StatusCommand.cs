@@ -61,7 +61,7 @@ internal static class StatusCommand
 
         string[] problems =
         [
-            .. nodes.Where(node => node.Error is not null).Select(node => $"Node {node.Id}: {node.Error}"),
+            .. nodes.Where(node => node.Error is not null).Select(node => $"Node {node.Id}: {node.Error!.TrimEnd('.')}."),
             .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
                 group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
             .. EncryptionText.Problems(nodes),

@@ -75,6 +75,7 @@ internal static class PlacementConversions
         ToNode = move.To.Value,
         Reason = (Report.Reason)move.Reason,
         Obstacle = move.Obstacle ?? "",
+        Copying = move.IsCopying,
     };
 
     private static ClusterNode Read(Report.Node node) =>
@@ -93,5 +94,6 @@ internal static class PlacementConversions
         Enum.IsDefined((MoveReason)move.Reason) ? (MoveReason)move.Reason : MoveReason.None)
     {
         Obstacle = move.Obstacle is "" ? null : move.Obstacle,
+        IsCopying = move.Copying,
     };
 }

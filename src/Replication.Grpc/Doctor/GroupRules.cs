@@ -23,7 +23,7 @@ internal static class GroupRules
                 FindingKind.NoLeader, Severity.Critical,
                 group.Members.Any()
                     ? $"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}"
-                    : group.View.Members.Placed ? "No node holds a replica, so all calls fail."
+                    : group.View.Members.Placed ? "Its replicas were lost in a quorum recovery, so all calls fail."
                     : "The nodes that responded have not been added to the group.",
                 "Bring a majority of the voters back and check the network between them. If a majority is lost for "
                     + (group.View.Members.Placed

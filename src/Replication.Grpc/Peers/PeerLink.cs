@@ -56,6 +56,9 @@ internal sealed class PeerLink : IAsyncDisposable
     /// <summary>Gets whether messages can leave.</summary>
     public bool IsUp => _isUp;
 
+    /// <summary>Gets <see cref="OtherAddress"/> if the latest connection had to use it; otherwise null.</summary>
+    public Uri? FallbackAddress { get; private set; }
+
     /// <summary>Gets the agreed protocol version. Valid while <see cref="IsUp"/>.</summary>
     public int Version { get; private set; }
 
@@ -226,6 +229,7 @@ internal sealed class PeerLink : IAsyncDisposable
         Bulk.TakeLoss();
         _handler.Disconnected(_settings.Peer);
         Version = version;
+        FallbackAddress = address == Address ? null : address;
         _isUp = true;
         _up.TrySetResult();
     }

@@ -77,6 +77,9 @@ public sealed record MoveInfo(string Group, NodeId From, NodeId To, MoveReason R
 {
     /// <summary>Gets why the move cannot proceed, and what to do; null if no obstacle is known.</summary>
     public string? Obstacle { get; init; }
+
+    /// <summary>Gets whether the new replica is receiving the data.</summary>
+    public bool IsCopying { get; init; }
 }
 
 /// <summary>Why a replica moves.</summary>

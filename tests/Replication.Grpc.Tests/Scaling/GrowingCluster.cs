@@ -14,7 +14,7 @@ internal sealed class GrowingCluster : IAsyncDisposable
     {
         Members = TestNode.Members(count);
         Nodes = new(Members) { Founders = 3, Define = define };
-        Client = Connect(LoopbackCluster.Patience);
+        Client = new(new() { Endpoints = { Members[0].Address }, CallTimeout = LoopbackCluster.Patience });
     }
 
     public ClusterMember[] Members { get; }
@@ -56,9 +56,6 @@ internal sealed class GrowingCluster : IAsyncDisposable
         Assert.Contains(words, refusal.Message, StringComparison.Ordinal);
         Assert.Equal(error, refusal.Error);
     }
-
-    public ReplicationClient Connect(TimeSpan timeout) =>
-        new(new() { Endpoints = { Members[0].Address }, CallTimeout = timeout });
 
     public Task AddAsync(int node) => RepeatAsync(() => Admin.AddNodeAsync(Members[node - 1]));
 

@@ -82,12 +82,14 @@ public sealed class NodeChangeTests
     }
 
     [Fact]
-    public async Task A_node_that_does_not_respond_or_has_a_used_id_is_not_added()
+    public async Task A_node_with_a_wrong_address_or_id_is_not_added()
     {
-        await using GrowingCluster cluster = await StartAsync(4);
-        await cluster.Nodes[4].DisposeAsync();
+        await using GrowingCluster cluster = await StartAsync(4, LoopbackCluster.PreferFirstNode);
 
-        await RefusedAsync(ClusterError.Refused, "does not respond", () => cluster.Nodes[1].ClusterCalls.AddAsync(
+        await RefusedAsync(
+            ClusterError.Refused, $"but at {cluster.Members[3].Address}",
+            () => cluster.Admin.AddNodeAsync(cluster.Members[3] with { Address = cluster.Members[2].Address }));
+        await RefusedAsync(ClusterError.Refused, "init --join", () => cluster.Nodes[1].ClusterCalls.AddAsync(
             cluster.Members[3] with { NodeId = new(7) }, (_, _) => Task.CompletedTask, TimeSpan.Zero, default));
         await RefusedAsync(
             ClusterError.Refused, "already in the cluster",

@@ -13,13 +13,20 @@ public sealed class MoveWatcherTests
         new(new(new(1), new("http://127.0.0.1:1")), MemberRole.Voter) { IsDraining = true, Replicas = 1 };
 
     private static readonly MoveInfo Move = new("a", Node.Id, new(2), MoveReason.Drain);
-    private static readonly ClusterPlacement Copying = new() { Nodes = [Node], Moves = [Move] };
+    private static readonly ClusterPlacement Copying =
+        new() { Nodes = [Node], Moves = [Move with { IsCopying = true }] };
+
     private static readonly ClusterPlacement Stuck = Copying with { Moves = [Move with { Obstacle = "No majority." }] };
     private static readonly ClusterPlacement Done = new() { Nodes = [Node with { Replicas = 0 }] };
 
     [Fact]
     public async Task A_drain_outlasts_a_slow_copy_an_election_and_a_short_obstacle() =>
-        Assert.Same(Done, await Play(Copying, Copying, null, Copying, Stuck, Done).DrainNodeAsync(Node.Id));
+        Assert.Same(
+            Done, await Play([.. Enumerable.Repeat(Copying, 6), null, Copying, Stuck, Done]).DrainNodeAsync(Node.Id));
+
+    [Fact]
+    public Task A_move_that_never_starts_to_copy_ends_the_wait() => Assert.ThrowsAsync<ClusterException>(
+        () => Play([.. Enumerable.Repeat(Copying with { Moves = [Move] }, 7), Done]).DrainNodeAsync(Node.Id));
 
     [Fact]
     public async Task A_drain_that_stays_stuck_says_why()

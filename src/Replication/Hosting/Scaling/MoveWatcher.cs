@@ -7,7 +7,10 @@ namespace Replication.Hosting.Scaling;
 internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
 {
     /// <summary>How long an election, a restart or a lost connection may hold up all remaining moves.</summary>
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+
+    // Moves that are abandoned and started again show an obstacle only some of the time.
+    private static readonly TimeSpan MaxStandstill = TimeSpan.FromMinutes(2);
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
 
@@ -15,6 +18,7 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
     public async Task<ClusterPlacement> WaitAsync(
         NodeId node, IProgress<ClusterPlacement>? progress, CancellationToken token)
     {
+        (long completed, TimeSpan standstill, long seenAt) = (-1, TimeSpan.Zero, time.GetTimestamp());
         for (long movableAt = time.GetTimestamp(); ; await Task.Delay(Interval, time, token).ConfigureAwait(false))
         {
             ClusterPlacement now = await ReadCurrentAsync(balance: false, token).ConfigureAwait(false);
@@ -27,6 +31,15 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
             if (node.IsNone ? left.Length == 0 && !now.IsRebalancing : IsDrained(now, node))
             {
                 return now;
+            }
+
+            standstill = now.CompletedMoves != completed ? TimeSpan.Zero
+                : now.Moves.Any(move => move.IsCopying) ? standstill
+                : standstill + time.GetElapsedTime(seenAt);
+            (completed, seenAt) = (now.CompletedMoves, time.GetTimestamp());
+            if (standstill >= MaxStandstill)
+            {
+                throw Blocked(left, node);
             }
 
             // Stuck moves may occupy the slots that the pending ones wait for.
@@ -73,8 +86,10 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
 
     private static ClusterException Blocked(MoveInfo[] stuck, NodeId node)
     {
-        IEnumerable<string> causes = stuck.GroupBy(move => move.Obstacle).Take(3).Select(same =>
-            $"'{same.First().Group}'{(same.Count() > 1 ? $" and {same.Count() - 1} more" : "")}: {same.Key}");
+        IEnumerable<string> causes = stuck.Where(move => move.Obstacle is not null)
+            .GroupBy(move => move.Obstacle, move => move.Group).Take(3)
+            .Select(same => $"'{same.First()}'{(same.Count() > 1 ? $" and {same.Count() - 1} more" : "")}: {same.Key}")
+            .DefaultIfEmpty("No move makes progress. Run 'replication doctor' to find the cause.");
         return new(ClusterError.Blocked, node.IsNone
             ? $"Some replicas cannot move. {string.Join(' ', causes)}"
             : $"Node {node} cannot be drained now. {string.Join(' ', causes)} The drain continues when it can, unless "

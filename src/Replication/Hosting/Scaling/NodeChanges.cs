@@ -5,6 +5,7 @@ using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Transport;
 
 namespace Replication.Hosting.Scaling;
 
@@ -50,11 +51,12 @@ internal sealed class NodeChanges(
         // Nodes connect only to members. One group is enough to find a wrong address, and is easy to restore.
         HostedGroup first = Groups()[0];
         await ChangeAsync(first, Join, token).ConfigureAwait(false);
-        if (!await WaitAsync(() => host.Speaks(node.NodeId), patience, token).ConfigureAwait(false))
+        if (await FindProblemAsync(node, patience, token).ConfigureAwait(false) is { } problem)
         {
             await ChangeAsync(first, (_, now) => [.. now.Members.Where(m => listed is not null || m != learner)], token)
                 .ConfigureAwait(false);
-            throw Silent(node);
+            await follower.FollowAsync(token).ConfigureAwait(false);
+            throw problem;
         }
 
         await ChangeAllAsync(Join, ApproveAsync, token).ConfigureAwait(false);
@@ -121,6 +123,26 @@ internal sealed class NodeChanges(
 
     private static QuorumUnavailableException Unsettled() => new(
         "The catalog has not finished the change of its members. Repeat the call.", RejectReason.NoQuorum, default);
+
+    private async Task<ClusterException?> FindProblemAsync(
+        ClusterMember node, TimeSpan patience, CancellationToken token)
+    {
+        (ITransport network, NodeId id) = (host.Definition.Transport, node.NodeId);
+        if (!await WaitAsync(() => id == host.Self || network.IsConnectedTo(id), patience, token).ConfigureAwait(false))
+        {
+            return Silent(node);
+        }
+
+        // Only the node's contacts know the address that it announces. Other nodes and clients could not reach it.
+        if ((network as IFallbackTransport)?.FallbackAddressOf(id) is { } actual)
+        {
+            return Refusal($"Node {id} does not respond at {node.Address}, but at {actual}. Check the address.");
+        }
+
+        return host.Groups.Catalog is null || host.Speaks(id) ? null
+            : network.IsConnectedTo(id) ? Refusal($"Node {id} runs an older release. Upgrade it, and add it again.")
+            : Silent(node);
+    }
 
     // The catalog follows the unplaced groups by itself, so it is changed directly only if there are none.
     private HostedGroup[] Groups() => host.ReferenceGroups() is { Length: > 0 } groups

@@ -44,7 +44,10 @@ internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostP
             [
                 .. from running in view.Moves
                    let move = running.Group.Move!
-                   select Describe(running.Group.Id, move.From, move.To, move.Cause, running.Obstacle),
+                   select Describe(running.Group.Id, move.From, move.To, move.Cause, running.Obstacle) with
+                   {
+                       IsCopying = running is { Phase: MovePhase.Copying, Obstacle: null },
+                   },
             ],
             Pending = [.. plan.Moves.Select(m => Describe(m.Group, m.From, m.To, m.Cause, view.ObstacleOf(m)))],
             Blocked = [.. plan.Blocked.Select(m => Describe(m.Group, m.From, NodeId.None, m.Cause, m.Obstacle))],

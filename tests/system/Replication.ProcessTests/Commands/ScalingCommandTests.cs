@@ -34,14 +34,14 @@ public sealed class ScalingCommandTests : ToolTestBase
         Assert.Equal([2, 2, 2], nodes.Select(line => (int)JsonNode.Parse(line)!["replicas"]!));
     }
 
-    // The commands are idempotent, and an election may interrupt any of them.
+    // The commands are idempotent, and may meet an election or a node that lags.
     private async Task<string> UntilAsync(string words, params string[] arguments)
     {
         string output = "";
         await TestCluster.EventuallyAsync($"'{string.Join(' ', arguments)}' prints {words}", async () =>
         {
             ProgramResult result = await RunAsync(arguments);
-            Assert.True(result.ExitCode is 0 or 9, $"{result}");
+            Assert.True(result.ExitCode is 0 or 2 or 9, $"{result}");
             output = result.Output;
             return result.ExitCode == 0 && output.Contains(words, StringComparison.Ordinal);
         });
