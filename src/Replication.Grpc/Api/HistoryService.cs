@@ -2,15 +2,14 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Grpc.Forwarding;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 
 namespace Replication.Grpc.Api;
 
 /// <summary>Serves <c>replication.v1.History</c>.</summary>
-internal sealed class HistoryService(KeyValueApi api, CallForwarder forwarder, TimeProvider time, ILogger logger)
-    : History.HistoryBase
+internal sealed class HistoryService(
+    KeyValueApi api, ISharedStreamForwarder forwarder, TimeProvider time, ILogger logger) : History.HistoryBase
 {
     // With a policy, two watches of the same keys may see different changes.
     private readonly ChangeEncoder _encoder = new() { SharesBatches = !api.HasPolicy };

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Grpc.Forwarding;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 
@@ -11,7 +10,7 @@ namespace Replication.Grpc.Api;
 /// <summary>Binds <c>replication.v1.KeyValue</c> to a <see cref="KeyValueApi"/>.</summary>
 internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogger logger) : KeyValue.KeyValueBase
 {
-    public CallForwarder? Forwarder { get; init; }
+    public ISharedStreamForwarder? Forwarder { get; init; }
 
     public override Task<GetResponse> Get(GetRequest request, ServerCallContext context) =>
         WithTokenAsync(
@@ -89,8 +88,7 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
     private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context)
     {
         Caller? caller = Caller.Of(context);
-        IPipelineApi calls =
-            Forwarder is null ? api : new RoutedPipeline(api, Forwarder, new(context.GetHttpContext(), caller), caller);
+        IPipelineApi calls = Forwarder?.Route(api, new(context.GetHttpContext(), caller)) ?? api;
         return new ServedPipeline(calls, time, logger, stream) { Caller = caller }.ServeAsync(context.WorkToken());
     }
 }

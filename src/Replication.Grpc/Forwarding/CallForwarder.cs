@@ -11,6 +11,7 @@ namespace Replication.Grpc.Forwarding;
 
 /// <summary>Relays any unary or server-streaming method whose request names a group. Thread-safe.</summary>
 internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiErrors errors, TimeProvider time)
+    : ICallForwarder, ISharedStreamForwarder
 {
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(30);
 
@@ -20,16 +21,12 @@ internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiError
 
     public CallRouter Router { get; } = new(peers, errors, time);
 
-    /// <summary>Gets or sets the server's methods by path.</summary>
     public Dictionary<string, IMethod> Methods { get; set; } = [];
 
-    /// <summary>Tells whether a call needs more than its handler. Calls to unplaced groups do not.</summary>
     public bool Intercepts(ServerCallContext context, object? request) =>
         (request is IGroupRequest call && peers.Router?.MayRoute(call.Group) == true)
         || ForwardedIdentities.IsClaimed(context);
 
-    /// <summary>Authenticates a call. Returns null if it is left to its handler, which denies an unseen group.
-    /// </summary>
     public async Task<CallOrigin?> IdentifyAsync(ServerCallContext context, object? request)
     {
         if (ForwardedIdentities.IsClaimed(context))
@@ -75,7 +72,6 @@ internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiError
         }
     }
 
-    /// <summary>Runs a stream. <c>accept</c> sends the response headers of a forwarded one.</summary>
     public Task StreamAsync<TRequest, TResponse>(
         CallOrigin origin, TRequest request, IServerStreamWriter<TResponse> responses, ServerCallContext context,
         Func<IServerStreamWriter<TResponse>, Task> serve, Func<Task> accept)
@@ -104,7 +100,9 @@ internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiError
         }
     }
 
-    /// <summary>Runs one watch of a shared stream. If its own replica leaves, the client resumes it.</summary>
+    public IPipelineApi Route(KeyValueApi api, CallOrigin origin) =>
+        new RoutedPipeline(api, this, origin, origin.Caller);
+
     public Task WatchAsync(
         CallOrigin origin, ChangesRequest request, Func<Func<WatchEvent, Task>, Task> serve,
         Func<WatchEvent, Task> send, CancellationToken token)

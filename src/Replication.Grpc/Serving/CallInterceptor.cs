@@ -6,7 +6,6 @@ using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
-using Replication.Grpc.Forwarding;
 using Replication.Grpc.Wire;
 using Activity = System.Diagnostics.Activity;
 
@@ -14,7 +13,7 @@ namespace Replication.Grpc.Serving;
 
 /// <summary>Applies routing, authorization, the connection limit, compression and error mapping to calls.</summary>
 internal sealed class CallInterceptor(
-    AccessGate? gate, CallForwarder? forwarder, ILogger logger, CancellationToken stopping) : Interceptor
+    AccessGate? gate, ICallForwarder? forwarder, ILogger logger, CancellationToken stopping) : Interceptor
 {
     private const int MaxPlainLinkBytes = 4096;
 

@@ -14,7 +14,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Authorization;
-using Replication.Grpc.Forwarding;
 using Replication.Grpc.Security;
 
 namespace Replication.Grpc.Serving;
@@ -44,7 +43,7 @@ internal sealed class GrpcListener : IAsyncDisposable
         ConnectionFilter? filter = null,
         ConnectionLimiter? limiter = null,
         AccessGate? gate = null,
-        CallForwarder? forwarder = null)
+        ICallForwarder? forwarder = null)
     {
         _stopGrace = stopGrace;
         // An empty builder reads no configuration or environment variables. Its host is never started.

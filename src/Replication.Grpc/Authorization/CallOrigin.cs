@@ -1,10 +1,9 @@
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 
-namespace Replication.Grpc.Forwarding;
+namespace Replication.Grpc.Authorization;
 
 /// <summary>Who sent a call or opened a stream. Unlike the request, concurrent calls may read it.</summary>
 internal sealed class CallOrigin(HttpContext http, Caller? caller)
