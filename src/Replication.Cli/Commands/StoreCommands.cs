@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
+using Replication.Errors;
 using Replication.Hosting;
 using Replication.Hosting.Cataloging;
 using Replication.Primitives;
@@ -11,6 +12,8 @@ namespace Replication.Cli.Commands;
 /// <summary>Creates, lists and deletes stores and logs on the whole cluster.</summary>
 internal static class StoreCommands
 {
+    private const int PartitionsPerCall = 32;
+
     private static readonly Argument<string> Name =
         CommandLine.Argument("NAME", "the name of the store or log", text => text);
 
@@ -60,10 +63,35 @@ internal static class StoreCommands
             Replicas = context.Arguments.GetValue(Replicas),
             Partitions = context.Arguments.GetValue(Partitions),
         };
-        StoreInfo store =
-            await Terminal.WithProgressAsync("Creating", context.Client.CreateStoreAsync(name, kind, layout));
+        StoreInfo store = await Terminal.WithProgressAsync("Creating", CreateAndWaitAsync(context, name, kind, layout));
         await EpochOption.ApplyToStoreAsync(context, name);
         context.Print($"The {KindOf(store)} '{name}' is ready.", JsonOf(store));
+        if (layout.Replicas is null && store.Replicas == 2)
+        {
+            await Console.Error.WriteLineAsync(
+                $"Warning: '{name}' has 2 replicas and tolerates no failure, even with a witness. The count cannot "
+                    + "be changed, so add a third data node and create it again if it must tolerate one.");
+        }
+    }
+
+    // Many partitions can take longer to open than one call may last.
+    private static async Task<StoreInfo> CreateAndWaitAsync(
+        ClientContext context, string name, GroupKind kind, StoreLayout layout)
+    {
+        for (int left = layout.Partitions ?? 0; ; left -= PartitionsPerCall)
+        {
+            try
+            {
+                return await context.Client.CreateStoreAsync(name, kind, layout);
+            }
+            catch (QuorumUnavailableException) when (left > 0)
+            {
+                if (!(await context.Client.ListStoresAsync()).Any(store => store.Name == name))
+                {
+                    throw;
+                }
+            }
+        }
     }
 
     private static async Task ListAsync(ClientContext context)

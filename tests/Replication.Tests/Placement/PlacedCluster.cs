@@ -55,10 +55,18 @@ internal static class PlacedCluster
             await RetryAsync(() => via.ChangeMembershipAsync(group, change));
         }
 
-        await RetryAsync(() => via.Placement.ChangeCatalogMembersAsync(change, default));
+        await via.AddCatalogLearnerAsync(id);
         await RetryAsync(() => added.Placement.ReadAsync(default));
         return added;
     }
+
+    public static Task AddCatalogLearnerAsync(this ReplicaHost via, int id) => RetryAsync(async () =>
+    {
+        await via.Placement.FoundAsync(default);
+        MembershipChange change = new() { Learners = [Member(id)] };
+        return await new MembershipSteps(via.CatalogGroup!.Client, via.NodeId, change, TimeProvider.System)
+            .RunAsync(default);
+    });
 
     /// <summary>Gets the running hosts that have a replica, in order of id.</summary>
     public static ReplicaHost[] HostsOf(this HostCluster cluster, string group) =>
@@ -79,7 +87,7 @@ internal static class PlacedCluster
     {
         await UntilAsync(async () => (await RequestMoveAsync(cluster, group, from, to)).Nodes.Contains(new(to)));
         await UntilAsync(() => !cluster.NodesOf(group).Contains(from)
-            && cluster.Node(to).FindGroup(group) is { Client.IsServing: true });
+            && cluster.Node(to).FindGroup(group) is { Client.Presence.IsServingVoter: true });
     }
 
     private static ReplicaHost First(this HostCluster cluster) => cluster.Hosts.MinBy(host => host.NodeId)!;

@@ -77,6 +77,16 @@ public sealed class PlacedCreationTests
     }
 
     [Fact]
+    public async Task A_drain_does_not_lower_the_default_replica_count()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await cluster.AddNodeAsync(2);
+        await RetryAsync(() => cluster.Node(1).Placement.ProposeAsync(new SetDraining(new(2), true), default));
+
+        await RefusedAsync(CatalogError.TooFewNodes, "2 is draining", () => cluster.CreatePlacedAsync("a", null, 2));
+    }
+
+    [Fact]
     public async Task A_witness_learns_the_placement_and_gets_no_replica()
     {
         await using HostCluster cluster =
@@ -112,8 +122,7 @@ public sealed class PlacedCreationTests
         await Create();
 
         ReplicaHost old = await cluster.StartJoinerAsync(4);
-        await RetryAsync(
-            () => cluster.Node(1).Placement.ChangeCatalogMembersAsync(new() { Learners = [Member(4)] }, default));
+        await cluster.Node(1).AddCatalogLearnerAsync(4);
         await CreateAsync(cluster.Node(1), "wide");
         Assert.Null(old.CatalogGroup);
         Volatile.Write(ref older, 0);

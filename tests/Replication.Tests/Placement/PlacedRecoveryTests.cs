@@ -35,6 +35,7 @@ public sealed class PlacedRecoveryTests : IDisposable
         StoreInfo kept = await cluster.CreatePlacedAsync("kept", 3);
         await PutAsync(one, "kept", "value");
         await GetAsync(one, "kept");
+        long written = one.Status("kept").AppliedId.Index.Value;
         await cluster.CreatePlacedAsync("p", 1, 3);
         await CheckpointAsync(one);
         string[] elsewhere = [.. PartitionName.GroupsOf("p", 3).Except(one.Groups)];
@@ -51,13 +52,15 @@ public sealed class PlacedRecoveryTests : IDisposable
         Assert.Contains($"no complete replica: {string.Join(", ", lost)}.", plan.Describe(), StringComparison.Ordinal);
         QuorumRecovery.Execute(cluster.DiskOf(1), ClusterId, "test");
         one = await cluster.StartNodeAsync(1);
+        await UntilAsync(async () => (await cluster.PlacementOfAsync("kept")).Nodes.Count == 1);
+        Assert.InRange((await cluster.PlacementOfAsync("kept")).SettledAt.Index.Value, written, long.MaxValue);
         await cluster.AddNodeAsync(4);
 
         // This node has the id of a lost founder, and replays the old placement.
         InMemoryFileSystem disk = new();
         DataDirectory.InitializeToJoin(disk, ClusterId, new(2), [Member(1), Member(2)], Guid.NewGuid());
         ReplicaHost two = await cluster.StartNodeAsync(2, disk);
-        await RetryAsync(() => one.Placement.ChangeCatalogMembersAsync(new() { Learners = [Member(2)] }, default));
+        await one.AddCatalogLearnerAsync(2);
         await UntilAsync(async () => (await cluster.PlacementOfAsync("kept")).Nodes.Count == 3
             && two.FindGroup("kept") is { Client.IsServing: true });
 
@@ -72,18 +75,26 @@ public sealed class PlacedRecoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_group_without_a_majority_can_be_read_from_its_survivor_and_replaced()
+    public async Task A_group_without_a_majority_is_rescued_from_a_copy_of_its_crashed_survivor_and_replaced()
     {
-        await using HostCluster cluster =
-            await PlacedCluster.StartAsync(1, options => options.ReadTimeout = TimeSpan.FromSeconds(2));
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
         ReplicaHost one = cluster.Node(1);
         await cluster.AddNodeAsync(2);
         await cluster.CreatePlacedAsync("a", 2);
         await PutAsync(one, "a", "saved");
         await GetAsync(one, "a");
         await cluster.StopNodeAsync(cluster.Node(2));
+        (InMemoryFileSystem crashed, InMemoryFileSystem copy) =
+            (cluster.DiskOf(1).CrashClone(), cluster.DiskOf(1).CrashClone());
+        await cluster.StopNodeAsync(one);
+        one = await cluster.StartNodeAsync(1, crashed);
 
-        string? saved = await one.OpenStore("a").GetStringAsync("k", ReadConsistency.Eventual);
+        // Without a leader, the survivor cannot apply its log.
+        Assert.True(one.Status("a").AppliedId.Index < one.Status("a").Raft.LastLogId.Index);
+        QuorumRecovery.Execute(copy, ClusterId, "test");
+        await using HostCluster isolated = NewCluster();
+        ReplicaHost rescuer = await isolated.StartNodeAsync(1, copy);
+        string? saved = await RetryAsync(() => rescuer.OpenStore("a").GetStringAsync("k"));
         await DeleteAsync(one, "a");
         await cluster.CreatePlacedAsync("a", 1);
 

@@ -50,7 +50,9 @@ internal sealed class CatalogAgent : IAsyncDisposable
         NodeChanges nodes = new(
             host, _replica, _follower, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
         Cluster = new ClusterCalls(host, Placement, description, nodes, client);
+        runtime.Healing?.Placement = _placing.Agent;
         runtime.Router.PlacementReceived = _placing.Received;
+        runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
         host.Groups.CatalogMachine.Changed = Applied;
     }
 

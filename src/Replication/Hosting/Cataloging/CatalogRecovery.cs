@@ -43,7 +43,9 @@ internal static class CatalogRecovery
             }
         }
 
-        RecoverPlacement recovery = new(host.Self, [.. isKept[true].Select(group => group.Id)]);
+        IEnumerable<KeptGroup> kept = isKept[true].Select(group =>
+            new KeptGroup(group.Id, host.Groups.Find(group.Name)?.Client.Status.Raft.MembershipIndex ?? LogIndex.Zero));
+        RecoverPlacement recovery = new(host.Self, [.. kept]);
         await client.ProposeAsync([recovery], token).ConfigureAwait(false);
     }
 

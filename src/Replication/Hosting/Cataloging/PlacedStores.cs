@@ -54,7 +54,7 @@ internal sealed class PlacedStores(
             // A store without a quorum must remain deletable.
             Dictionary<NodeId, StoreReport> reports = await survey.RunAsync(
                 name,
-                (known, elapsed) => elapsed > Options.ReadTimeout || FindUnavailable(groups, known).All(IsGone),
+                (known, elapsed) => elapsed > StoreSurvey.Patience || FindUnavailable(groups, known).All(IsGone),
                 token).ConfigureAwait(false);
             if (FindUnavailable(groups, reports).Length > 0)
             {
@@ -78,11 +78,13 @@ internal sealed class PlacedStores(
         PlacementState placement = Placement;
         NodeId[] candidates =
             [.. cluster.Members.Where(each => each.HoldsData).Select(each => each.Id).Except(placement.Draining)];
-        int replicas = layout.Replicas ?? Math.Clamp(candidates.Length, 1, StoreLayout.DefaultReplicas);
+
+        // The count is permanent, so a drain must not lower it.
+        int replicas = layout.Replicas
+            ?? Math.Clamp(cluster.Members.Count(each => each.HoldsData), 1, StoreLayout.DefaultReplicas);
         Dictionary<NodeId, StoreReport> reports = await survey.RunAsync(
             name,
-            (known, elapsed) => candidates.All(known.ContainsKey) || elapsed > Options.ReadTimeout
-                || (elapsed > PlacementGate.ConnectTime && candidates.Count(known.ContainsKey) >= replicas),
+            (known, elapsed) => candidates.All(known.ContainsKey) || elapsed > StoreSurvey.Patience,
             token).ConfigureAwait(false);
         if (!await IsFreeAsync(name, reports, token).ConfigureAwait(false))
         {
@@ -105,7 +107,10 @@ internal sealed class PlacedStores(
                     ObstacleOf(node) is null ? PlannerNodeState.Active : PlannerNodeState.Frozen)),
             ],
             [.. placement.Groups.Select(group => new PlannerGroup(group.Id, group.Store, group.ExpectedNodes))],
-            host.Allows);
+            host.Allows)
+        {
+            CommitRuleOf = host.CommitRuleOf,
+        };
         IReadOnlyList<NodeId[]> places = PlacementPlanner.Place(input, name, names.Length, replicas)
             ?? throw TooFewNodes(name, replicas, cluster, ObstacleOf);
         GroupRecord store =
@@ -121,7 +126,7 @@ internal sealed class PlacedStores(
     private Membership FoundersOf(string name, Membership cluster, NodeId[] nodes)
     {
         Membership founders = new(nodes.Select(node => cluster.Find(node)!.Value with { Role = MemberRole.Voter }));
-        CopyRule rule = Options.GroupCommitRules.TryGetValue(name, out CopyRule? own) ? own : Options.CommitRule;
+        CopyRule rule = host.CommitRuleOf(name);
         return rule.Obstacle(founders.Members) is null ? founders : throw new CatalogException(
             CatalogError.TooFewNodes,
             $"'{name}' was not created: nodes {founders} could never satisfy its commit rule. Ask for more replicas, "

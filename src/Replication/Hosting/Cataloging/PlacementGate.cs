@@ -7,9 +7,6 @@ namespace Replication.Hosting.Cataloging;
 /// <summary>Keeps placement out of the catalog while any member runs release 0.2 or may go back to it.</summary>
 internal sealed class PlacementGate(CatalogContext host, StoreSurvey survey)
 {
-    /// <summary>Long enough for a member that has just started to connect.</summary>
-    public static readonly TimeSpan ConnectTime = TimeSpan.FromSeconds(2);
-
     /// <summary>Asks every member, unless the catalog or a store proves the upgrade. Writes nothing.</summary>
     /// <exception cref="CatalogException">A member did not agree.</exception>
     public async Task RequireAsync(CancellationToken token)
@@ -39,7 +36,5 @@ internal sealed class PlacementGate(CatalogContext host, StoreSurvey survey)
     }
 
     private bool IsDecided(Dictionary<NodeId, StoreReport> reports, TimeSpan elapsed) =>
-        elapsed > host.Definition.Options.WriteTimeout
-        || host.Nodes().All(
-            node => reports.ContainsKey(node) || (elapsed > ConnectTime && !host.SpeaksPlacement(node)));
+        elapsed > StoreSurvey.Patience || host.Nodes().All(reports.ContainsKey);
 }

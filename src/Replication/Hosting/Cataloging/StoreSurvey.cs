@@ -11,6 +11,9 @@ namespace Replication.Hosting.Cataloging;
 /// </summary>
 internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
 {
+    /// <summary>How long to wait for a silent node. A remote caller's attempt lasts 5 s by default.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
+
     private static readonly TimeSpan FirstPause = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan MaxPause = TimeSpan.FromMilliseconds(100);
 
@@ -25,7 +28,8 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
         ConcurrentDictionary<NodeId, StoreReport> received = _rounds[query.Round] = [];
         try
         {
-            long start = host.Time.GetTimestamp();
+            // A pause of this process does not count against the other nodes.
+            TimeSpan waited = TimeSpan.Zero;
             for (TimeSpan pause = FirstPause; ; pause = pause < MaxPause / 2 ? 2 * pause : MaxPause)
             {
                 foreach (NodeId peer in host.Nodes().Where(node => node != host.Self && host.SpeaksPlacement(node)))
@@ -35,7 +39,8 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
 
                 await Task.Delay(pause, host.Time, token).ConfigureAwait(false);
                 Dictionary<NodeId, StoreReport> reports = new(received.ToArray()) { [host.Self] = Answer(query) };
-                if (isDone(reports, host.Time.GetElapsedTime(start)))
+                waited += pause;
+                if (isDone(reports, waited))
                 {
                     return reports;
                 }

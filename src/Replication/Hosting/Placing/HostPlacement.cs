@@ -41,8 +41,6 @@ internal sealed class HostPlacement(
         ?? (IsPlaced(name) || replica.State.GroupsOf(name) is [{ Replicas: > 0 }, ..]
             || host.Records.Groups.Any(group => group.IsPlaced && PartitionName.StoreOf(group.Name) == name));
 
-    public bool IsReachable(NodeId node) => Status.Nodes.Any(each => each.Id == node && each.IsReachable);
-
     /// <inheritdoc cref="CatalogContext.Allows"/>
     public bool Allows(string store, NodeId node) => host.Allows(store, node);
 
@@ -76,17 +74,6 @@ internal sealed class HostPlacement(
         await ReadAsync(cancellationToken).ConfigureAwait(false);
         return isChanged;
     }
-
-    /// <summary>Changes the catalog's own members. Change the unplaced groups first, because it follows them.</summary>
-    public Task<Membership> ChangeCatalogMembersAsync(MembershipChange change, CancellationToken cancellationToken) =>
-        client.RunAsync(
-            async token =>
-            {
-                HostedGroup catalog = (await client.ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
-                return await new MembershipSteps(catalog.Client, host.Self, change, host.Time).RunAsync(token)
-                    .ConfigureAwait(false);
-            },
-            cancellationToken);
 
     /// <exception cref="ArgumentException">The group is placed.</exception>
     public void RefuseRemoval(string group)

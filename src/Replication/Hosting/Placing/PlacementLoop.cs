@@ -47,6 +47,7 @@ internal sealed class PlacementLoop : IPlacementNode
             IsAutomatic = options.SelfHealing == SelfHealingMode.On,
             IsDryRun = options.SelfHealing == SelfHealingMode.DryRun,
             MaxMoves = options.MaxConcurrentMoves,
+            CommitRuleOf = host.CommitRuleOf,
         };
         Agent = new PlacementAgent(this, settings, host.Logger, runtime.Metrics);
     }
@@ -58,6 +59,8 @@ internal sealed class PlacementLoop : IPlacementNode
     public ITransport Transport => _host.Definition.Transport;
 
     public bool IsDiskFull => _runtime.IsDiskFull;
+
+    public int RefusedCopies => _runtime.RefusedCopies;
 
     public PlacementState State => _host.Groups.CatalogMachine.Placement;
 
