@@ -3,6 +3,7 @@ using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Links;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
@@ -66,6 +67,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("repair", TableFaults.Draw), 2),
         (new("streams", StreamRun.Draw), 1),
         (new("encryption", SimulatedEncryption.Draw), 0),
+        (new("placement", PlacementProfile.Draw), 0),
     ];
 
     /// <summary>Gets the mix of all profiles.</summary>

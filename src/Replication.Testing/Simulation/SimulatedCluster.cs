@@ -9,6 +9,7 @@ using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Repair;
@@ -32,7 +33,7 @@ internal sealed class SimulatedCluster
         SimulationConfig config = run.Config;
         Config = config;
         ChangesMembers = run.Plan.Faults.Any(fault => FaultPlanner.ClassOf(fault.Kind) == FaultClasses.Members)
-            || config.Spares > 0;
+            || config.Spares > 0 || config.IsPlaced;
         _timeline = timeline ?? new Timeline(config.Nodes);
         _firstTimer = _timeline.ReserveTimers(config.Nodes);
         Subject = subject;
@@ -42,7 +43,7 @@ internal sealed class SimulatedCluster
             config.Scheduling, config.SchedulingDepth, config.Nodes, new RandomStream(config.Seed,
                 RandomPurpose.Schedule));
         Founders = new Membership([.. Enumerable.Range(1, config.Nodes).Select(node => NewMember(config, node))]);
-        Groups = new SimulatedGroup[config.Groups];
+        Groups = new SimulatedGroup[config.Groups + (config.IsPlaced ? 1 : 0)];
         for (int i = 0; i < Groups.Length; i++)
         {
             Groups[i] = new SimulatedGroup(this, i);
@@ -55,6 +56,7 @@ internal sealed class SimulatedCluster
         Upgrade = new RollingUpgrade(this);
         Healing = new HealingOracle(this, run.Plan);
         Repairs = new RepairOracle(this);
+        Placement = config.IsPlaced ? new PlacementOracle(this) : null;
     }
 
     /// <summary>Gets a node as it belongs to the groups.</summary>
@@ -89,7 +91,10 @@ internal sealed class SimulatedCluster
 
     public RepairOracle Repairs { get; }
 
-    /// <summary>Gets the groups that all nodes host.</summary>
+    /// <summary>Gets what watches over moves; null if every node hosts every group.</summary>
+    public PlacementOracle? Placement { get; }
+
+    /// <summary>Gets the groups. If they are placed, the last one is the catalog.</summary>
     public SimulatedGroup[] Groups { get; }
 
     /// <summary>Gets the first violation; null as long as there is none.</summary>

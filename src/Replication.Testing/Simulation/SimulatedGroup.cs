@@ -1,5 +1,6 @@
 using System.Globalization;
 using Replication.Primitives;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Nodes;
@@ -7,9 +8,13 @@ using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Testing.Simulation;
 
-/// <summary>A group that every node hosts a replica of: its names, and what watches over it.</summary>
+/// <summary>A group: its names, and what watches over it.</summary>
 internal sealed class SimulatedGroup
 {
+    /// <summary>The store whose partitions the placed groups are.</summary>
+    public const string PlacedStore = "orders";
+
+    private const int MaxCatalogVoters = 5;
     private readonly SimulatedCluster _cluster;
 
     /// <summary>Makes a group.</summary>
@@ -19,16 +24,30 @@ internal sealed class SimulatedGroup
     {
         _cluster = cluster;
         Index = index;
-        Name = index == 0 ? "simulated" : string.Create(CultureInfo.InvariantCulture, $"simulated-{index + 1}");
+        IsCatalog = index == cluster.Config.Groups;
+        Founders = !IsCatalog ? cluster.Founders : new Membership(cluster.Founders.Members.Select(
+            (member, at) => at < MaxCatalogVoters ? member : member with { Role = MemberRole.Learner }));
+        Name = IsCatalog ? "catalog"
+            : IsPlaced ? new PartitionName(PlacedStore, index, cluster.Config.Groups).ToString()
+            : index == 0 ? "simulated"
+            : string.Create(CultureInfo.InvariantCulture, $"simulated-{index + 1}");
         Id = GroupId.FromName(Name);
 
         // An encrypted file is bound to its folder's name, which must equal that of the snapshot folder.
-        Directory = cluster.Config.HasEncryption ? $"groups/{Id}" : $"groups/{Name}";
+        Directory = cluster.Config.HasEncryption || IsPlaced ? $"groups/{Id}" : $"groups/{Name}";
         Oracle = new ClusterOracle(cluster, this);
         Scenarios = new ScenarioProbes(cluster, this);
     }
 
     public int Index { get; }
+
+    public bool IsCatalog { get; }
+
+    /// <summary>Gets whether only some nodes host it.</summary>
+    public bool IsPlaced => _cluster.Config.IsPlaced && !IsCatalog;
+
+    /// <summary>Gets the first members of a group that is not placed.</summary>
+    public Membership Founders { get; }
 
     public string Name { get; }
 

@@ -267,6 +267,13 @@ internal sealed record SimulationConfig
     /// <summary>Gets the node that a residency rule excludes; 0 for none.</summary>
     public int ExcludedNode { get; init; }
 
+    /// <summary>Gets the replicas per group, if a catalog places the groups as partitions; otherwise 0.</summary>
+    public int PlacedReplicas { get; init; }
+
+    public int MaxConcurrentMoves { get; init; } = 4;
+
+    public bool IsPlaced => PlacedReplicas > 0;
+
     /// <summary>Gets by how much a node's monotonic clock runs fast or slow at most when the run begins.</summary>
     public int ClockDriftPartsPerMillion { get; init; } = 50;
 

@@ -6,6 +6,7 @@ using Replication.Testing.Simulation.Invariants;
 using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Streams;
 using Replication.Testing.Simulation.Subjects;
@@ -69,7 +70,7 @@ internal static class SimulationRun
                 _ => new KeyValueSubject(),
             };
             SimulatedCluster cluster = new(run, subject, trace, recording);
-            Run(cluster);
+            Run(cluster, run.Plan);
             SimulationResult result = ResultOf(cluster, run);
             recording?.Finish(cluster);
             return result;
@@ -80,7 +81,7 @@ internal static class SimulationRun
         }
     }
 
-    private static void Run(SimulatedCluster cluster)
+    private static void Run(SimulatedCluster cluster, FaultPlan plan)
     {
         foreach (SimulatedNode node in cluster.Nodes)
         {
@@ -93,11 +94,26 @@ internal static class SimulationRun
         cluster.Upgrade.Begin();
         cluster.Healing.Begin();
         new TableFaults(cluster).ScheduleNext();
+        if (cluster.Config.IsPlaced)
+        {
+            new PlacementOperator(cluster, plan).Step();
+        }
+
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);
         cluster.Write("heal");
         cluster.Recording?.Healed(cluster.Now);
         cluster.Injector.HealAll();
         cluster.Workload.Stop();
+        if (cluster.Config.IsPlaced)
+        {
+            new PlacementDrill(cluster).Run();
+        }
+
+        CheckRecovery(cluster);
+    }
+
+    private static void CheckRecovery(SimulatedCluster cluster)
+    {
         cluster.Healing.AwaitRest();
         cluster.Repairs.AwaitRepairs();
         cluster.Encryption.AwaitSweeps();
@@ -271,7 +287,7 @@ internal static class SimulationRun
                 continue;
             }
 
-            if (node.Process?.Replicas[group.Index].Group is not { } replica
+            if (node.Process?.Replicas.Find(group.Index)?.Group is not { } replica
                 || replica.AppliedId != leader.RaftOf(group).LastLogId
                 || replica.Raft.CommitIndex != leader.RaftOf(group).CommitIndex)
             {
@@ -365,6 +381,11 @@ internal static class SimulationRun
         if (ok * 10 < records.Length || ok == 0)
         {
             return Verdict.Unknown($"Only {ok} of {records.Length} operations succeeded.");
+        }
+
+        if (cluster.Config.IsPlaced && cluster.Probes[Probes.Probe.ReplicaMoved] == 0)
+        {
+            return Verdict.Unknown("No move completed under load.");
         }
 
         if (histories.Validity == Validity.Unknown)

@@ -1,5 +1,6 @@
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Networks;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
 
 namespace Replication.Testing.Simulation.Faults;
@@ -36,7 +37,15 @@ internal sealed class FaultPlanner
             planner.Draw();
         }
 
-        HealingProfile.AddFaults(config, planner._faults);
+        if (config.IsPlaced)
+        {
+            PlacementProfile.AddFaults(config, planner._faults);
+        }
+        else
+        {
+            HealingProfile.AddFaults(config, planner._faults);
+        }
+
         return new FaultPlan([.. planner._faults.OrderBy(fault => fault.AtMilliseconds)]);
     }
 

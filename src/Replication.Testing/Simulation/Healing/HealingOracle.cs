@@ -16,7 +16,8 @@ internal sealed class HealingOracle(SimulatedCluster cluster, FaultPlan plan)
     private const int RestRounds = 12;
 
     // Turns are taken by reports, so they exclude each other only while all reports arrive.
-    private readonly bool _isCalm = plan.Faults.All(fault => fault.Kind is FaultKind.Wipe or FaultKind.SlowDisk);
+    private readonly bool _isCalm = !cluster.Config.IsPlaced
+        && plan.Faults.All(fault => fault.Kind is FaultKind.Wipe or FaultKind.SlowDisk);
     private readonly long[,] _deliveredAt = new long[cluster.Config.Nodes + 1, cluster.Config.Nodes + 1];
     private (int Node, long At) _lastAction;
     private int _moves;
@@ -33,8 +34,9 @@ internal sealed class HealingOracle(SimulatedCluster cluster, FaultPlan plan)
 
     public void Delivered(int from, int to) => _deliveredAt[from, to] = cluster.Now;
 
-    /// <summary>Tells whether a node is no longer a member because self-healing has replaced it.</summary>
-    public bool WasReplaced(SimulatedGroup group, SimulatedNode node) => Config.SelfHealing == SelfHealingMode.On
+    /// <summary>Tells whether a node is no longer a member because self-healing or a move has replaced it.</summary>
+    public bool WasReplaced(SimulatedGroup group, SimulatedNode node) =>
+        (Config.SelfHealing == SelfHealingMode.On || group.IsPlaced)
         && group.Leader?.RaftOf(group).Membership is { } members && members.Find(new NodeId(node.Number)) is null;
 
     /// <summary>Tells whether a node is neither a spare nor replaced.</summary>
@@ -82,7 +84,7 @@ internal sealed class HealingOracle(SimulatedCluster cluster, FaultPlan plan)
         }
 
         // The start and each loss, with its elections and its replacement, unbalance the leaders at most twice.
-        if (plan.Faults.All(fault => fault.Kind == FaultKind.Wipe)
+        if (!Config.IsPlaced && plan.Faults.All(fault => fault.Kind == FaultKind.Wipe)
             && ++_moves > 2 * (1 + plan.Faults.Count) * (cluster.Groups.Length - 1))
         {
             group.Oracle.Violate("healing-oscillates", $"{action}; that is move {_moves}, with no slow disk");

@@ -36,7 +36,7 @@ internal sealed class SimulatedHealer : IHealingNode, ILogger
 
     public NodeId Id => new(_process.Node.Number);
 
-    public IEnumerable<GroupId> Groups => Cluster.Groups.Select(group => group.Id);
+    public IEnumerable<GroupId> Groups => _process.Replicas.Select(replica => replica.Of.Id);
 
     public ITransport Transport => _process;
 
@@ -59,9 +59,11 @@ internal sealed class SimulatedHealer : IHealingNode, ILogger
 
     public FlushSummary ReadFlushes(Instant now) => _process.Executor.Turn.Disk.Flushes.Read(now);
 
-    public GroupStatus? StatusOf(GroupId group) => ReplicaOf(group).Status;
+    public GroupStatus? StatusOf(GroupId group) => _process.Replicas.Find(Cluster.Group(group).Index)?.Group.Status;
 
     public bool AllowsPlacement(string group, NodeId peer) => peer.Value != Cluster.Config.ExcludedNode;
+
+    public string? GroupThatNeeds(NodeId peer) => _process.Mover?.Agent.View().GroupThatNeeds(peer);
 
     public void Propose(GroupId group, Proposal proposal)
     {

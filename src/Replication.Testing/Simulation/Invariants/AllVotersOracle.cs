@@ -27,7 +27,7 @@ internal sealed class AllVotersOracle(ClusterOracle oracle, SimulatedCluster clu
         cluster.Probes.Reached(Probe.AcknowledgedByAll);
         for (int node = 1; node < _exemptAt.Length; node++)
         {
-            if (_exemptAt[node] < proposedAt && oracle.LogOf(node).Durable(id.Index.Value).Term != id.Term.Value)
+            if (_exemptAt[node] < proposedAt && !oracle.LogOf(node).HasStored(id))
             {
                 oracle.Violate("acknowledged-all", $"entry {id} is acknowledged, but is not durable on node {node}");
             }

@@ -28,6 +28,7 @@ internal sealed partial class ClusterOracle
 
         long last = view.Log.Last;
         LogId own = new(new Term(view.Log[last].Term), new LogIndex(last));
+        own = IsAtLeast(own, view.Log.FreedEnd) ? own : view.Log.FreedEnd;
         int candidate = state.VotedFor.Value;
         if (candidate != node && _asked.TryGetValue((candidate, state.CurrentTerm.Value), out LogId asked)
             && !IsAtLeast(asked, own))

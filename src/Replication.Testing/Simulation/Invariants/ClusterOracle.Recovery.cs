@@ -14,13 +14,22 @@ internal sealed partial class ClusterOracle
         NodeView view = _nodes[node.Number];
         ShadowLog log = view.Log;
         bool hadMoreVotes = log.HardState != log.DurableHardState;
-        if (log.Recover(replica.Recovered) is { } wrong)
+        RaftStatus status = replica.Group.Raft;
+        HardState found = replica.Recovered.HardState;
+        if (log.WasFreed)
+        {
+            // The write-ahead log need not have the term and vote of a freed replica.
+            found = CheckKept(node.Number, status);
+            log.SetHardState(found);
+        }
+
+        view.IsFreeing = false;
+        if (log.Recover(replica.Recovered, found) is { } wrong)
         {
             Violate("recovery", $"node {node.Number}: {wrong}");
         }
 
-        RaftStatus status = replica.Group.Raft;
-        if (new HardState(status.CurrentTerm, status.VotedFor) != replica.Recovered.HardState)
+        if (new HardState(status.CurrentTerm, status.VotedFor) != found)
         {
             Violate("recovery", $"node {node.Number} starts in term {status.CurrentTerm} with its vote for "
                 + $"{status.VotedFor}, but {replica.Recovered.HardState} was recovered");
@@ -83,11 +92,82 @@ internal sealed partial class ClusterOracle
         _applied.Restarted(node, checkpoint);
     }
 
+    /// <summary>Tells whether an entry, or the empty log, is known to be committed.</summary>
+    public bool IsCommitted(LogId id) =>
+        id == LogId.Zero || (id.Index.Value <= _committed.Count && _committed[id.Index.Value].Term == id.Term.Value);
+
+    /// <summary>A node has stopped its replica of a placed group, and will delete the data.</summary>
+    public void Freeing(int node)
+    {
+        _cluster.Write($"{node} frees its replica{_cluster.Suffix(_group)}");
+        _cluster.Probes.Reached(Probe.ReplicaFreed);
+        _nodes[node].IsFreeing = true;
+        if (Members.Committed.Find(new NodeId(node)) is not null)
+        {
+            Violate("freed-member", $"node {node} frees its data, but the committed members are {Members.Committed}");
+        }
+    }
+
+    /// <summary>A process started without a replica of a placed group.</summary>
+    public void StartedWithout(int node)
+    {
+        NodeView view = _nodes[node];
+        if (view.IsFreeing)
+        {
+            view.Log.Free();
+        }
+
+        if (view.Log.Recover(new(), view.Log.DurableHardState) is not null)
+        {
+            Violate("recovery", $"node {node} starts without a replica that it has not freed");
+        }
+    }
+
+    /// <summary>A running process has started an empty replica of a placed group.</summary>
+    public void Joined(int node, GroupReplica replica)
+    {
+        NodeView view = _nodes[node];
+        _cluster.Write($"{node} starts a replica in term {replica.Group.Raft.CurrentTerm}{_cluster.Suffix(_group)}");
+        if (view.IsFreeing)
+        {
+            _cluster.Probes.Reached(Probe.ReplicaReturned);
+        }
+
+        if (view.Log.DurableLast > 0 || replica.CheckpointId != LogId.Zero)
+        {
+            Violate("freed-data", $"node {node} starts a replica while its disk has data of an earlier one");
+        }
+
+        view.IsFreeing = false;
+        view.Log.Keep(CheckKept(node, replica.Group.Raft));
+        view.Started(checkpoint: 0, replica.Group.Raft);
+        _applied.Restarted(node, LogId.Zero);
+    }
+
+    private HardState CheckKept(int node, in RaftStatus status)
+    {
+        HardState kept = new(status.CurrentTerm, status.VotedFor);
+        HardState durable = _nodes[node].Log.DurableHardState;
+        if (kept.CurrentTerm < durable.CurrentTerm
+            || (kept.CurrentTerm == durable.CurrentTerm && !durable.VotedFor.IsNone && kept != durable))
+        {
+            Violate("freed-vote", $"node {node} has {kept} after its return, but {durable} was durable");
+        }
+
+        return kept;
+    }
+
     // A snapshot holds what is committed, and nothing else.
     private void Installed(int node, NodeView view, LogId id)
     {
+        if (view.IsFreeing && id == LogId.Zero)
+        {
+            view.Log.Free();
+            return;
+        }
+
         _cluster.Probes.Reached(Probe.SnapshotInstalled);
-        if (id.Index.Value > _committed.Count || _committed[id.Index.Value].Term != id.Term.Value)
+        if (id == LogId.Zero || !IsCommitted(id))
         {
             Violate("snapshot-committed", $"node {node} installs a snapshot up to {id}, which is not committed");
             return;

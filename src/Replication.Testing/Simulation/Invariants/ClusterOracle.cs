@@ -30,7 +30,6 @@ internal sealed partial class ClusterOracle
     private readonly ApplyOracle _applied;
     private readonly LeaderOracle _leader;
     private readonly StepDownOracle _stepDown;
-    private readonly MembershipOracle _members;
     private readonly LeaseOracle _leases;
     private long _acknowledged;
 
@@ -45,7 +44,7 @@ internal sealed partial class ClusterOracle
         _applied = new ApplyOracle(this, cluster);
         _leader = new LeaderOracle(this, cluster);
         _stepDown = new StepDownOracle(this, cluster);
-        _members = new MembershipOracle(this, cluster);
+        Members = new MembershipOracle(this, cluster);
         _leases = new LeaseOracle(this, cluster);
         Proposals = new ProposalOracle(this);
         Reads = new ReadOracle(this, cluster.Config, cluster.ChangesMembers);
@@ -78,6 +77,8 @@ internal sealed partial class ClusterOracle
 
     /// <summary>Gets what watches over witnesses, and over where entries are.</summary>
     public WitnessOracle Witnesses { get; }
+
+    public MembershipOracle Members { get; }
 
     public AllVotersOracle AllVoters { get; }
 
@@ -122,7 +123,7 @@ internal sealed partial class ClusterOracle
                 case WalOperationKind.Copy:
                     _cluster.Probes.Reached(Probe.EntryCopied);
                     break;
-                case WalOperationKind.Release:
+                case WalOperationKind.Release or WalOperationKind.Forget:
                     break;
                 default:
                     _cluster.Probes.Reached(Probe.LogCompacted);
@@ -267,7 +268,7 @@ internal sealed partial class ClusterOracle
                 + $"{status.CommitIndex}, applied {applied.Index}, but {durable} entries are durable");
         }
 
-        _members.TurnEnded(node.Number, status);
+        Members.TurnEnded(node.Number, status);
         _leases.TurnEnded();
         view.Membership = status.Membership;
         _cluster.Note(((ulong)status.CurrentTerm.Value << 40) ^ ((ulong)status.Role << 32)
@@ -352,7 +353,7 @@ internal sealed partial class ClusterOracle
         Witnesses.Appended(node, entry.Kind, entry.Id);
         if (entry.Kind == EntryKind.Membership)
         {
-            _members.Appended(node, entry);
+            Members.Appended(node, entry);
         }
 
         long previous = view.Log[index - 1].Term;

@@ -35,7 +35,7 @@ internal sealed class LeaseOracle(ClusterOracle oracle, SimulatedCluster cluster
 
         foreach (SimulatedNode node in cluster.Nodes)
         {
-            if (node.Process?.Replicas[oracle.Group.Index].Group is { } replica)
+            if (node.Process?.Replicas.Find(oracle.Group.Index)?.Group is { } replica)
             {
                 Read(node, replica);
             }

@@ -13,11 +13,17 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
 {
     // Every entry with members that was seen in any log, in order of their indexes; first those that the group began
     // with.
-    private readonly List<(LogId Id, Membership Membership)> _entries = [(LogId.Zero, cluster.Founders)];
+    private readonly List<(LogId Id, Membership Membership)> _entries = [(LogId.Zero, oracle.Group.Founders)];
 
     // What each node went by when its last turn ended, and what it should.
     private readonly (Membership Own, Membership Latest)[] _seen =
         new (Membership, Membership)[cluster.Config.Nodes + 1];
+
+    /// <summary>Gets the latest members that are known to be committed.</summary>
+    public Membership Committed => _entries.Last(entry => oracle.IsCommitted(entry.Id)).Membership;
+
+    /// <summary>The catalog has chosen the first members of a placed group.</summary>
+    public void Founded(Membership founders) => _entries[0] = (LogId.Zero, founders);
 
     /// <summary>A node appends an entry that holds members.</summary>
     /// <param name="node">The node.</param>
@@ -35,6 +41,13 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
         int place = _entries.FindLastIndex(known => known.Id.Index <= id.Index) + 1;
         Membership membership = MembershipCodec.Read(entry.Payload);
         _entries.Insert(place, (id, membership));
+        if (oracle.Group.IsPlaced)
+        {
+            (LogId previous, Membership before) = LatestUpTo(node, id.Index.Value - 1);
+            cluster.Write($"{node} appends {id} with the members {membership}{cluster.Suffix(oracle.Group)}");
+            cluster.Placement!.Changing(oracle.Group, previous, before, membership);
+        }
+
         if (Quorum.IsHeldByWitnesses(membership.Members) || Quorum.IsHeldByWitnesses(membership.Outgoing))
         {
             oracle.Violate("witness-majority", $"node {node} appends the members {membership} as entry {id}");
@@ -44,14 +57,17 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
     /// <summary>A turn of a node ended.</summary>
     public void TurnEnded(int node, in RaftStatus status)
     {
-        Membership latest = LatestUpTo(node, status.LastLogId.Index.Value).Membership;
+        (LogId id, Membership latest) = LatestUpTo(node, status.LastLogId.Index.Value);
         if (_seen[node] == (status.Membership, latest))
         {
             return;
         }
 
         _seen[node] = (status.Membership, latest);
-        if (!latest.Equals(status.Membership))
+
+        // The founders are not in the log, so a node that joins does not know them.
+        bool isJoining = oracle.Group.IsPlaced && id == LogId.Zero && status.Membership.Members.Count == 0;
+        if (!isJoining && !latest.Equals(status.Membership))
         {
             oracle.Violate("members-of-log", $"node {node} goes by the members {status.Membership}, but the latest in "
                 + $"its log are {latest}");

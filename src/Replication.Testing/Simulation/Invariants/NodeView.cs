@@ -25,6 +25,9 @@ internal sealed class NodeView(CommittedEntries committed)
 
     public long Checkpoint { get; set; }
 
+    /// <summary>Gets or sets whether the node has begun to free its replica, and started none since.</summary>
+    public bool IsFreeing { get; set; }
+
     public bool HasTruncated { get; set; }
 
     /// <summary>Gets or sets the members as of the end of the last turn.</summary>

@@ -83,7 +83,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         _result.ResetWrittenCount();
         machine.Apply(context, command, _result);
         oracle.Applied(node.Number, context.Id, context.Timestamp, command.Span, _result.WrittenSpan);
-        (node.Cluster.Workload as StoreClients)?.Reference.Apply(context, command.Span, _result.WrittenSpan);
+        (node.Cluster.Workload as StoreClients)?.ReferenceOf(replica.Of)
+            ?.Apply(context, command.Span, _result.WrittenSpan);
         result.Write(_result.WrittenSpan);
     }
 

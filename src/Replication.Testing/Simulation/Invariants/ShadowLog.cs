@@ -23,6 +23,9 @@ internal sealed class ShadowLog(CommittedEntries committed)
 
     // Where in the history the flushes under way end.
     private readonly Queue<int> _flushing = new();
+
+    // The index and term of each entry that was durable in a replica when it was freed.
+    private readonly HashSet<(long Index, long Term)> _freed = [];
     private int _applied;
 
     /// <summary>Gets the last index.</summary>
@@ -37,10 +40,22 @@ internal sealed class ShadowLog(CommittedEntries committed)
     /// <summary>Gets the durable hard state.</summary>
     public HardState DurableHardState { get; private set; }
 
+    /// <summary>Gets whether the node has ever freed a replica of the group.</summary>
+    public bool WasFreed { get; private set; }
+
+    /// <summary>Gets the most up-to-date end of a log that the node has freed.</summary>
+    public LogId FreedEnd => _freed.Count > 0 && _freed.Max(entry => (entry.Term, entry.Index)) is var (term, index)
+        ? new LogId(new Term(term), new LogIndex(index))
+        : LogId.Zero;
+
     public ShadowEntry this[long index] => index >= 1 && index <= _current.Count ? _current[(int)index - 1] : default;
 
     public ShadowEntry Durable(long index) =>
         index >= 1 && index <= _durable.Count ? _durable[(int)index - 1] : default;
+
+    /// <summary>Tells whether an entry is durable, or was when the node freed its replica.</summary>
+    public bool HasStored(LogId id) =>
+        Durable(id.Index.Value).Term == id.Term.Value || _freed.Contains((id.Index.Value, id.Term.Value));
 
     /// <summary>Gets for whom a vote became durable in a term; none if it did not.</summary>
     public NodeId DurableVote(Term term) => _durableVotes.GetValueOrDefault(term.Value);
@@ -67,6 +82,22 @@ internal sealed class ShadowLog(CommittedEntries committed)
     {
         TakeCommitted(_current, last);
         _history.AddInstallation(last);
+    }
+
+    /// <summary>The entries of a freed replica are being voided.</summary>
+    public void Free()
+    {
+        WasFreed = true;
+        _freed.UnionWith(_durable.Zip(_current).TakeWhile(pair => pair.First == pair.Second)
+            .Select((pair, at) => (at + 1L, pair.First.Term)));
+        Install(0);
+    }
+
+    /// <summary>A new replica starts with a term and vote that are durable outside the log.</summary>
+    public void Keep(HardState state)
+    {
+        HardState = state;
+        SetDurable(state);
     }
 
     public void SetHardState(HardState state)
@@ -111,22 +142,25 @@ internal sealed class ShadowLog(CommittedEntries committed)
 
     /// <summary>The process ended and what is on disk was read: checks it against what must and may be there, and
     /// starts from it.</summary>
+    /// <param name="recovered">What the write-ahead log held.</param>
+    /// <param name="kept">The term and vote, if they may come from elsewhere.</param>
     /// <returns>What is wrong with it; null if nothing is.</returns>
-    public string? Recover(RecoveredGroup recovered)
+    public string? Recover(RecoveredGroup recovered, HardState? kept = null)
     {
+        HardState found = kept ?? recovered.HardState;
+
         // What is found may be of a later term, whose change was written and not known to be durable.
         NotePeak();
-        string? wrong = RecoverHardState(recovered.HardState) ?? RecoverEntries(recovered);
+        string? wrong = RecoverHardState(found) ?? RecoverEntries(recovered);
         _history.RemoveFrom(_applied);
 
         // The entries may fit before a change of the hard state that was found.
-        _history.Add(recovered.HardState);
+        _history.Add(found);
         _applied = _history.Count;
         _flushing.Clear();
         _durable.Clear();
         _durable.AddRange(_current);
-        HardState = recovered.HardState;
-        SetDurable(recovered.HardState);
+        Keep(found);
         return wrong;
     }
 

@@ -165,7 +165,7 @@ internal sealed class WitnessOracle(ClusterOracle oracle, SimulatedCluster clust
         }
 
         bool HasIt(int node) =>
-            !cluster.Config.IsWitness(node) && oracle.LogOf(node).Durable(id.Index.Value).Term == id.Term.Value;
+            !cluster.Config.IsWitness(node) && oracle.LogOf(node).HasStored(id);
     }
 
     private bool LacksNothingOld(int node, long match) =>

@@ -69,7 +69,8 @@ internal sealed class SimulatedNetwork
         _cluster.Note(StateHash.Of(bytes.Span));
         if (_cluster.Trace is not null)
         {
-            string suffix = message is HealthReport ? string.Empty : _cluster.Suffix(_cluster.Group(message.Group));
+            string suffix = message is HealthReport or PlacementMessage ? string.Empty
+                : _cluster.Suffix(_cluster.Group(message.Group));
             _cluster.Write($"{from} -> {to} {Describe(message)}{suffix}");
         }
 
@@ -90,7 +91,13 @@ internal sealed class SimulatedNetwork
 
         Delivered++;
         receiver.Process!.Healer?.Received(link.From, message);
-        if (message is HealthReport)
+        if (message is PlacementMessage placement)
+        {
+            receiver.Process.Mover!.Received(link.From, placement);
+        }
+
+        if (message is HealthReport or PlacementMessage || receiver.Process.Mover?.IsStalled(message.Group) == true
+            || receiver.Process.Replicas.Find(_cluster.Group(message.Group).Index) is null)
         {
             _cluster.Recording?.Arrived(Now, message);
             return true;

@@ -5,9 +5,11 @@ using Replication.Sessions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
+using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Invariants;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Subjects;
 
 namespace Replication.Testing.Simulation.Nodes;
@@ -24,25 +26,30 @@ internal sealed class GroupReplica
     /// <param name="of">The group.</param>
     /// <param name="files">The disk of the node.</param>
     /// <param name="records">Opens record logs on it.</param>
-    /// <param name="boots">How many processes have ended here.</param>
+    /// <param name="recovered">What the log held of the group.</param>
+    /// <param name="record">The node's record of a placed group; otherwise null.</param>
     public GroupReplica(
-        NodeProcess process, SimulatedGroup of, IFileSystem files, IRecordLogFactory records, int boots)
+        NodeProcess process, SimulatedGroup of, IFileSystem files, IRecordLogFactory records, RecoveredGroup recovered,
+        GroupRecord? record)
     {
         SimulatedNode node = process.Node;
         SimulationConfig config = node.Cluster.Config;
         Process = process;
         Of = of;
-        Subject = node.Cluster.Subject.Open(this, config, files, records);
+        Subject = of.IsCatalog
+            ? new SimulatedCatalog(this, files)
+            : node.Cluster.Subject.Open(this, config, files, records);
         SessionedStateMachine sessioned = new(Subject.Machine);
         _sessions = () => sessioned.Sessions;
         _tables = (sessioned.Compaction as EngineCompaction)?.Engine;
         Worker = new SimulatedWorker(process, of.Index, config.HasSlowMachine);
         IsUserCode = config.HasCustomEngine || !sessioned.HasIndex;
         ObservedMachine machine = new(sessioned, this);
-        Recovered = process.Log.Recovered.GetValueOrDefault(of.Id) ?? new RecoveredGroup();
+        Recovered = recovered;
         GroupOrigin origin = new()
         {
             Name = of.Name,
+            Record = record,
             Machine = machine,
             Duties = (IGroupDuties?)Subject.Duties ?? Subject.LogDuties,
             Guard = Subject.Guard,
@@ -51,12 +58,12 @@ internal sealed class GroupReplica
             IsWitness = config.IsWitness(node.Number),
             Files = files,
             Recovered = Recovered,
-            Config = CoreConfig(config, node, of.Index, boots),
+            Config = CoreConfig(config, node, record),
         };
         origin.FinishInstallation(process.Log);
         CheckpointId = machine.CheckpointId;
         InstalledAtStart = origin.Recovered == Recovered ? null : origin.Recovered.Base;
-        Group = new ReplicaGroup(origin, Settings(config, boots), process.Executor.Turn, process.Log.Read);
+        Group = new ReplicaGroup(origin, Settings(config, node.Boots), process.Executor.Turn, process.Log.Read);
         node.Cluster.Repairs.Watch(this);
     }
 
@@ -106,11 +113,12 @@ internal sealed class GroupReplica
     /// <summary>Finds out what is wrong with the client sessions; null if nothing is.</summary>
     public string? WrongSessions() => SessionAccounts.Check(_sessions());
 
-    private static RaftConfig CoreConfig(SimulationConfig config, SimulatedNode node, int group, int boots) => new()
+    private RaftConfig CoreConfig(SimulationConfig config, SimulatedNode node, GroupRecord? record) => new()
     {
         NodeId = new NodeId(node.Number),
-        Founders = node.Cluster.Founders,
-        Seed = config.Seed + ((ulong)node.Number * 1_000_003) + ((ulong)boots * 7_919) + ((ulong)group * 15_485_863),
+        Founders = record?.FoundersOn(new NodeId(node.Number)) ?? Of.Founders,
+        Seed = config.Seed + ((ulong)node.Number * 1_000_003) + ((ulong)node.Boots * 7_919)
+            + ((ulong)Of.Index * 15_485_863),
         HeartbeatInterval = TimeSpan.FromMilliseconds(config.HeartbeatMilliseconds),
         IdleHeartbeatInterval = TimeSpan.FromMilliseconds(config.IdleHeartbeatMilliseconds),
         ElectionTimeoutMin = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),
@@ -145,6 +153,7 @@ internal sealed class GroupReplica
 
             // The state grows with its values: a transfer takes about as long whatever their size.
             BytesPerSecondMax = (8 << 10) + (256L * config.PaddingBytes),
+            MaxMoveBytesPerSecond = 64 << 10,
             ChunkBytes = 1 << 10,
             StepBytes = 8 << 10,
             OfferInterval = TimeSpan.FromMilliseconds(config.ElectionTimeoutMinMilliseconds),

@@ -12,6 +12,7 @@ using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Healing;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Transport;
@@ -28,20 +29,22 @@ internal sealed class NodeProcess : ITransport
     // Nobody listens, and the runtime keeps every meter until it is disposed: one for all processes.
     private static readonly ReplicationMetrics Metrics = new();
     private readonly SimulatedNode _node;
+    private readonly IFileSystem _files;
+    private readonly SegmentRecordLogFactory _records = new();
     private readonly List<SimulatedProposal> _proposals = [];
     private readonly List<SimulatedRead> _reads = [];
 
     /// <summary>Recovers everything from disk.</summary>
-    public NodeProcess(SimulatedNode node, SimulationConfig config, IFileSystem files, int boots)
+    public NodeProcess(SimulatedNode node, SimulationConfig config, IFileSystem files)
     {
-        _node = node;
+        (_node, _files) = (node, files);
+        SimulatedGroup[] groups = node.Cluster.Groups;
         Cache = EngineSizes.CacheOf(config, node.Number);
         Home = new SimulatedInbox(node.WakeExecutor);
         LogInbox = new SimulatedInbox(node.WakeLog) { Posting = Submitted };
         Background = new SimulatedInbox(node.WakeBackground);
-        SegmentRecordLogFactory records = new();
         int syncers = config.LogFlushesMax > 1 ? config.LogFlushesMax : 0;
-        Log = WriteAheadLog.Open(records, files, Options(config, LogDirectory, syncers));
+        Log = WriteAheadLog.Open(_records, files, Options(config, LogDirectory, syncers));
         Syncers = [.. Enumerable.Range(0, syncers).Select(number => new SimulatedInbox(() => node.WakeSyncer(number)))];
         Writer = new WalWriter(Log, LogInbox, Syncers);
         TurnContext turn = new()
@@ -50,8 +53,8 @@ internal sealed class NodeProcess : ITransport
             Now = node.Clock.Now(node.Cluster.Now),
             Transport = this,
             Background = Background,
-            Measurements = new SimulatedWorker(this, config.Groups, isSlow: false),
-            Compactions = new SimulatedCompactor(this, config.Groups + 1),
+            Measurements = new SimulatedWorker(this, groups.Length, isSlow: false),
+            Compactions = new SimulatedCompactor(this, groups.Length + 1),
             Memory = new NodeMemory(config.IndexBytesMaxOf(node.Number), config.UnwrittenBytesMax),
             Home = Home,
             Metrics = Metrics,
@@ -61,14 +64,13 @@ internal sealed class NodeProcess : ITransport
         {
             FlushesMax = config.LogFlushesMax,
         };
-        SimulatedGroup[] groups = node.Cluster.Groups;
-        Replicas = new GroupReplica[groups.Length];
-        for (int i = 0; i < groups.Length; i++)
+        Replicas = new ReplicaSet(groups.Length);
+        foreach (SimulatedGroup group in groups.Where(group => !group.IsPlaced))
         {
-            Replicas[i] = new GroupReplica(this, groups[i], files, records, boots);
-            Executor.Add(Replicas[i].Group);
+            Open(group, Log.Recovered.GetValueOrDefault(group.Id));
         }
 
+        Mover = config.IsPlaced ? new SimulatedMover(this, files) : null;
         Healer = SimulatedHealer.StartIfEnabled(this);
     }
 
@@ -90,8 +92,9 @@ internal sealed class NodeProcess : ITransport
 
     public SimulatedHealer? Healer { get; }
 
-    /// <summary>Gets the replicas that the process hosts, of each group one.</summary>
-    public GroupReplica[] Replicas { get; }
+    public SimulatedMover? Mover { get; }
+
+    public ReplicaSet Replicas { get; }
 
     /// <summary>Gets the node that the process is a life of.</summary>
     public SimulatedNode Node => _node;
@@ -148,6 +151,15 @@ internal sealed class NodeProcess : ITransport
         GrowthBytes = config.GrowthBytes,
         BegunFlushesMax = begunFlushesMax,
     };
+
+    /// <summary>Starts a replica from what the log held of it, if anything. A placed one has a record.</summary>
+    public GroupReplica Open(SimulatedGroup group, RecoveredGroup? recovered, GroupRecord? record = null)
+    {
+        GroupReplica replica = new(this, group, _files, _records, recovered ?? new RecoveredGroup(), record);
+        Replicas.Add(replica);
+        Executor.Add(replica.Group);
+        return replica;
+    }
 
     public void Ended(SimulatedProposal proposal) => _proposals.Add(proposal);
 
@@ -207,9 +219,9 @@ internal sealed class NodeProcess : ITransport
             return;
         }
 
-        foreach (GroupReplica replica in Replicas)
+        foreach (SimulatedGroup group in _node.Cluster.Groups)
         {
-            replica.Of.Oracle.Submitted(_node.Number, operations);
+            group.Oracle.Submitted(_node.Number, operations);
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
 using Replication.Groups.Shell;
@@ -44,6 +45,11 @@ internal sealed class SimulatedProposal(GroupReplica replica, ulong payloadHash)
         }
         else
         {
+            if (_error is GroupRemovedException { IsMoved: true })
+            {
+                replica.Of.Oracle.Proposals.Ended(payloadHash, WriteOutcome.Rejected);
+            }
+
             _source.SetException(_error);
         }
     }

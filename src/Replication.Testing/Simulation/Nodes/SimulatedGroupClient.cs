@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Shell;
 using Replication.Raft.Primitives;
@@ -19,6 +20,8 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
 
     public override GroupRepair? Repair => replica.Group.Repair;
 
+    public override ReplicaPresence? Presence => replica.Group.Presence;
+
     public override Instant Now => replica.Process.Node.Clock.Now(replica.Process.Node.Cluster.Now);
 
     public override long UtcUnixMilliseconds =>
@@ -32,7 +35,7 @@ internal sealed class SimulatedGroupClient(GroupReplica replica) : GroupClient
 
     public override void ThrowIfStopped()
     {
-        if (replica.Process.Fault is { } fault)
+        if ((replica.Process.Fault ?? replica.Group.Slot.Removal) is { } fault)
         {
             throw HostErrors.For(fault);
         }

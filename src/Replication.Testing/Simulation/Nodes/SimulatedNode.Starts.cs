@@ -13,7 +13,7 @@ internal sealed partial class SimulatedNode
         NodeProcess process;
         try
         {
-            process = new NodeProcess(this, Cluster.Config, Cluster.Encryption.Open(this), Boots);
+            process = new NodeProcess(this, Cluster.Config, Cluster.Encryption.Open(this));
         }
         catch (Exception error)
         {
@@ -69,6 +69,11 @@ internal sealed partial class SimulatedNode
             RaftStatus raft = replica.Group.Raft;
             Cluster.Write($"{Number} starts{Cluster.Suffix(replica.Of)}: term {raft.CurrentTerm}, log "
                 + $"{replica.Recovered.Base.Index} to {raft.LastLogId.Index}, checkpoint {replica.CheckpointId}");
+        }
+
+        foreach (SimulatedGroup group in Cluster.Groups.Where(group => process.Replicas.Find(group.Index) is null))
+        {
+            group.Oracle.StartedWithout(Number);
         }
     }
 

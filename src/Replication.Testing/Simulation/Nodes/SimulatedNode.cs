@@ -120,7 +120,7 @@ internal sealed partial class SimulatedNode : SimulationActor
     public RaftStatus RaftOf(SimulatedGroup group) => Process!.Replicas[group.Index].Group.Raft;
 
     public bool Leads(SimulatedGroup group) =>
-        Process is { Fault: null } && RaftOf(group).Role == RaftRole.Leader;
+        Process is { Fault: null } && Process.Replicas.Find(group.Index)?.Group.Raft.Role == RaftRole.Leader;
 
     /// <summary>Has the process started at a moment.</summary>
     public void StartAt(long time) => Cluster.Schedule(this, time, StartKind, Boots);
@@ -160,14 +160,17 @@ internal sealed partial class SimulatedNode : SimulationActor
 
     public void Send(NodeId receiver, PeerMessage message)
     {
-        if (message is not HealthReport)
+        if (message is not (HealthReport or PlacementMessage))
         {
             SimulatedGroup group = Cluster.Group(message.Group);
             group.Oracle.Sending(Number, message);
             group.Scenarios.Sent(Number, message);
         }
 
-        Cluster.Network.Send(new NodeId(Number), receiver, message);
+        if (Process?.Mover?.IsStalled(message.Group) != true)
+        {
+            Cluster.Network.Send(new NodeId(Number), receiver, message);
+        }
     }
 
     /// <summary>Ends the process as kill -9 does: what was written stays in the page cache.</summary>
@@ -354,13 +357,16 @@ internal sealed partial class SimulatedNode : SimulationActor
             > TimeSpan.FromMilliseconds(Cluster.Config.HeartbeatMilliseconds);
         try
         {
-            long tableReads = process.Replicas.Sum(static replica => replica.TableReads);
+            // Replicas share the counter, so one that the turn adds must not be counted.
+            IEnumerable<GroupReplica> running = process.Replicas.Current;
+            long tableReads = running.Sum(static replica => replica.TableReads);
             process.Executor.RunTurn(Clock.Now(Now), Clock.Utc(Now), process.Home.TakeAll());
-            if (process.Replicas.Sum(static replica => replica.TableReads) != tableReads)
+            if (running.Sum(static replica => replica.TableReads) != tableReads)
             {
                 Cluster.Violate("executor-blocked", $"node {Number} reads a table file on its executor");
             }
 
+            process.Mover?.Replicas.TurnEnded();
             Record();
             foreach (GroupReplica replica in process.Replicas)
             {
@@ -394,6 +400,7 @@ internal sealed partial class SimulatedNode : SimulationActor
     private void Faulted(NodeProcess process, Exception error)
     {
         process.Fault = error;
+        process.Mover?.Replicas.TurnEnded();
         foreach (GroupReplica replica in process.Replicas)
         {
             replica.Of.Oracle.TurnFailed(Number, replica);
@@ -406,12 +413,12 @@ internal sealed partial class SimulatedNode : SimulationActor
         Cluster.Injector.Faulted(this, error);
     }
 
-    // A picture has one lane for a node: it shows the first group.
+    // A picture has one lane for a node: it shows the first group that every node hosts.
     private void Record()
     {
         if (Cluster.Recording is { } recording)
         {
-            RaftStatus raft = RaftOf(Cluster.Groups[0]);
+            RaftStatus raft = RaftOf(Cluster.Groups.First(group => !group.IsPlaced));
             recording.Became(Now, Number, raft.Role, raft.CurrentTerm);
         }
     }

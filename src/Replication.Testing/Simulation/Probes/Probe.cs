@@ -356,4 +356,25 @@ internal enum Probe
 
     /// <summary>Retention had trimmed exactly up to a lagging consumer.</summary>
     RetentionReachedConsumer,
+
+    /// <summary>A move of a placed replica completed under load.</summary>
+    ReplicaMoved,
+
+    /// <summary>A move ended without its target becoming a voter.</summary>
+    MoveAbandoned,
+
+    /// <summary>A node stopped a replica in order to delete its data.</summary>
+    ReplicaFreed,
+
+    /// <summary>A group returned to a node that had freed it.</summary>
+    ReplicaReturned,
+
+    /// <summary>A move replaced the replica of a node that is lost for good.</summary>
+    LostReplicaReplaced,
+
+    /// <summary>A group with too few replicas got another.</summary>
+    GroupGrown,
+
+    /// <summary>A process ended while it added or freed a replica.</summary>
+    CrashWithinReplicaChange,
 }

@@ -75,4 +75,7 @@ internal enum RandomPurpose
 
     /// <summary>Which files of the engines are damaged, when and how.</summary>
     TableDamage = 31,
+
+    /// <summary>The settings, the operator and the extra faults of runs with placed groups.</summary>
+    Placement = 32,
 }

@@ -79,7 +79,8 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
     {
         IEnumerable<SimulatedNode> damaged = cluster.Nodes.Where(node => !node.IsLost
             && (cluster.Config.TableDamageMilliseconds > 0 || node.Disk.HasTrouble)
-            && !cluster.Groups.Any(group => cluster.Healing.WasReplaced(group, node)) && !IsIntact(node));
+            && !cluster.Groups.Any(group => !group.IsPlaced && cluster.Healing.WasReplaced(group, node))
+            && !IsIntact(node));
         for (int seconds = 0; cluster.Violation is null && damaged.FirstOrDefault() is { } node; seconds++)
         {
             if (seconds == MaxRepairSeconds)

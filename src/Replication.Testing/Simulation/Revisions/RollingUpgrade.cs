@@ -19,9 +19,10 @@ internal sealed class RollingUpgrade : SimulationActor
     public bool HasEnabled(int node) => _cluster.Config.Revisions == RevisionMode.On || _upgraded.Contains(node);
 
     /// <summary>Tells whether a node holds the upgrade to format 4. On a quarter of the seeds, each node does so until
-    /// its first restart, so that the upgrade happens during the faults or never. etcd mode needs it.</summary>
+    /// its first restart, so that the upgrade happens during the faults or never. etcd mode and placement need
+    /// it.</summary>
     public bool Holds(SimulatedNode node) =>
-        _cluster.Config.Seed % 4 == 3 && node.Boots == 0 && !_cluster.Config.HasEtcdClients;
+        _cluster.Config.Seed % 4 == 3 && node.Boots == 0 && _cluster.Config is { HasEtcdClients: false, IsPlaced: false };
 
     public void Begin()
     {
@@ -64,9 +65,9 @@ internal sealed class RollingUpgrade : SimulationActor
             _cluster.Violate(Rule, "every node agrees to a newer format, but a store does not have it");
         }
 
-        bool IsOn(SimulatedGroup group) =>
-            group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Machine.PublishedHead is { } head
-            && (head.IsUpgraded || _cluster.Nodes.Any(Holds));
+        bool IsOn(SimulatedGroup group) => group.IsCatalog
+            || (group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Machine.PublishedHead is { } head
+                && (head.IsUpgraded || _cluster.Nodes.Any(Holds)));
     }
 
     public override void Handle(in SimulationEvent due)

@@ -11,8 +11,8 @@ using Replication.Testing.Simulation.Workloads;
 namespace Replication.Testing.Simulation.Revisions;
 
 /// <summary>Clients that use everything a revisioned store offers.</summary>
-/// <remarks>In a plan, a call's key is its <see cref="StoreAction"/> and its value is a time to live in milliseconds.
-/// The other arguments follow from its number.</remarks>
+/// <remarks>In a plan, a call's key is its <see cref="StoreAction"/> times the number of groups, plus its group. Its
+/// value is a time to live in milliseconds. The other arguments follow from its number.</remarks>
 internal sealed class StoreClients : ClientWorkload
 {
     // Covers a tick of the lease clock, and the margin for a clock that runs slow by a quarter.
@@ -30,28 +30,18 @@ internal sealed class StoreClients : ClientWorkload
         [.. Weights.SelectMany(each => Enumerable.Repeat(each.Action, each.Weight))];
 
     private readonly CallScript? _script;
-    private readonly StoreUser[] _users;
-    private readonly StoreKeys _keys;
-    private readonly ReadRequests _reads;
-    private readonly LeaseRequests _leases;
-    private readonly WriteRequests _writes;
-    private readonly TentativeRequests _tentative;
-    private readonly Queue<(long At, StoreRequest Request)> _final = new();
+    private readonly StoreRequests[] _groups;
+    private readonly Queue<(long At, int Group, StoreRequest Request)> _final = new();
 
     public StoreClients(SimulatedCluster cluster, CallScript? script)
         : base(cluster, script)
     {
         _script = script;
-        _users = [.. Enumerable.Range(0, cluster.Config.Clients).Select(id => new StoreUser(id))];
-        _keys = new StoreKeys(cluster.Config.RegisterKeys);
-        Reference = new ReferenceStore(cluster);
-        _reads = new ReadRequests(cluster, _keys, Reference);
-        _leases = new LeaseRequests(cluster.Config);
-        _writes = new WriteRequests(cluster, _keys, Reference, _leases);
-        _tentative = new TentativeRequests(cluster, Reference);
+        _groups = [.. Enumerable.Range(0, cluster.Config.Groups).Select(_ => new StoreRequests(cluster))];
     }
 
-    public ReferenceStore Reference { get; }
+    /// <summary>Gets the reference replica of the first group.</summary>
+    public ReferenceStore Reference => _groups[0].Reference;
 
     protected override bool HasDrawnFinal => _final.Count == 0;
 
@@ -60,19 +50,18 @@ internal sealed class StoreClients : ClientWorkload
         SimulatedNode node, KeyValueStore store, ClientCall call, int attempt) =>
         (await SendAsync(node.Cluster, store, call).ConfigureAwait(false)).With(attempt, node.Number);
 
-    public override IEnumerable<(string Rule, Verdict Verdict)> Verdicts()
-    {
-        History history = History.FromEvents(StateMachineHistory.EventsOf(Records));
-        yield return ("tentative-outcome", _tentative.Check());
-        yield return ("store-reads", StoreCheck.Reads(history));
-        yield return ("store-watches", StoreCheck.Watches(history));
-        yield return ("store-leases", StoreCheck.Leases(history));
-    }
+    /// <summary>Gets a group's reference replica; null for the catalog.</summary>
+    public ReferenceStore? ReferenceOf(SimulatedGroup group) => group.IsCatalog ? null : _groups[group.Index].Reference;
+
+    public override IEnumerable<(string Rule, Verdict Verdict)> Verdicts() => _groups.SelectMany((requests, group) =>
+        requests.Verdicts(History.FromEvents(StateMachineHistory.EventsOf(
+            [.. Records.Where(record => record.Plan.GroupOf(_groups.Length) == group)]))));
 
     protected override OperationRecord? Draw(SimulatedClient client)
     {
         // The checkers need every write in the history of the store, which begins at the gate.
-        if (!Reference.HasRevisions)
+        int group = client.Index % _groups.Length;
+        if (!_groups[group].Reference.HasRevisions)
         {
             client.Begin(Cluster.Now + 100_000_000);
             return null;
@@ -82,13 +71,14 @@ internal sealed class StoreClients : ClientWorkload
             : Records.Count >= Cluster.Config.OperationsMax ? null
             : new PlannedCall(
                 client.NextNumber(), client.NextAt, client.Index, client.WantsSession, OperationKind.Own,
-                (int)Actions[client.Random.Below(Actions.Length)], client.Random.LogBetween(1_000, 8_000), 0, []);
-        return call is null ? null : Invoke(client, call, RequestOf(call));
+                ((int)Actions[client.Random.Below(Actions.Length)] * _groups.Length) + group,
+                client.Random.LogBetween(1_000, 8_000), 0, []);
+        return call is null ? null : Invoke(client, call, _groups[call.GroupOf(_groups.Length)].RequestOf(call));
     }
 
     protected override void PrepareFinal()
     {
-        if (!Reference.HasRevisions)
+        if (!_groups.All(requests => requests.Reference.HasRevisions))
         {
             return;
         }
@@ -96,21 +86,20 @@ internal sealed class StoreClients : ClientWorkload
         long ttl = Records.Select(record => record.Value).DefaultIfEmpty().Max();
         long expired = Cluster.Now + ((ttl + (long)ExpiryGrace.TotalMilliseconds + 5_000) * 1_000_000);
         RandomStream random = new(Cluster.Config.Seed, RandomPurpose.Operation);
-        _final.Enqueue((0, Local("healed", StoreValues.Duration(ExpiryGrace), () => default)));
-        List<StoreRequest> requests =
-        [
-            .. _leases.Granted.Select(_leases.Get),
-            .. Enumerable.Range(0, _tentative.Count).Select(write => _tentative.Outcome(write, isSettled: true)),
-            .. _users.Select(user => _reads.Watch(user, random)),
-            _reads.Page(_users[0], new RangeQuery(StoreKeys.All), ReadConsistency.Linearizable),
-            Local("feed", StoreValues.Query(Reference.FeedQuery), () => StoreValues.Result(Reference.Feed)),
-        ];
-        requests.ForEach(request => _final.Enqueue((expired, request)));
+        for (int group = 0; group < _groups.Length; group++)
+        {
+            _final.Enqueue((0, group, StoreRequests.Local("healed", StoreValues.Duration(ExpiryGrace), () => default)));
+        }
+
+        foreach ((int group, StoreRequests requests) in _groups.Index())
+        {
+            requests.DrawFinal(random).ForEach(request => _final.Enqueue((expired, group, request)));
+        }
     }
 
     protected override OperationRecord? DrawFinal(SimulatedClient client)
     {
-        if (!_final.TryPeek(out (long At, StoreRequest Request) next))
+        if (!_final.TryPeek(out (long At, int Group, StoreRequest Request) next))
         {
             return null;
         }
@@ -121,7 +110,7 @@ internal sealed class StoreClients : ClientWorkload
             return null;
         }
 
-        PlannedCall call = new(-_final.Count, 0, 0, false, OperationKind.Own, 0, 0, 0, []);
+        PlannedCall call = new(-_final.Count, 0, 0, false, OperationKind.Own, next.Group, 0, 0, []);
         return Invoke(client, call, _final.Dequeue().Request);
     }
 
@@ -159,35 +148,6 @@ internal sealed class StoreClients : ClientWorkload
 
             return new ClientAnswer { Call = call, Kind = AnswerKind.Refused };
         }
-    }
-
-    private static StoreRequest Local(string name, HistoryValue argument, Func<HistoryValue> result) =>
-        new(name, argument, (_, _) => Task.FromResult(new StoreReply(result())));
-
-    private StoreRequest RequestOf(PlannedCall call)
-    {
-        RandomStream random = new(Cluster.Config.Seed, RandomPurpose.Operation, call.Number);
-        StoreUser user = _users[call.Client];
-        TimeSpan ttl = TimeSpan.FromMilliseconds(call.Value);
-        long lease = _leases.Draw(random);
-        long revision = user.DrawPosition(random)?.Revision ?? 0;
-        return (StoreAction)call.Key switch
-        {
-            StoreAction.Put => _writes.Put(user, random),
-            StoreAction.Transaction => _writes.Transaction(user, random, ttl),
-            StoreAction.Tentative => _tentative.Write(_writes.DrawPut(random), _keys.Draw(random)),
-            StoreAction.Outcome when _tentative.Count > 0 =>
-                _tentative.Outcome(_tentative.Count - (int)random.LogBetween(1, _tentative.Count)),
-            StoreAction.Scan => _reads.Scan(user, random),
-            StoreAction.Watch => _reads.Watch(user, random),
-            StoreAction.Compact when revision > 0 => WriteRequests.Compact(revision),
-            StoreAction.Hold when revision > 0 => WriteRequests.Hold(user, revision, ttl),
-            StoreAction.Grant => _leases.Grant(ttl),
-            StoreAction.KeepAlive when lease != 0 => _leases.KeepAlive(lease),
-            StoreAction.Revoke when lease != 0 => _leases.Revoke(lease),
-            StoreAction.GetLease when lease != 0 => _leases.Get(lease),
-            _ => _reads.Get(user, random),
-        };
     }
 
     private StoreOperation Invoke(SimulatedClient client, PlannedCall call, StoreRequest request) => new(request)

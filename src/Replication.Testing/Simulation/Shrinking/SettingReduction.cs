@@ -13,7 +13,7 @@ internal static class SettingReduction
     [
         nameof(SimulationConfig.Seed), nameof(SimulationConfig.Nodes), nameof(SimulationConfig.Clients),
         nameof(SimulationConfig.SafetyMilliseconds), nameof(SimulationConfig.HasFinalReads),
-        nameof(SimulationConfig.Subject), nameof(SimulationConfig.Revisions),
+        nameof(SimulationConfig.Subject), nameof(SimulationConfig.Revisions), nameof(SimulationConfig.PlacedReplicas),
     ];
 
     public static void Run(ShrinkSearch search)

@@ -169,9 +169,9 @@ internal sealed class SimulatedClient : SimulationActor
     // Also what the client has given up meanwhile arrives.
     private void Arrive(ClientCall call, int attempt, int node)
     {
-        if (_cluster.Nodes[node - 1].Process is { } process)
+        if (_cluster.Nodes[node - 1].Process?.Replicas.Find(call.Group) is { } replica)
         {
-            _ = ServeAsync(process, call, attempt, node);
+            _ = ServeAsync(replica, call, attempt, node);
         }
         else
         {
@@ -179,17 +179,18 @@ internal sealed class SimulatedClient : SimulationActor
         }
     }
 
-    private async Task ServeAsync(NodeProcess process, ClientCall call, int attempt, int node)
+    private async Task ServeAsync(GroupReplica replica, ClientCall call, int attempt, int node)
     {
         ClientAnswer answer;
         try
         {
-            answer = await process.Replicas[call.Group].Subject.ExecuteAsync(call, attempt).ConfigureAwait(false);
+            answer = await replica.Subject.ExecuteAsync(call, attempt).ConfigureAwait(false);
         }
         catch (ReplicationException error)
         {
             // A read that could not be served had no effect; a write on a faulted node may have had one.
-            bool isSafe = error.IsSafeToRetry || !call.Record.IsWrite;
+            bool isSafe = error.IsSafeToRetry || !call.Record.IsWrite
+                || error is GroupRemovedException { IsMoved: true };
             if (error is QuorumUnavailableException)
             {
                 _cluster.Probes.Reached(Probe.ReadUnavailable);
@@ -210,13 +211,13 @@ internal sealed class SimulatedClient : SimulationActor
     private async Task OpenSessionAsync(SimulatedNode node, int group)
     {
         ClientSession? session = null;
-        if (node.Process is { } process)
+        if (node.Process?.Replicas.Find(group) is { } replica)
         {
             // If the process ends, this never completes: the client tries elsewhere after a while.
             LookAgain(_cluster.Now + AttemptNanoseconds);
             try
             {
-                session = await process.Replicas[group].Subject.OpenSessionAsync().ConfigureAwait(false);
+                session = await replica.Subject.OpenSessionAsync().ConfigureAwait(false);
                 _cluster.Probes.Reached(Probe.SessionOpened);
             }
             catch (ReplicationException)
