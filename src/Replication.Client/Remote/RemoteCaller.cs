@@ -143,6 +143,12 @@ internal sealed class RemoteCaller(
                             .ConfigureAwait(false);
                     }
 
+                    // An attempt that is cut short would turn this refusal into an unknown outcome.
+                    if (error is not null && TimeLeft(start) < callTimeout / 10)
+                    {
+                        break;
+                    }
+
                     continue;
                 }
 

@@ -199,6 +199,12 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
             throw peers.Moved(group, $"does not serve '{group}'");
         }
 
+        if (route is { Hint.Replicas.Count: 0 } && peers.Router!.View.FindGroup(group) is { IsLost: true })
+        {
+            throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected,
+                $"A quorum recovery left '{group}' without a replica. Restore it from a backup, or delete its store.");
+        }
+
         string? obstacle = !peers.HoldsData(peers.Self) ? "it is a witness or not a member"
             : call.Origin.Caller is { } caller && WouldHideKeys(caller, call.Request)
                 ? "a residency rule forbids egress to its region"

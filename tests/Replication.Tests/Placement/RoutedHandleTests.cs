@@ -33,7 +33,7 @@ public sealed class RoutedHandleTests
 
         // The write waits for a replica, and must not see the caller's buffer change.
         byte[] value = [4];
-        var waiting = store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("k", value)));
+        var waiting = store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("k", value))).AsTask();
         value[0] = 9;
         cluster.Network.Heal();
         Assert.Equal(WriteOutcome.Committed, (await waiting).Outcome);
