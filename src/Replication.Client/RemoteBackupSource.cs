@@ -79,7 +79,8 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             {
                 throw denial;
             }
-            catch (RpcException error) when (error.StatusCode == StatusCode.FailedPrecondition)
+            catch (RpcException error)
+                when (error.StatusCode == StatusCode.FailedPrecondition && ErrorDetails.Find(error) is null)
             {
                 throw new BackupException(BackupError.EncryptionRequired, error.Status.Detail);
             }

@@ -47,7 +47,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Backup"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
-            "Replication.Parsing", "Replication.Access.AccessDeniedException",
+            "Replication.Parsing", "Replication.Access.AccessDeniedException", "Replication.Placement.Planning",
         ],
         ["Replication.Kv"] =
         [

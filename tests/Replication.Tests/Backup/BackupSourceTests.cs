@@ -175,7 +175,7 @@ public sealed class BackupSourceTests : BackupTestBase
         await Source.RemoveGroupAsync("elsewhere");
         AlteredSource noCatalog = new(Source.BackupSource) { HasCatalogQuorum = false };
 
-        await FailsAsync(BackupError.Unavailable, "'elsewhere' is in the catalog", BackUpAsync());
+        await FailsAsync(BackupError.Unavailable, "'elsewhere' is in", CreateAsync(new(Source.BackupSource)));
         await FailsAsync(BackupError.Unavailable, "catalog cannot be read", CreateAsync(noCatalog));
 
         Assert.Empty(Directory.GetFiles(Folder));

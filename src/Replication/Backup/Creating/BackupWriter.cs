@@ -223,22 +223,9 @@ internal sealed class BackupWriter(
             PreviousLog = after?.Log,
             AllowsEncryptedSource = codec.Cipher is not null || options.AllowPlainText,
         };
-        GroupState state;
-        try
-        {
-            state = await (selection.MayMove(name)
-                ? source.ExportWithRetriesAsync(request, AppendAsync, () => DiscardAsync(first), time, token)
-                : source.ExportAsync(request, AppendAsync, token)).ConfigureAwait(false);
-        }
-        catch (BackupException error)
-            when (error.Error == BackupError.Invalid && selection.IsAll && selection.Listed!.ContainsKey(name))
-        {
-            throw new BackupException(
-                BackupError.Unavailable,
-                $"'{name}' is in the catalog, but no contacted node has it. Retry, back up through a node that hosts "
-                + $"it, or name the other groups. {error.Message}",
-                error);
-        }
+        GroupState state = await (selection.MayBeAbsent(name)
+            ? source.ExportWithRetriesAsync(request, AppendAsync, () => DiscardAsync(first), time, token)
+            : source.ExportAsync(request, AppendAsync, token)).ConfigureAwait(false);
 
         // An edge has the primary's history id and revisions, but only some of its changes.
         if (request.HistoryId != 0 && state.Origin is { } now

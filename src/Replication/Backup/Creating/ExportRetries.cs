@@ -3,7 +3,7 @@ using Replication.Errors;
 
 namespace Replication.Backup.Creating;
 
-/// <summary>Exports a placed group, whose replica may move or lose its leader meanwhile.</summary>
+/// <summary>Exports a catalog group whose replica may move, or may not be open yet.</summary>
 internal static class ExportRetries
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
@@ -32,8 +32,8 @@ internal static class ExportRetries
                 {
                     throw new BackupException(
                         BackupError.Unavailable,
-                        $"No replica of '{request.Group}' can be backed up. Retry when it has a majority, or name the "
-                        + $"other stores and logs. {error.Message}",
+                        $"'{request.Group}' is in the catalog, but no replica of it could be backed up. Check its "
+                        + $"nodes and retry, or name the other groups. {error.Message}",
                         error);
                 }
             }

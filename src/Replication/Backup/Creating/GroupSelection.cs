@@ -11,6 +11,8 @@ namespace Replication.Backup.Creating;
 /// <param name="IsAll">Whether the caller named none.</param>
 internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string, ListedGroup>? Listed, bool IsAll)
 {
+    private HashSet<string> Unopened { get; init; } = [];
+
     public static async Task<GroupSelection> ReadAsync(
         IBackupSource source, IReadOnlyList<string> named, CancellationToken token)
     {
@@ -33,7 +35,7 @@ internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string
             : named.SelectMany(name => groups[name].Contains(name) ? [name] : groups[name].DefaultIfEmpty(name));
         string[] names = [.. wanted.Distinct().Order(StringComparer.Ordinal)];
         return names.Length > 0
-            ? new(names, listed, isAll)
+            ? new(names, listed, isAll) { Unopened = isAll ? [.. known.Except(own)] : [] }
             : throw new BackupException(BackupError.Invalid, "The node has no groups to back up.");
     }
 
@@ -59,8 +61,9 @@ internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string
         }
     }
 
-    public bool MayMove(string group) =>
-        Listed?.GetValueOrDefault(group)?.IsPlaced ?? (Listed is null && PartitionName.TryParse(group, out _));
+    /// <summary>Tells whether a node may lack a group for a moment, because it moves or was just created.</summary>
+    public bool MayBeAbsent(string group) => Unopened.Contains(group)
+        || (Listed is null ? PartitionName.TryParse(group, out _) : Listed.GetValueOrDefault(group)?.IsPlaced == true);
 
     /// <summary>Says which groups a backup lacks, compared with the previous backup.</summary>
     public IEnumerable<string> FindOmissions(Manifest? previous)

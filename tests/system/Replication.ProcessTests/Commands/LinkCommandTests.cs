@@ -61,6 +61,7 @@ public sealed class LinkCommandTests : ToolTestBase
     });
 
     [Fact]
+    [Trait("Size", "Full")]
     public Task A_partitioned_store_fails_over_and_back_under_one_name() => WithDevAsync(["--nodes", "1"], async () =>
     {
         string[] east = Connection;
