@@ -61,7 +61,8 @@ internal static class StatusCommand
 
         string[] problems =
         [
-            .. nodes.Where(node => node.Error is not null).Select(node => $"Node {node.Id}: {node.Error!.TrimEnd('.')}."),
+            .. nodes.Where(node => node.Error is not null)
+                .Select(node => $"Node {node.Id}: {node.Error!.TrimEnd('.')}."),
             .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
                 group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
             .. EncryptionText.Problems(nodes),
@@ -151,7 +152,7 @@ internal static class StatusCommand
 
     private static void WriteRegionLosses(IEnumerable<Replica> replicas, Func<Replica, string> labelOf)
     {
-        // The leader's membership is the newest, and its commit rule applies. A store is as safe as its worst partition.
+        // The leader's membership is the newest, and its commit rule applies. The worst partition decides.
         string[][] rows =
         [
             .. from views in replicas.GroupBy(replica => replica.Status.Group)
