@@ -22,7 +22,8 @@ internal sealed class RollingUpgrade : SimulationActor
     /// its first restart, so that the upgrade happens during the faults or never. etcd mode and placement need
     /// it.</summary>
     public bool Holds(SimulatedNode node) =>
-        _cluster.Config.Seed % 4 == 3 && node.Boots == 0 && _cluster.Config is { HasEtcdClients: false, IsPlaced: false };
+        _cluster.Config.Seed % 4 == 3 && node.Boots == 0
+        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false };
 
     public void Begin()
     {
