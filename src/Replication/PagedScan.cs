@@ -8,6 +8,12 @@ namespace Replication;
 /// <param name="precedesWatch">Whether the caller learns the position, and so may go on to watch from it.</param>
 internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
 {
+    /// <summary>Gets whether the caller keeps the scan's revision from compaction.</summary>
+    public bool IsHeldByCaller { get; init; }
+
+    /// <summary>Gets what chooses the size of the page after a given one; null to keep the query's.</summary>
+    public Func<KeyValuePage, int>? NextLimit { get; init; }
+
     /// <summary>Returns null if the reader does not support range queries.</summary>
     public static async ValueTask<KeyValuePage?> TryReadRangeAsync(
         IKeyValueReader reader, RangeQuery query, ReadConsistency consistency, CancellationToken cancellationToken)
@@ -34,14 +40,14 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
         {
             while (await ReadPageAsync(query, consistency, cancellationToken).ConfigureAwait(false) is { } page)
             {
-                if (hold is null && page.Revision > 0 && (page.HasMore || precedesWatch)
+                if (pinned == default && page.Revision > 0 && (page.HasMore || precedesWatch)
                     && reader is IKeyValueHistory history)
                 {
                     pinned = page.Position;
                     consistency = ReadConsistency.Snapshot(pinned.Revision, pinned.HistoryId);
-                    hold = new HistoryHold(history, pinned.Revision);
+                    hold = IsHeldByCaller ? null : new HistoryHold(history, pinned.Revision);
                 }
-                else if (hold is not null && page.Position.HistoryId != pinned.HistoryId)
+                else if (pinned != default && page.Position.HistoryId != pinned.HistoryId)
                 {
                     // A recovery can keep another write under the same revision. Only a token's timestamp shows that.
                     await ReadPageAsync(
@@ -62,6 +68,7 @@ internal sealed class PagedScan(IKeyValueReader reader, bool precedesWatch)
                     ? query.ContinueAfter(last.Key)
                     : throw new InvalidOperationException(
                         $"{reader.GetType()} returned an empty page with HasMore set, so the scan cannot continue.");
+                query = NextLimit is null ? query : query with { Limit = NextLimit(page) };
             }
 
             await foreach (KeyValuePage page in

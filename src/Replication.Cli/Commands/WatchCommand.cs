@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Text.Json.Nodes;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
+using Replication.Errors;
 using Replication.Kv;
 using Replication.Parsing;
 using Replication.Partitioning;
@@ -111,40 +112,47 @@ internal static class WatchCommand
         }
 
         PartitionedPosition? cursor = null;
-        await foreach (var batch in new PartitionWatch(store, query).RunAsync((PartitionedPosition?)after, stop))
+        try
         {
-            if (showsProgress && batch.Changes.Count == 0)
+            await foreach (var batch in new PartitionWatch(store, query).RunAsync((PartitionedPosition?)after, stop))
             {
-                string text = $"{batch.Position}";
-                context.Print($"{text}\tPROGRESS", new() { ["type"] = "progress", ["cursor"] = text });
-            }
+                cursor = batch.Position;
+                if (showsProgress && batch is { Changes.Count: 0, Partition: 0 })
+                {
+                    context.Print($"{cursor}\tPROGRESS", new() { ["type"] = "progress", ["cursor"] = $"{cursor}" });
+                }
 
-            if (!Print(context, batch, cursor ?? batch.Position, ref remaining)
-                || (end is not null && HasReached(batch.Position, end)))
-            {
-                return;
+                if (!Print(context, batch, ref remaining) || (end is not null && HasReached(cursor, end)))
+                {
+                    return;
+                }
             }
-
-            cursor = batch.Position;
+        }
+        catch (QuorumUnavailableException e) when (cursor is not null)
+        {
+            throw new NodeException(ExitCode.NotDone, $"{e.Message} Continue with --after {cursor}", e);
         }
 
         bool HasReached(PartitionedPosition position, PartitionedPosition goal) => Enumerable
             .Range(0, store.Partitions.Count).All(i => position.PositionOf(i).Revision >= goal.PositionOf(i).Revision);
     }
 
-    // The cursor passes a revision only on its last line, so that no line's cursor skips a change.
-    // Returns false at the limit.
-    private static bool Print(
-        ClientContext context, PartitionedChangeBatch batch, PartitionedPosition cursor, ref long remaining)
+    // Only the last line of a batch has the cursor, which can be long. Returns false at the limit.
+    private static bool Print(ClientContext context, PartitionedChangeBatch batch, ref long remaining)
     {
         foreach ((int i, KeyValueChange change) in batch.Changes.Index())
         {
-            bool endsRevision = batch.Changes.ElementAtOrDefault(i + 1)?.Revision != change.Revision;
-            cursor = endsRevision ? cursor.With(batch.Partition, PositionOf(change, batch.Source!)) : cursor;
+            KeyValueChange? next = batch.Changes.ElementAtOrDefault(i + 1);
+            remaining--;
+            bool isAtLimit = remaining <= 0 && next?.Revision != change.Revision;
             JsonObject? json = context.IsJson ? JsonOf(change, batch.Source!).In(batch.Partition) : null;
-            json?.Add("cursor", $"{cursor}");
+            if (isAtLimit || next is null)
+            {
+                json?.Add("cursor", $"{batch.Position.With(batch.Partition, PositionOf(change, batch.Source!))}");
+            }
+
             Console.WriteLine(json?.ToJsonString() ?? $"{batch.Partition}:{TextOf(change)}");
-            if (--remaining <= 0 && endsRevision)
+            if (isAtLimit)
             {
                 return false;
             }

@@ -1,3 +1,4 @@
+using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
@@ -23,10 +24,19 @@ internal sealed class ConsumerInstance(
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         try
         {
+            while (options.Start.IsEnd && !await TryFixStartAsync(stop.Token).ConfigureAwait(false))
+            {
+                await Task.Delay(options.Tick, options.Time, stop.Token).ConfigureAwait(false);
+            }
+
             while (!stop.IsCancellationRequested && Array.Exists(_slots, slot => !slot.IsAtEnd))
             {
                 await RunRoundAsync(stop.Token).ConfigureAwait(false);
             }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // A stop ends the run normally.
         }
         finally
         {
@@ -37,6 +47,38 @@ internal sealed class ConsumerInstance(
         }
 
         await Task.WhenAll(_slots.Select(slot => slot.Run).OfType<Task>()).ConfigureAwait(false);
+    }
+
+    // A new consumer finds the end of every partition before it delivers from any. Otherwise it would skip the records
+    // that a partition gets before its first claim there.
+    private async Task<bool> TryFixStartAsync(CancellationToken stop)
+    {
+        await foreach (Task<LogInfo?> read in
+            Task.WhenEach(_slots.Select(slot => slot.Reading = ReadAsync(slot.Index, stop))).ConfigureAwait(false))
+        {
+            if ((await read.ConfigureAwait(false))?.Consumers.Any(each => each.Name == name) == true)
+            {
+                return true;
+            }
+        }
+
+        try
+        {
+            PartitionedPosition end = await log.SeekAsync(LogStart.End, default, stop).ConfigureAwait(false);
+            foreach (Slot slot in _slots)
+            {
+                LogConsumerOptions own = options.ValidatedCopy();
+                own.Start = LogStart.At(end.CursorOf(slot.Index).Position + 1);
+                slot.Consumer = log.Partitions[slot.Index].CreateConsumer(name, own);
+            }
+
+            return true;
+        }
+        catch (ReplicationException error) when (error.IsSafeToRetry && !options.StopAtEnd)
+        {
+            options.Logger?.ConsumerInterrupted(name, log.Name, error.Message);
+            return false;
+        }
     }
 
     private async Task RunRoundAsync(CancellationToken stop)
@@ -117,7 +159,7 @@ internal sealed class ConsumerInstance(
     {
         public int Index { get; } = index;
 
-        public LogConsumer Consumer => consumer;
+        public LogConsumer Consumer { get; set; } = consumer;
 
         public PartitionClaim Claim { get; set; } = new(index, null, []);
 

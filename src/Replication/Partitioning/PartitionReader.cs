@@ -10,7 +10,12 @@ namespace Replication.Partitioning;
 /// <summary>Reads or follows all partitions of a log.</summary>
 internal sealed class PartitionReader(PartitionedLog log, ReadConsistency consistency, bool follows)
 {
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(2);
+    private const double MaxProbesPerSecond = 32;
+
+    private readonly TimeSpan _probeInterval =
+        TimeSpan.FromSeconds(Math.Max(2, log.Partitions.Count / MaxProbesPerSecond));
+
+    private readonly bool[] _hasDelivered = new bool[log.Partitions.Count];
 
     public async IAsyncEnumerable<PartitionedRecord> RunAsync(
         PartitionedPosition? after, [EnumeratorCancellation] CancellationToken cancellationToken)
@@ -61,6 +66,7 @@ internal sealed class PartitionReader(PartitionedLog log, ReadConsistency consis
             : log.Partitions[index].ReadAfterAsync(cursor, consistency, stop);
         await foreach (LogRecord record in records.ConfigureAwait(false))
         {
+            _hasDelivered[index] = true;
             await output.WriteAsync((index, record), stop).ConfigureAwait(false);
         }
     }
@@ -69,7 +75,7 @@ internal sealed class PartitionReader(PartitionedLog log, ReadConsistency consis
         int index, LogCursor cursor, ChannelWriter<(int, LogRecord)> output, CancellationToken stop)
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        Task[] tasks = [CopyAsync(index, cursor, output, end.Token), MonitorAsync(log.Partitions[index], end.Token)];
+        Task[] tasks = [CopyAsync(index, cursor, output, end.Token), MonitorAsync(index, end.Token)];
         Task first = await Task.WhenAny(tasks).ConfigureAwait(false);
         await end.CancelAsync().ConfigureAwait(false);
         await Task.WhenAll(tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -77,19 +83,22 @@ internal sealed class PartitionReader(PartitionedLog log, ReadConsistency consis
     }
 
     // A subscription waits through an outage, which the records of the other partitions would hide.
-    private static async Task MonitorAsync(IReplicatedLog partition, CancellationToken stop)
+    private async Task MonitorAsync(int index, CancellationToken stop)
     {
         while (true)
         {
-            await Task.Delay(ProbeInterval, stop).ConfigureAwait(false);
-            await PartitionCalls.ProbeAsync(ReadAsync, stop).ConfigureAwait(false);
+            await Task.Delay(_probeInterval * (0.5 + Random.Shared.NextDouble()), stop).ConfigureAwait(false);
+            if (!Interlocked.Exchange(ref _hasDelivered[index], false))
+            {
+                await PartitionCalls.ProbeAsync(ReadAsync, stop).ConfigureAwait(false);
+            }
         }
 
         async Task<LogCursor> ReadAsync()
         {
             try
             {
-                return await partition.SeekAsync(LogStart.End, ReadConsistency.Linearizable, stop)
+                return await log.Partitions[index].SeekAsync(LogStart.End, ReadConsistency.Linearizable, stop)
                     .ConfigureAwait(false);
             }
             catch (NotPrimaryException)

@@ -131,7 +131,7 @@ public sealed class PartitionedStore
         PartitionForTransaction(transaction).CommitAsync(transaction, options, cancellationToken);
 
     /// <summary>Lists a range in key order. Each partition is read at one revision of its own.</summary>
-    /// <param name="query">The range. Its limit caps the page size; one page per partition is held in memory.</param>
+    /// <param name="query">The range. Its limit caps the page size; two pages per partition may be in memory.</param>
     /// <param name="consistency">The level, which each partition meets separately.</param>
     /// <param name="cancellationToken">Cancels the scan.</param>
     /// <exception cref="QuorumUnavailableException">A partition cannot meet the level now.</exception>
@@ -217,15 +217,11 @@ public sealed class PartitionedStore
             throw new ArgumentException("A count-only query has no keys to enumerate. Use CountAsync.", nameof(query));
         }
 
-        int[] partitions = PartitionsOf(query.Range, consistency);
-        RangeQuery share = PartitionScan.ShareOf(query, partitions.Length);
-        return PartitionScan.MergeAsync(partitions, PagesOf, query.Reverse, cancellationToken);
+        PartitionScan scan = new(this, PartitionsOf(query.Range, consistency), query, precedesWatch: at is not null);
+        return scan.MergeAsync(index => scan.ReadPagesAsync(index, LevelOf(index)), cancellationToken);
 
-        IAsyncEnumerable<KeyValuePage> PagesOf(int index) =>
-            new PagedScan(Partitions[index], precedesWatch: at is not null).ReadAsync(
-                share,
-                at?.PositionOf(index) is { } own ? ReadConsistency.Snapshot(own.Revision, own.HistoryId) : consistency,
-                CancellationToken.None);
+        ReadConsistency LevelOf(int index) =>
+            at?.PositionOf(index) is { } own ? ReadConsistency.Snapshot(own.Revision, own.HistoryId) : consistency;
     }
 
     // An empty write goes to partition 0, which refuses it as any store does.

@@ -16,8 +16,9 @@ internal static class Export
     {
         using ExportWriter writer = new(output, options.Progress);
         long? revision = null;
+        var pages = new PagedScan(store, precedesWatch: false).ReadAsync(new(options.Range), options.Consistency, stop);
         await foreach ((KeyValuePage page, Expiry[]? expiries) in
-            ReadAsync(store, new(options.Range), options, stop).ConfigureAwait(false))
+            ReadAsync(store, pages, options, stop).ConfigureAwait(false))
         {
             if (revision is null)
             {
@@ -39,14 +40,13 @@ internal static class Export
         PartitionedStore store, Stream output, ExportOptions options, CancellationToken stop)
     {
         int[] partitions = store.PartitionsOf(options.Range, options.Consistency);
-        RangeQuery share = PartitionScan.ShareOf(new(options.Range), partitions.Length);
-        var expiries = new Expiry[]?[store.Partitions.Count];
+        PartitionScan scan = new(store, partitions, new(options.Range), precedesWatch: false) { Time = options.Time };
+        ConditionalWeakTable<KeyValuePage, Expiry[]> expiries = [];
         using ExportWriter writer = new(output, options.Progress);
         writer.Begin(ExportFrame.Store, store.Name, 0);
-        await foreach (PartitionScan.Cursor at in
-            PartitionScan.MergeAsync(partitions, PagesOf, reverse: false, stop).ConfigureAwait(false))
+        await foreach (PartitionScan.Cursor at in scan.MergeAsync(PagesOf, stop).ConfigureAwait(false))
         {
-            Expiry expiry = expiries[at.Partition]?[at.Offset] ?? default;
+            Expiry expiry = expiries.TryGetValue(at.Page!, out Expiry[]? found) ? found[at.Offset] : default;
             await writer.WriteAsync(at.Current, expiry, stop).ConfigureAwait(false);
         }
 
@@ -54,11 +54,16 @@ internal static class Export
         return new(writer.Records, 0, 0);
 
         IAsyncEnumerable<KeyValuePage> PagesOf(int index) =>
-            ReadAsync(store.Partitions[index], share, options, stop).Select(read =>
-            {
-                expiries[index] = read.Expiries;
-                return read.Page;
-            });
+            ReadAsync(store.Partitions[index], scan.ReadPagesAsync(index, options.Consistency), options, stop)
+                .Select(read =>
+                {
+                    if (read.Expiries is not null)
+                    {
+                        expiries.Add(read.Page, read.Expiries);
+                    }
+
+                    return read.Page;
+                });
     }
 
     public static async Task<ExportResult> RunAsync(
@@ -87,15 +92,15 @@ internal static class Export
     }
 
     private static async IAsyncEnumerable<(KeyValuePage Page, Expiry[]? Expiries)> ReadAsync(
-        IKeyValueStore store, RangeQuery query, ExportOptions options, [EnumeratorCancellation] CancellationToken stop)
+        IKeyValueStore store, IAsyncEnumerable<KeyValuePage> pages, ExportOptions options,
+        [EnumeratorCancellation] CancellationToken stop)
     {
         using ExpiryLookup lookup = new(store);
         PeriodicTimer timer = new(HoldInterval, options.Time);
         Task? holding = null;
         try
         {
-            await foreach (KeyValuePage page in new PagedScan(store, precedesWatch: false)
-                .ReadAsync(query, options.Consistency, stop).ConfigureAwait(false))
+            await foreach (KeyValuePage page in pages.WithCancellation(stop).ConfigureAwait(false))
             {
                 if (holding is null)
                 {

@@ -13,6 +13,8 @@ internal sealed class JsonRecord : IDisposable
     /// <summary>The <see cref="ImportOptions.ValueField"/> that selects the whole object or row.</summary>
     public const string Whole = ".";
 
+    private const NumberStyles Decimals = NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
+
     private static readonly FrozenDictionary<string, Field> StoreFields = Table(
         [Field.Key, Field.KeyBase64, Field.ExpiresAt, Field.TtlMs, Field.Lease],
         [
@@ -220,7 +222,7 @@ internal sealed class JsonRecord : IDisposable
             case Part.Export when token != JsonTokenType.StartObject:
                 throw Error($"The field '{ExportFrame.Field}' is reserved. {OtherObjects}");
             case Part.Partition:
-                _partition = int.TryParse(reader.ValueSpan, NumberStyles.None, CultureInfo.InvariantCulture, out int at)
+                _partition = int.TryParse(reader.ValueSpan, Decimals, CultureInfo.InvariantCulture, out int at)
                     ? at
                     : throw Error("'partition' must be a whole number of at least 0.");
                 return true;
@@ -275,8 +277,7 @@ internal sealed class JsonRecord : IDisposable
 
     private Expiry ReadTtl(ref Utf8JsonReader reader)
     {
-        const NumberStyles Styles = NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
-        return long.TryParse(reader.ValueSpan, Styles, CultureInfo.InvariantCulture, out long milliseconds)
+        return long.TryParse(reader.ValueSpan, Decimals, CultureInfo.InvariantCulture, out long milliseconds)
             && milliseconds is >= LeaseRow.MinTtl and <= LeaseRow.MaxTtl
             ? new(milliseconds)
             : throw Error($"'ttlMs' is {ImportFormatException.Quote(reader.ValueSpan)}. Give whole milliseconds, from "

@@ -1,4 +1,5 @@
 using Recipes;
+using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
@@ -44,6 +45,38 @@ public sealed class PartitionedClientTests
         Assert.All([0, 1], i => Assert.Equal(
             Enumerable.Sequence(start.PositionOf(i).Revision + 1, position.PositionOf(i).Revision, 1),
             seen.Where(change => change.Partition == i).Select(change => change.Revision)));
+    }
+
+    [Fact]
+    public async Task Running_streams_fail_when_one_partition_goes_down()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(nodes: 2);
+        await cluster.CreateAsync("s", replicas: 1, partitions: 2);
+        await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
+        await (await cluster.Connect().OpenPartitionedLogAsync("l")).AppendStringAsync("k", "v");
+        ReplicationClient client = cluster.Connect(options => options.CallTimeout = TimeSpan.FromSeconds(1));
+        using CancellationTokenSource patience = new(4 * LoopbackCluster.Patience);
+        await using var watch = await StartAsync(
+            async () => (await client.OpenPartitionedStoreAsync("s")).WatchAsync(KeyRange.All));
+        await using var records =
+            await StartAsync(async () => (await client.OpenPartitionedLogAsync("l")).SubscribeAsync());
+
+        await cluster[2].DisposeAsync();
+
+        await Task.WhenAll(
+            Assert.ThrowsAsync<QuorumUnavailableException>(async () => await watch.MoveNextAsync()),
+            Assert.ThrowsAsync<QuorumUnavailableException>(async () => await records.MoveNextAsync()));
+
+        async Task<IAsyncEnumerator<T>> StartAsync<T>(Func<Task<IAsyncEnumerable<T>>> open)
+        {
+            IAsyncEnumerator<T>? stream = null;
+            await PlacedCluster.RetryAsync(async () =>
+            {
+                stream = (await open()).GetAsyncEnumerator(patience.Token);
+                Assert.True(await stream.MoveNextAsync());
+            });
+            return stream!;
+        }
     }
 
     [Fact]

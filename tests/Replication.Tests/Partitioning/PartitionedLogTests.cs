@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Reflection;
 using Replication.Errors;
 using Replication.Kv;
 using Replication.Log;
@@ -104,6 +105,25 @@ public sealed class PartitionedLogTests : PartitionTestBase
         Assert.False(Patience.IsCancellationRequested);
     }
 
+    [Fact]
+    public async Task A_new_consumer_at_the_end_gets_the_records_from_before_a_late_claim()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 2);
+        await log.AppendStringAsync(KeyIn(1, 2), "old");
+        IReplicatedLog late = DispatchProxy.Create<IReplicatedLog, AppendsBeforeClaim>();
+        ((AppendsBeforeClaim)late).Log = log.Partitions[1];
+        LogConsumerOptions options = new() { Start = LogStart.End };
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Patience);
+
+        Task run = new PartitionedLog("l", [log.Partitions[0], late]).CreateConsumer("c", options)
+            .RunAsync(HandleAsync, stop.Token);
+        await UntilAsync(() => !_handled.IsEmpty);
+        await stop.CancelAsync();
+        await run;
+
+        Assert.Equal((1, 2L), _handled.First());
+    }
+
     private Task RunAsync(PartitionedLog log, string instance, bool stopAtEnd, CancellationToken stop)
     {
         LogConsumerOptions options = new()
@@ -120,5 +140,23 @@ public sealed class PartitionedLogTests : PartitionTestBase
     {
         _handled.Enqueue((partition, record.Position));
         return default;
+    }
+
+    public class AppendsBeforeClaim : DispatchProxy
+    {
+        public IReplicatedLog Log { get; set; } = null!;
+
+        protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
+        {
+            return targetMethod!.Name == nameof(Log.ClaimConsumerAsync)
+                ? new ValueTask<LogConsumerClaim?>(ClaimAsync())
+                : targetMethod.Invoke(Log, args);
+
+            async Task<LogConsumerClaim?> ClaimAsync()
+            {
+                await Log.AppendStringAsync("new");
+                return await (ValueTask<LogConsumerClaim?>)targetMethod.Invoke(Log, args)!;
+            }
+        }
     }
 }

@@ -84,6 +84,16 @@ public sealed class PartitionedTransferTests : PartitionTestBase
         Assert.Equal(new(1, 0, 1), await log.ImportAsync(Input(Record), options));
     }
 
+    [Fact]
+    public async Task A_record_without_a_key_follows_its_former_partition()
+    {
+        PartitionedLog log = await CreateLogAsync("l", 2);
+
+        await log.ImportAsync(Input("""{"partition":3.0,"value":"v"}"""));
+
+        Assert.Equal(1, (await log.ReadAsync().SingleAsync()).Partition);
+    }
+
     private static ImportOptions ByKey => new() { KeyField = "id", ValueField = "n" };
 
     private static string Line(string key, int number) => $$"""{"id":"{{key}}","n":{{number}}}""";

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json.Nodes;
 using Replication.Cli.Settings;
 using Replication.Kv;
@@ -45,6 +46,23 @@ public sealed class PartitionCommandTests : ToolTestBase
         await SucceedAsync("lease", "revoke", lease, Store);
         Assert.Equal("2\n", await SucceedAsync("delete", "--all", "--in-steps", Store));
     });
+
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task A_watch_that_loses_a_partition_says_where_to_continue()
+    {
+        (Process? watch, string cursor) = (null, "");
+        await WithDevAsync(["--nodes=1"], async () =>
+        {
+            await SucceedAsync("store", "create", "s", "--partitions=2");
+            Connection = ["watch", .. Connection];
+            watch = Start(Store, "--progress=1h", "--timeout=5s");
+            cursor = (await NextLineAsync(watch)).Split('\t')[0];
+        });
+
+        Assert.Equal(9, await ExitCodeAsync(watch!));
+        Assert.Contains($"--after {cursor}", await watch!.StandardError.ReadToEndAsync());
+    }
 
     [Fact]
     public Task Log_commands_take_the_one_name() => WithDevAsync(["--nodes=1"], async () =>
