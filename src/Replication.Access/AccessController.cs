@@ -82,7 +82,7 @@ public sealed class AccessController : IAsyncDisposable
         Principal principal, AccessRights rights, string store, KeyRange range, string operation)
     {
         AccessCheck check = new(this, principal, store, operation);
-        check.Any(rights, range);
+        check.Filtered(rights, range);
         return check.Rights;
     }
 

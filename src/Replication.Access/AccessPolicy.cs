@@ -111,7 +111,7 @@ public sealed class AccessPolicy
 
     /// <summary>Gets the name by which rules know a group. A partition has that of its store.</summary>
     internal string StoreOf(string group) =>
-        PartitionName.TryParse(group, out PartitionName name) && IsOrdinaryGroup?.Invoke(group) != true
+        PartitionName.TryParse(group, out PartitionName name) && !(IsOrdinaryGroup?.Invoke(group) ?? Names(group))
             ? name.Store
             : group;
 

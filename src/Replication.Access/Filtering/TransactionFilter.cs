@@ -93,7 +93,7 @@ internal sealed class TransactionFilter
             case TxnOperationKind.Delete:
                 return check.Key(AccessRights.Write, key, deletes: true).Allows(AccessRights.Read);
             case TxnOperationKind.GetRange:
-                check.Any(AccessRights.Read, operation.Query!.Range);
+                check.Filtered(AccessRights.Read, operation.Query!.Range);
                 return check.Rights.ShowsAll(operation.Query.Range);
             case TxnOperationKind.DeleteRange:
                 // It reports how many keys it found and whether more remain.

@@ -52,6 +52,20 @@ internal readonly struct AccessCheck(AccessController access, Principal principa
         }
     }
 
+    /// <summary>Checks a request whose result is filtered by key.</summary>
+    public void Filtered(AccessRights rights, KeyRange range)
+    {
+        // Embedded code sees every key on a node with a replica, so it must not get a filtered result on another.
+        if (principal.IsHost && rights == AccessRights.Read)
+        {
+            All(rights, range);
+        }
+        else
+        {
+            Any(rights, range);
+        }
+    }
+
     public void Any(AccessRights rights, KeyRange range)
     {
         if (!Rights.AllowsAny(rights, range))

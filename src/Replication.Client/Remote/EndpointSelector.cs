@@ -16,7 +16,9 @@ internal sealed class EndpointSelector : IDisposable
         // A node's own client has no endpoints at first. It chooses only by routes.
         _preferred = endpoints.All.FirstOrDefault()!;
         Nearest = new NearestEndpoint(endpoints, time);
-        _timer = time.CreateTimer(_ => CheckNodes(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _timer = endpoints.Peers is not null
+            ? time.CreateTimer(_ => CheckPeers(), null, EndpointHealth.CheckInterval, EndpointHealth.CheckInterval)
+            : time.CreateTimer(_ => CheckNodes(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
     public NearestEndpoint Nearest { get; }
@@ -148,6 +150,19 @@ internal sealed class EndpointSelector : IDisposable
         int start = Math.Max(Array.IndexOf(all, _preferred), 0);
         Endpoint[] ordered = [isLocal ? Nearest.Current : all[start], .. all[start..], .. all[..start]];
         return [.. ordered.Except(excluded)];
+    }
+
+    private void CheckPeers()
+    {
+        foreach (Endpoint peer in _endpoints.All.Where(peer => peer.IsInUse))
+        {
+            if (peer.Health.IsSilent)
+            {
+                peer.AbortPipelinedCalls();
+            }
+
+            _ = peer.Health.CheckAsync();
+        }
     }
 
     // Also runs while the client is idle, which keeps its member list current.

@@ -139,8 +139,9 @@ internal sealed class RemoteCaller(
                     route = route with { Tried = isRepeat ? [] : [.. route.Tried, endpoint] };
                     if (isRepeat)
                     {
-                        await PauseAsync(isBusy ? attempt : attempt / 4, isElsewhere: false, cancellationToken)
-                            .ConfigureAwait(false);
+                        // The pause grows slowly unless the leader is busy, because a handover ends soon.
+                        await Task.Delay(Retries.DelayOf(attempt / (isBusy ? 2 : 12)), time, cancellationToken)
+                            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     }
 
                     // An attempt that is cut short would turn this refusal into an unknown outcome.

@@ -16,7 +16,7 @@ internal static class RemotePartitions
         ArgumentException.ThrowIfNullOrEmpty(name);
         var result = await caller.CallAsync(Locate, new LocateRequest { Group = name }, CallKind.LocalRead, token)
             .ConfigureAwait(false);
-        if (result.Failure?.StatusCode == StatusCode.Unimplemented)
+        if (result.Failure?.StatusCode is StatusCode.Unimplemented or StatusCode.NotFound)
         {
             return null;
         }

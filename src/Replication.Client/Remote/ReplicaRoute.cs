@@ -36,7 +36,9 @@ internal sealed class ReplicaRoute(EndpointSet endpoints, TimeProvider time)
         _replicas = [.. hint.Replicas.Select(endpoints.Resolve).OfType<Endpoint>().Distinct()];
         _leader = hint.Replicas.Where(node => node.NodeId == leader).Select(endpoints.Resolve).FirstOrDefault();
         _updated.Record();
-        Measure();
+
+        // No replica is dialed until a call uses the route.
+        _measured.Clear();
     }
 
     /// <summary>Gets a replica that is known to respond, and starts to check better ones.</summary>
@@ -106,7 +108,7 @@ internal sealed class ReplicaRoute(EndpointSet endpoints, TimeProvider time)
         _measured.Record();
         foreach (Endpoint node in _replicas)
         {
-            _ = node.IsInUse && endpoints.Peers is null ? null : node.Health.CheckAsync();
+            _ = node.IsInUse ? null : node.Health.CheckAsync();
             node.Used.Record();
         }
 

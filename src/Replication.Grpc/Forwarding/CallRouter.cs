@@ -86,6 +86,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
 
         int? index = errors.Validate(name, WriteOutcome.Rejected, () => RequestKeys.PartitionOf(request, count));
         request.Group = index is int only ? new PartitionName(name, only, count).ToString() : throw Whole();
+        await router.RefreshIfUnknownAsync(request.Group, call.Limits.CancellationToken).ConfigureAwait(false);
 
         // A link from a cluster with an ordinary store of this name has nothing to connect to.
         RpcException Whole() => ErrorDetails.ToException(
@@ -132,8 +133,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
 
             try
             {
-                await call.Forward(node.NextConnection(isPipelined: false).Channel, new(timeout, token))
-                    .ConfigureAwait(false);
+                await ForwardAsync(call, node, timeout).ConfigureAwait(false);
                 node.Health.Responded();
                 return;
             }
@@ -151,6 +151,32 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
 
         throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected,
             $"Node {peers.Self} found no replica to serve '{group}': {problem}. This call had no effect.");
+    }
+
+    // A call may be slow or idle for good reasons, so only a failed check of its node ends it early.
+    private async Task ForwardAsync(RoutedCall call, Endpoint node, TimeSpan? timeout)
+    {
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(call.Limits.CancellationToken);
+        Task forwarded = call.Forward(node.NextConnection(isPipelined: false).Channel, new(timeout, attempt.Token));
+        while (!forwarded.IsCompleted)
+        {
+            node.Used.Record();
+            await forwarded.WaitAsync(EndpointHealth.CheckInterval, time, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (node.Health is { IsResponsive: false, Failure: not null })
+            {
+                await attempt.CancelAsync().ConfigureAwait(false);
+            }
+        }
+
+        try
+        {
+            await forwarded.ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!call.Limits.CancellationToken.IsCancellationRequested)
+        {
+            throw new CallException(StatusCode.Unavailable, "The replica stopped responding.");
+        }
     }
 
     private async Task<bool> TryServeAsync(RoutedCall call)

@@ -16,6 +16,13 @@ internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErro
             int? count = await (peers.Router ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified))
                 .GetPartitionCountAsync(request.Group, context.WorkToken())
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            if (!peers.Router!.Knows(request.Group))
+            {
+                // This node may not have joined the catalog yet, so the client asks others.
+                throw errors.Of(request.Group, RejectReason.UnknownGroup, WriteOutcome.Unspecified,
+                    $"Node {peers.Self} knows no store or log '{request.Group}'.");
+            }
+
             string[] groups = count is null ? [request.Group] : PartitionName.GroupsOf(request.Group, count.Value);
             return new LocateResponse
             {

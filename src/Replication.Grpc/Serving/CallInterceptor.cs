@@ -129,7 +129,13 @@ internal sealed class CallInterceptor(
                 "The server is stopping.");
         }
 
-        if (context.GetHttpContext().Features.Get<ConnectionLimiter.Slot>() is { } slot && !slot.TryAdmitClient())
+        // Peers do not count as clients. The node that forwarded a call has admitted its caller.
+        ConnectionLimiter.Slot? slot = context.GetHttpContext().Features.Get<ConnectionLimiter.Slot>();
+        if (ForwardedCall.Of(context.GetHttpContext()) is not null)
+        {
+            slot?.Release();
+        }
+        else if (slot?.TryAdmitClient() == false)
         {
             throw ErrorDetails.ToException(
                 new ReplicationError { Outcome = WriteOutcome.Rejected, Reason = RejectReason.Overloaded },

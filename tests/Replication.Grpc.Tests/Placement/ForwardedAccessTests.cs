@@ -77,6 +77,11 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
         Assert.Null(await Through(3, "urn:root").GetStringAsync("other"));
         await DeniedAsync(async () => await Cluster[3].OpenStore(Partition).GetAsync("eu/1"), "egress");
 
+        IKeyValueStore embedded = Cluster[3].OpenStore(Partition);
+        await DeniedAsync(async () => await embedded.ScanPageAsync(default, default, 10), "egress");
+        await DeniedAsync(async () => await embedded.ReadRangeAsync(new(KeyRange.All) { CountOnly = true }), "egress");
+        await DeniedAsync(async () => await embedded.WatchAsync(new ChangeQuery(KeyRange.All)).FirstAsync(), "egress");
+
         // The client is sent to the replica, so its scan is complete.
         Assert.Single(await Through(3, "urn:root", discovers: true).ScanAsync(default, default, 10));
 
@@ -89,15 +94,16 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
     public async Task A_removed_node_loses_its_rights_even_on_an_open_stream()
     {
         await CreateAsync();
-        IKeyValueStore store = Cluster[2].OpenStore(Partition);
-        await store.PutStringAsync("secret", "1");
+        await Cluster[2].OpenStore(Partition).PutStringAsync("secret", "1");
+        var peers = (Forwarding.PeerGroups)((Hosting.Routing.IRoutingTransport)Cluster.Transports[2]).Peers!;
+        var stream = peers.Routes.Of(Partition)!.Replicas.Single().NextConnection(isPipelined: true);
 
         await PlacedCluster.RetryAsync(() => Cluster[1].Cluster.RemoveNodeAsync(new(2)));
         await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[1].Router.View.Nodes.Find(new(2)) is null));
 
-        using CancellationTokenSource limit = new(TimeSpan.FromSeconds(1));
-        Assert.NotNull(
-            await Record.ExceptionAsync(async () => await store.GetAsync("secret"u8.ToArray(), default, limit.Token)));
+        CallException refusal = await Assert.ThrowsAsync<CallException>(
+            () => stream.CallAsync(new() { Range = new() { Group = Partition } }, new(LoopbackCluster.Patience)));
+        Assert.Equal(StatusCode.Unauthenticated, refusal.StatusCode);
     }
 
     [Fact]
@@ -111,6 +117,10 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
         Assert.False(policy.AllowsPlacement("kv#0/2", KeyRange.All, "eu"));
         Assert.False(policy.RightsOf(app, "kv#1/2").Allows(AccessRights.Read, "app/1"u8));
         Assert.True(policy.AllowsPlacement("kv#1/2", KeyRange.All, "eu"));
+
+        // Without a node to ask, a name that the policy lists counts as an ordinary group.
+        policy = AccessPolicy.Parse(Policy + "residency: [{stores: ['kv#1/2'], placement: [ch]}]");
+        Assert.False(policy.AllowsPlacement("kv#1/2", KeyRange.All, "eu"));
     }
 
     protected override void Define(Hosting.ReplicaHostDefinition node)

@@ -65,7 +65,8 @@ public sealed class ForwardingTests
         Assert.False((await entry.Links.LocateAsync(new() { Group = "a" })).IsLeader);
         Assert.Equal(RejectReason.UnknownGroup, (await FailAsync(entry.Log.ReadAsync(new() { Group = "a" }))).Reason);
         Metadata secondHop = new() { { RoutingHeaders.Forwarded, RoutingHeaders.ForCaller } };
-        Assert.True((await FailAsync(entry.KeyValue.GetAsync(get, secondHop))).Moved);
+        using NodeChannel peer = Dial(cluster, other);
+        Assert.True((await FailAsync(peer.KeyValue.GetAsync(get, secondHop))).Moved);
 
         // The third node stops too, so the catalog has no quorum.
         await cluster[6 - owner - other].DisposeAsync();
@@ -91,6 +92,18 @@ public sealed class ForwardingTests
         Assert.Equal((2, null), await RunAsync(new PutRequest { Group = "a" }, wasSent: false));
         Assert.Equal((2, null), await RunAsync(new GetRequest { Group = "a" }, wasSent: true));
         Assert.Equal((1, WriteOutcome.Indeterminate), await RunAsync(new PutRequest { Group = "a" }, wasSent: true));
+
+        // The response never comes, and only the node's health check shows why.
+        using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+        RpcException silent = await Assert.ThrowsAnyAsync<RpcException>(() => router.RunAsync(new(
+            new(new DefaultHttpContext(), null), new PutRequest { Group = "a" }, new(null, patience.Token),
+            () => throw new InvalidOperationException(),
+            async (_, limits) =>
+            {
+                await cluster[cluster.NodesOf("a")[0]].DisposeAsync();
+                await Task.Delay(Timeout.Infinite, limits.CancellationToken);
+            })));
+        Assert.Equal(WriteOutcome.Indeterminate, ErrorDetails.Find(silent)!.Outcome);
 
         async Task<(int, WriteOutcome?)> RunAsync(IGroupRequest request, bool wasSent)
         {
@@ -141,6 +154,21 @@ public sealed class ForwardingTests
         Assert.Contains("has 4 partitions", stale.Message, StringComparison.Ordinal);
         Assert.Equal(4, await client.GetPartitionCountAsync("a", default));
         Assert.Null(await client.GetPartitionCountAsync("kv", default));
+        Assert.Null(await client.GetPartitionCountAsync("none", default));
+    }
+
+    [Fact]
+    public async Task A_node_at_its_client_limit_still_serves_forwarded_calls()
+    {
+        await using PlacedCluster cluster =
+            await PlacedCluster.StartAsync(2, configure: (_, options) => options.MaxClientConnections = 1);
+        await cluster.CreateAsync("a", replicas: 1);
+        using NodeChannel direct = Dial(cluster, cluster.NodesOf("a")[0]);
+        using NodeChannel entry = Dial(cluster, cluster.NodeWithout("a"));
+
+        await direct.KeyValue.PutAsync(new() { Group = "a", Key = Bytes("k") });
+
+        Assert.True((await entry.KeyValue.GetAsync(new() { Group = "a", Key = Bytes("k") })).Found);
     }
 
     private static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);

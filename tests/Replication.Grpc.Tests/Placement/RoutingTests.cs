@@ -26,7 +26,7 @@ public sealed class RoutingTests(ITestOutputHelper output)
         }
 
         await LoopbackCluster.UntilAsync(AllReachLeadersAsync);
-        await client.KeyValueStore("kv").PutAsync("k", "v");
+        await PlacedCluster.RetryAsync(async () => await client.KeyValueStore("kv").PutStringAsync("k", "v"));
         Assert.Null(client.Routes.Of("kv"));
 
         async Task<bool> AllReachLeadersAsync()

@@ -58,11 +58,19 @@ internal sealed class GroupRouter : IGroupAccess
     /// <summary>Tells whether another node may have to serve a name.</summary>
     public bool MayRoute(string name) => _host.CatalogGroup is not null && name.Length > 0 && !IsUnplaced(name);
 
-    public bool Serves(string group) => _host.FindGroup(group) is { Client.IsServing: true };
+    public bool Serves(string group) => _host.FindGroup(group) is { Client.Presence: null or { IsServingVoter: true } };
 
     public NodeId LeaderOf(string group) => _host.FindGroup(group)?.Client.Status.Raft.Leader ?? NodeId.None;
 
-    public int? PartitionCountOf(string name) => IsUnplaced(name) ? null : View.FindStore(name)?.Info.Partitions;
+    public bool Knows(string name) => _host.FindGroup(name) is not null || IsPlaced(name)
+        || View.FindStore(name) is not null || PartitionCountOf(name) is not null;
+
+    // After a restart, the node's replicas may know a store before its copy of the catalog does.
+    public int? PartitionCountOf(string name) =>
+        IsUnplaced(name) || IsPlaced(name) ? null
+        : View.FindStore(name) is { } store ? store.Info.Partitions
+        : _host.Groups.Where(group => group.StartsWith(name, StringComparison.Ordinal) && IsPlaced(group))
+            .Max(group => PartitionName.TryParse(group, out var own) && own.Store == name ? own.Count : (int?)null);
 
     public async Task<int?> GetPartitionCountAsync(string name, CancellationToken token)
     {
@@ -168,9 +176,6 @@ internal sealed class GroupRouter : IGroupAccess
 
     private HostedGroup? Hosted(string group) =>
         _host.FindGroup(group) ?? (IsPlaced(group) ? throw GroupRemovedException.Moved(group) : null);
-
-    private bool Knows(string name) =>
-        _host.FindGroup(name) is not null || IsPlaced(name) || View.FindStore(name) is not null;
 
     private bool IsRouted(string group)
     {
