@@ -143,6 +143,8 @@ public sealed class ReplicationClient : IDisposable
         string name, CancellationToken cancellationToken = default) =>
         PartitionedLinks.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), Links);
 
+    internal RemoteCatalog StoreCatalog => _catalog;
+
     internal TimeSpan CallTimeout => _callTimeout;
 
     internal RouteTable Routes => _endpoints.Routes;

@@ -50,6 +50,13 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         return Read((await CallAsync(CreatePlaced, request, name, token).ConfigureAwait(false)).Store);
     }
 
+    /// <summary>Lists all names; null if the policy hides some of the catalog's.</summary>
+    public async Task<IReadOnlyList<StoreInfo>?> TryListAllAsync(CancellationToken token)
+    {
+        ListStoresResponse response = await CallAsync(List, new(), "the catalog", token).ConfigureAwait(false);
+        return response.HasHidden ? null : [.. response.Stores.Select(Read)];
+    }
+
     /// <summary>Lists one name, or all if it is empty.</summary>
     public async Task<IReadOnlyList<StoreInfo>> ListAsync(string name, CancellationToken token)
     {

@@ -55,9 +55,11 @@ internal sealed class CatalogService(
         RunAsync(request.Group, async calls =>
         {
             IEnumerable<StoreInfo> stores = await calls.ListAsync(context.WorkToken()).ConfigureAwait(false);
+            bool hasHidden = request.Group.Length == 0
+                && stores.Any(store => store.IsInCatalog && Caller.Of(context)?.Sees(store.Name) == false);
             stores = stores.Where(store => (request.Group.Length == 0 || request.Group == store.Name)
                 && Caller.Of(context)?.Sees(store.Name) != false);
-            return new ListStoresResponse { Stores = { stores.Select(Describe) } };
+            return new ListStoresResponse { Stores = { stores.Select(Describe) }, HasHidden = hasHidden };
         });
 
     public override Task<DeleteStoreResponse> DeleteStore(DeleteStoreRequest request, ServerCallContext context) =>

@@ -53,10 +53,8 @@ internal sealed class HostBackupSource(
 
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken)
     {
-        // Founders take part in creating the catalog. A node that joined later may not have heard of it yet.
-        bool hasNone = groups.Catalog is null && directory.Founders.Any(node => node.NodeId == directory.Self.NodeId);
-        IReadOnlyList<StoreInfo> stores =
-            hasNone ? [] : await catalog.ListAsync(cancellationToken).ConfigureAwait(false);
+        // A node that has not heard of a catalog asks the others.
+        IReadOnlyList<StoreInfo> stores = await catalog.ListAsync(cancellationToken).ConfigureAwait(false);
         return
         [
             .. stores.Where(store => store.IsInCatalog)

@@ -87,7 +87,8 @@ internal sealed class ScheduledNode(
         [
             .. view.Nodes.Members.Select(node => node.Id).Where(node => Array.Exists(stores, s => IsBarred(s, node))),
         ];
-        return barred.Any(view.Nodes.MayLead) && stores.SelectMany(store => store.Groups)
+        NodeId leader = groups.Catalog?.Client.Status.Raft.Leader ?? NodeId.None;
+        return barred.Contains(leader) && stores.SelectMany(store => store.Groups)
             .FirstOrDefault(group => !group.IsLost && !group.Members.Any(node => barred.Contains(node.Id))) is { } safe
                 ? groups.Find(safe.Name)
                 : groups.Catalog;

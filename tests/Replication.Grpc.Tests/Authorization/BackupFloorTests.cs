@@ -5,6 +5,18 @@ namespace Replication.Grpc.Tests.Authorization;
 
 public sealed class BackupFloorTests : GuardedNodeTest
 {
+    [Fact]
+    public async Task A_default_backup_is_denied_if_the_policy_hides_a_catalog_store()
+    {
+        Assert.True(await ReloadAsync(Policy + "  - {principals: [app], stores: [kv], allow: [read, admin]}"));
+        await Cluster[1].CreateStoreAsync("billing");
+        DirectoryBackupStorage storage = new(PathOf("backups"));
+
+        await DeniedAsync(() => As("app").BackupAsync(storage), "Name the groups");
+
+        Assert.Equal(1, (await As("app").BackupAsync(storage, new() { Groups = ["kv"] })).Number);
+    }
+
     [Theory]
     [InlineData("root", 2)]
     [InlineData("app", null)]

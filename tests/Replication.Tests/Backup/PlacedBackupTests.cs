@@ -101,6 +101,39 @@ public sealed class PlacedBackupTests
     }
 
     [Fact]
+    public async Task A_default_backup_leaves_out_a_store_that_is_deleted_meanwhile()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await cluster.CreatePlacedAsync("gone", 1, 2);
+        await cluster.CreatePlacedAsync("items", 1, 2);
+        await FillAsync(cluster.Node(1), "kept");
+        OnFirstFile(() => DeleteAsync(cluster.Node(1), "gone"));
+
+        BackupInfo backup =
+            await BackupWriter.CreateAsync(cluster.Node(1).BackupSource, _storage, new(), TimeProvider.System, default);
+
+        Assert.Equal("items", Assert.Single(backup.Groups).Name);
+    }
+
+    [Fact]
+    public async Task A_schedule_copies_only_the_partition_in_full_that_cannot_continue()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        await cluster.CreatePlacedAsync("items", 1, 2);
+        BackupOptions scheduled = new() { Incremental = true, ScheduledBy = HostCluster.ClusterId };
+        await FillAsync(cluster.Node(1), "old");
+        await BackUpAsync(cluster.Node(1), scheduled);
+        await cluster.Node(1).Links("items#1/2").RaiseEpochAsync(9);
+        await FillAsync(cluster.Node(1), "new");
+
+        BackupInfo backup = await BackUpAsync(cluster.Node(1), scheduled);
+
+        Assert.Equal([true, false], backup.Groups[0].Partitions.Select(part => part.IsIncremental));
+        await using HostCluster restored = await RestoreAsync(new());
+        await AssertFilledAsync(restored.Node(1), "new");
+    }
+
+    [Fact]
     public async Task An_export_survives_the_move_of_its_replica()
     {
         await using HostCluster cluster = await PlacedCluster.StartAsync(2);

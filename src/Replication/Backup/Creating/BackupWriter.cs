@@ -3,6 +3,7 @@ using Replication.Backup.Format;
 using Replication.Errors;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
+using Replication.Primitives;
 
 namespace Replication.Backup.Creating;
 
@@ -10,6 +11,8 @@ namespace Replication.Backup.Creating;
 internal sealed class BackupWriter(
     IBackupSource source, IBackupStorage storage, BackupLocation location, DataFileCodec codec, TimeProvider time)
 {
+    private const int MaxParallelReleases = 32;
+
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
     private readonly long _id = Random.Shared.NextInt64(1, long.MaxValue);
@@ -81,19 +84,15 @@ internal sealed class BackupWriter(
             : null;
         GroupSelection selection = await GroupSelection.ReadAsync(source, options.Groups, token).ConfigureAwait(false);
         List<string> started = [];
-        List<GroupCopy> groups = [];
         Manifest manifest;
         string? better;
         bool isPreferred;
         List<string> warnings;
         try
         {
-            foreach (string name in selection.Names)
-            {
-                started.Add(name);
-                groups.Add(await CopyAsync(name, selection, basis, options, token).ConfigureAwait(false));
-            }
-
+            List<GroupCopy> groups =
+                await CopyAllAsync(selection, basis, options, started, token).ConfigureAwait(false);
+            selection = selection with { Names = [.. groups.Select(group => group.State.Name)] };
             if (GroupLayout.FindGap(groups.Select(group => group.State)) is { } gap)
             {
                 throw new BackupException(BackupError.Unavailable, $"The backup {gap}. Back it up again as a whole.");
@@ -207,10 +206,63 @@ internal sealed class BackupWriter(
     }
 
     private Task ReleaseAsync(IEnumerable<string> stores, long holdId) =>
-        CleanUpAsync(stores, (store, end) => source.ReleaseAsync(store, holdId, end));
+        Task.WhenAll(stores.Index().GroupBy(each => each.Index % MaxParallelReleases, each => each.Item)
+            .Select(share => CleanUpAsync(share, (store, end) => source.ReleaseAsync(store, holdId, end))));
 
     private Task ReleaseAsync(Manifest? backup) => backup is null ? Task.CompletedTask
         : ReleaseAsync(backup.Groups.Where(group => group.State.IsHeld).Select(group => group.State.Name), backup.Id);
+
+    private async Task<List<GroupCopy>> CopyAllAsync(
+        GroupSelection selection, Manifest? basis, BackupOptions options, List<string> started, CancellationToken token)
+    {
+        List<GroupCopy> groups = [];
+        foreach (IGrouping<string, string> store in selection.Names.GroupBy(
+            name => selection.Listed?.GetValueOrDefault(name)?.IsPlaced == true ? PartitionName.StoreOf(name) : name))
+        {
+            (int files, int copies) = (_files.Count, groups.Count);
+            try
+            {
+                foreach (string name in store)
+                {
+                    started.Add(name);
+                    groups.Add(await CopyOrRenewAsync(name, selection, basis, options, token).ConfigureAwait(false));
+                }
+            }
+            catch (BackupException) when (selection.IsAll && store.All(selection.Listed!.ContainsKey))
+            {
+                // A store that was deleted meanwhile no longer belongs in a default backup.
+                var now = await GroupSelection.ReadCatalogAsync(source, isRequired: true, token).ConfigureAwait(false);
+                if (store.Any(now!.ContainsKey))
+                {
+                    throw;
+                }
+
+                groups.RemoveRange(copies, groups.Count - copies);
+                await DiscardAsync(files).ConfigureAwait(false);
+            }
+        }
+
+        return groups.Count > 0
+            ? groups
+            : throw new BackupException(BackupError.Invalid, "All groups were deleted during the backup.");
+    }
+
+    // One partition that has lost its history must not make a schedule copy the whole cluster.
+    private async Task<GroupCopy> CopyOrRenewAsync(
+        string name, GroupSelection selection, Manifest? basis, BackupOptions options, CancellationToken token)
+    {
+        int files = _files.Count;
+        try
+        {
+            return await CopyAsync(name, selection, basis, options, token).ConfigureAwait(false);
+        }
+        catch (BackupException error) when (error.Error == BackupError.FullBackupRequired
+            && options.ScheduledBy is not null && basis?.Find(name)?.State.Layout is not null)
+        {
+            await DiscardAsync(files).ConfigureAwait(false);
+            return await CopyAsync(name, selection, basis: null, options, token).ConfigureAwait(false);
+        }
+    }
 
     private async Task<GroupCopy> CopyAsync(
         string name, GroupSelection selection, Manifest? basis, BackupOptions options, CancellationToken token)

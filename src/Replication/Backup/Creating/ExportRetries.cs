@@ -6,6 +6,8 @@ namespace Replication.Backup.Creating;
 /// <summary>Exports a catalog group whose replica may move, or may not be open yet.</summary>
 internal static class ExportRetries
 {
+    private const int MaxRestarts = 5;
+
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
 
     /// <param name="source">The cluster.</param>
@@ -18,7 +20,7 @@ internal static class ExportRetries
         this IBackupSource source, ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, Func<Task> restart,
         TimeProvider time, CancellationToken token)
     {
-        bool isWriting = false;
+        (bool isWriting, bool hasData, int restarts) = (false, false, 0);
         for (long? firstFailure = null; ;)
         {
             try
@@ -27,7 +29,13 @@ internal static class ExportRetries
             }
             catch (Exception error) when (!isWriting && MayPass(error))
             {
-                firstFailure ??= time.GetTimestamp();
+                // Time spent copying is no time spent waiting for a replica.
+                if (firstFailure is null || (hasData && ++restarts <= MaxRestarts))
+                {
+                    firstFailure = time.GetTimestamp();
+                }
+
+                hasData = false;
                 if (time.GetElapsedTime(firstFailure.Value) >= source.RetryTime)
                 {
                     throw new BackupException(
@@ -44,7 +52,7 @@ internal static class ExportRetries
 
         async Task WriteAsync(ReadOnlyMemory<byte> chunk)
         {
-            isWriting = true;
+            isWriting = hasData = true;
             await write(chunk).ConfigureAwait(false);
             isWriting = false;
         }

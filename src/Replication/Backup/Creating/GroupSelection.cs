@@ -45,7 +45,8 @@ internal sealed record GroupSelection(string[] Names, IReadOnlyDictionary<string
     {
         try
         {
-            return (await source.GetCatalogAsync(token).ConfigureAwait(false)).ToDictionary(group => group.Name);
+            var listing = isRequired ? source.GetWholeCatalogAsync(token) : source.GetCatalogAsync(token);
+            return (await listing.ConfigureAwait(false)).ToDictionary(group => group.Name);
         }
         catch (CatalogException error) when (error.Error == CatalogError.MembersNotReady)
         {

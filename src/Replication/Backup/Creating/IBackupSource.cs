@@ -14,6 +14,10 @@ internal interface IBackupSource
     /// <summary>Lists the groups in the catalog, linearizably.</summary>
     Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken);
 
+    /// <summary>Does the same, but fails if the caller may not see them all.</summary>
+    Task<IReadOnlyList<ListedGroup>> GetWholeCatalogAsync(CancellationToken cancellationToken) =>
+        GetCatalogAsync(cancellationToken);
+
     /// <summary>Streams a group, including every write acknowledged before the call.</summary>
     Task<GroupState> ExportAsync(
         ExportRequest request, Func<ReadOnlyMemory<byte>, Task> write, CancellationToken cancellationToken);

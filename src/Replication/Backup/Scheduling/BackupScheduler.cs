@@ -55,9 +55,15 @@ internal sealed class BackupScheduler(
         try
         {
             View view = await LookAsync(token).ConfigureAwait(false);
-            if (await node.SurveyAsync(isLeader, token).ConfigureAwait(false))
+            try
             {
-                view = await LookAsync(token).ConfigureAwait(false);
+                bool hasSurveyed = await node.SurveyAsync(isLeader, token).ConfigureAwait(false);
+                view = hasSurveyed ? await LookAsync(token).ConfigureAwait(false) : view;
+            }
+            catch (BackupException) when (view.BelongsToPrimary || !IsDue(view))
+            {
+                // No backup is missed. Pruning waits, because it needs every history.
+                return _timetable.PollInterval;
             }
 
             if (isLeader && !view.BelongsToPrimary && (IsDue(view) || NeedsPruning(view)))

@@ -86,6 +86,12 @@ internal sealed class LinkedGroup
     public async Task<bool> ConfirmPrimaryAsync(CancellationToken cancellationToken)
     {
         GeoState state = _replica.State;
+        if (_replica.Environment.IsPlaced && state.Links.Any(link => _loops.ProbeErrorOf(link) is not null))
+        {
+            // Otherwise a backup would wait for the lost cluster once for each partition.
+            return false;
+        }
+
         await Task.WhenAll(state.Links.Where(link => link.IsWhole && state.ArbitratedLink is null)
             .Select(link => _contacts.ProbeAsync(link, cancellationToken).AsTask())).ConfigureAwait(false);
         return _replica.Guard.IsActive(_replica.State, _replica.Group.Now);
