@@ -29,6 +29,7 @@ internal static partial class PageText
         "streams" => Compare("Workload | Replication | Other", Comparison.Streams, results) + ImportMemory(results),
         "embedded" => Compare("Workload | Replication | dotNext", Comparison.Embedded, results),
         "size" => Sizes(results) + Chart(results, "size", "Cost against data size", Charts.SizeFile),
+        "scale-out" => results.Parts.ContainsKey(block) ? ScaleOut(results) : Missing,
         _ => throw new FormatException($"The performance page has the unknown block '{block}'."),
     };
 
@@ -56,6 +57,25 @@ internal static partial class PageText
             $"{keys:N0} | {results[$"{keys}/put/cpu"]:N0} | {results[$"{keys}/get/cpu"]:N0} "
                 + $"| {results[$"{keys}/memory"]:N0} | {results[$"{keys}/disk"]:N0}")
             .DefaultIfEmpty($"{Missing} | | | |"));
+
+    private static string ScaleOut(PageResults results)
+    {
+        string[] rows =
+            [Row("Store files, MiB", "data"), Row("With the write-ahead log", "disk"), Row("CPU per call, µs", "cpu")];
+        return Table("Per node | Mean of three | Mean of six | Highest of six | Highest, relative", rows)
+            + $"\n\nThe {results["scale/moves"]:N0} moves took {results["scale/seconds"]:N0} s. A partition's longest "
+            + $"write pause was {Pause("pause")}. Without moves it was {Pause("pause-still")}.";
+
+        string Row(string label, string figure)
+        {
+            double three = results.Samples($"scale/{figure}-3").Average();
+            double[] six = [.. results.Samples($"scale/{figure}-6")];
+            return $"{label} | {three:N0} | {six.Average():N0} | {six.Max():N0} | {100 * six.Max() / three:N0}%";
+        }
+
+        string Pause(string figure) => $"{results[$"scale/{figure}"]:N0} ms in the median and "
+            + $"{results.Samples($"scale/{figure}").Max():N0} ms at most";
+    }
 
     private static string ImportMemory(PageResults results) => !results.Parts.ContainsKey("import") ? ""
         : $"\n\nThe importing process peaked at {results.Samples("import/memory").Max():N0} MiB for "

@@ -28,6 +28,7 @@ internal static class PartProcess
         ["variants"] = StoreParts.VariantsAsync,
         ["encryption"] = StoreParts.EncryptionAsync,
         ["size"] = SizePart.RunAsync,
+        ["scale-out"] = ScaleOutPart.RunAsync,
     };
 
     public static Command Define()
