@@ -53,6 +53,7 @@ public sealed class GrpcTransport
     private readonly ApiErrors _errors;
     private readonly KeyValueApi _keyValue;
     private readonly MembershipApi _membership;
+    private readonly PeerSettings _peerSettings;
     private readonly PeerLinks _links;
     private readonly LinkRoutes _linkRoutes;
     private readonly NodeReporter _reporter;
@@ -113,6 +114,7 @@ public sealed class GrpcTransport
         {
             Placement = new(options, _tls, identity.ClusterId, _time),
         };
+        _peerSettings = new(options, judge, _tls, _time);
         _links = new PeerLinks(CreateLink, _logger);
         _linkRoutes = new LinkRoutes(options, _tls, _time);
         _requests = RequestCounter.OfNode(identity.ClusterId, identity.NodeId.Value, _time);
@@ -463,51 +465,11 @@ public sealed class GrpcTransport
     private Uri AdvertisedAddressOf(ClusterMember member) =>
         _options.AdvertisedAddresses.TryGetValue(member.NodeId, out Uri? other) ? other : member.Address;
 
-    private string? Enter(PeerHello hello)
-    {
-        ClusterMember caller = new(hello.Identity.NodeId, hello.Address);
-        string? refusal = GrpcTransportOptionsValidation.RefusalOf(_options, caller);
-        return _links.Enter(caller.NodeId, GrpcTransportOptionsValidation.AddressOf(_options, caller), refusal);
-    }
-
     private PeerLink CreateLink(NodeId peer, Uri address) =>
-        new(SettingsOf(peer, address), _judge, _handler!, _logger);
+        new(_peerSettings.ToDial(peer, address, _membership.Placement.Observe), _judge, _handler!, _logger);
 
-    private PeerListenerSettings ListenerSettings(ITransportHandler handler) => new()
-    {
-        Judge = _judge,
-        UsesTls = _options.UsesTls,
-        Handler = handler,
-        Enter = Enter,
-        Left = _links.Left,
-        ConnectTimeout = _options.ConnectTimeout,
-        KeepAliveInterval = _options.KeepAliveInterval,
-        KeepAliveTimeout = _options.KeepAliveTimeout,
-        Logger = _logger,
-        Time = _time,
-    };
-
-    private PeerLinkSettings SettingsOf(NodeId peer, Uri address)
-    {
-        NodeCertificateName name = new(_judge.Hello.Identity.ClusterId, peer);
-        return new PeerLinkSettings
-        {
-            Peer = peer,
-            Address = address,
-            Tls = _options.UsesTls
-                ? () => _tls.ToNode(address.Host, name, shown => _membership.Placement.Observe(peer, shown))
-                : null,
-            ConnectTimeout = _options.ConnectTimeout,
-            ReconnectDelayMin = _options.ReconnectDelayMin,
-            ReconnectDelayMax = _options.ReconnectDelayMax,
-            KeepAliveInterval = _options.KeepAliveInterval,
-            KeepAliveTimeout = _options.KeepAliveTimeout,
-            QueueMessagesMax = _options.QueueMessagesMax,
-            ControlQueueBytesMax = _options.ControlQueueBytesMax,
-            BulkQueueBytesMax = _options.BulkQueueBytesMax,
-            Time = _time,
-        };
-    }
+    private PeerListenerSettings ListenerSettings(ITransportHandler handler) =>
+        _peerSettings.ToListen(handler, _links, _logger);
 
     private void LogStart()
     {

@@ -102,13 +102,13 @@ public sealed class ReplicaHost : IAsyncDisposable
         HostRuntime? runtime = null;
         try
         {
-            Check(definition);
+            HostStartup.Check(definition);
             HostEncryption? encryption = await HostEncryption.OpenAsync(
                 definition, new StorageConversion(definition, cancellationToken).RunAsync, cancellationToken)
                 .ConfigureAwait(false);
             HostCatalog catalog = new(definition.Directory);
             HostedGroups groups = new(definition, catalog);
-            runtime = CreateRuntime(definition, catalog, groups);
+            runtime = HostStartup.CreateRuntime(definition, catalog, groups);
             runtime.Changes = new GroupChanges(definition, catalog, groups, runtime);
             definition.Directory.Failed = runtime.Failed;
             runtime.Encryption = encryption;
@@ -451,54 +451,6 @@ public sealed class ReplicaHost : IAsyncDisposable
         }
 
         _definition.Directory.Dispose();
-    }
-
-    private static void Check(ReplicaHostDefinition definition)
-    {
-        List<string> failures = ReplicaHostOptionsValidator.Check(definition.Options);
-        if (failures.Count > 0)
-        {
-            throw new ArgumentException($"The host's settings are invalid: {string.Join(' ', failures)}",
-                nameof(definition));
-        }
-
-        NodeIdentity identity = definition.Directory.Identity;
-        if (identity.NodeId != definition.Options.NodeId || identity.ClusterId != definition.Options.ClusterId)
-        {
-            throw new ArgumentException(
-                $"The data directory belongs to node {identity.NodeId} of cluster {identity.ClusterId}, but the "
-                    + $"settings are for node {definition.Options.NodeId} of cluster {definition.Options.ClusterId}.",
-                nameof(definition));
-        }
-
-        definition.Directory.RequireLogOfKnownNode(DirectoryLayout.Log);
-    }
-
-    private static HostRuntime CreateRuntime(
-        ReplicaHostDefinition definition, HostCatalog catalog, HostedGroups groups)
-    {
-        try
-        {
-            return new HostRuntime(new HostParts
-            {
-                Options = definition.Options,
-                Directory = definition.Directory,
-                Records = definition.Records,
-                Transport = definition.Transport,
-                LinkTransport = definition.LinkTransport,
-                Groups = groups.WithCatalog,
-                Catalog = catalog,
-                TimeProvider = definition.TimeProvider,
-                LoggerFactory = definition.LoggerFactory,
-                Metrics = new ReplicationMetrics(
-                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId),
-            });
-        }
-        catch
-        {
-            groups.Dispose();
-            throw;
-        }
     }
 
     private void EndSubscriptions() => _groups.End(HostErrors.For(_runtime.Fault!));

@@ -1,0 +1,53 @@
+using System.Security.Cryptography.X509Certificates;
+using Microsoft.Extensions.Logging;
+using Replication.Grpc.Peers;
+using Replication.Grpc.Security;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using Replication.Transport;
+
+namespace Replication.Grpc;
+
+/// <summary>Derives the settings of both ends of peer connections from a transport's options.</summary>
+internal sealed class PeerSettings(GrpcTransportOptions options, IPeerJudge judge, TlsSettings tls, TimeProvider time)
+{
+    public PeerListenerSettings ToListen(ITransportHandler handler, PeerLinks links, ILogger logger) => new()
+    {
+        Judge = judge,
+        UsesTls = options.UsesTls,
+        Handler = handler,
+        Enter = hello => Enter(links, new ClusterMember(hello.Identity.NodeId, hello.Address)),
+        Left = links.Left,
+        ConnectTimeout = options.ConnectTimeout,
+        KeepAliveInterval = options.KeepAliveInterval,
+        KeepAliveTimeout = options.KeepAliveTimeout,
+        Logger = logger,
+        Time = time,
+    };
+
+    public PeerLinkSettings ToDial(NodeId peer, Uri address, Action<NodeId, X509Certificate2> observe)
+    {
+        NodeCertificateName name = new(judge.Hello.Identity.ClusterId, peer);
+        return new PeerLinkSettings
+        {
+            Peer = peer,
+            Address = address,
+            Tls = options.UsesTls ? () => tls.ToNode(address.Host, name, shown => observe(peer, shown)) : null,
+            ConnectTimeout = options.ConnectTimeout,
+            ReconnectDelayMin = options.ReconnectDelayMin,
+            ReconnectDelayMax = options.ReconnectDelayMax,
+            KeepAliveInterval = options.KeepAliveInterval,
+            KeepAliveTimeout = options.KeepAliveTimeout,
+            QueueMessagesMax = options.QueueMessagesMax,
+            ControlQueueBytesMax = options.ControlQueueBytesMax,
+            BulkQueueBytesMax = options.BulkQueueBytesMax,
+            Time = time,
+        };
+    }
+
+    private string? Enter(PeerLinks links, ClusterMember caller)
+    {
+        string? refusal = GrpcTransportOptionsValidation.RefusalOf(options, caller);
+        return links.Enter(caller.NodeId, GrpcTransportOptionsValidation.AddressOf(options, caller), refusal);
+    }
+}

@@ -1,0 +1,56 @@
+using Replication.Diagnostics;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting;
+
+/// <summary>Validates a host's definition, and builds its runtime.</summary>
+internal static class HostStartup
+{
+    public static void Check(ReplicaHostDefinition definition)
+    {
+        List<string> failures = ReplicaHostOptionsValidator.Check(definition.Options);
+        if (failures.Count > 0)
+        {
+            throw new ArgumentException($"The host's settings are invalid: {string.Join(' ', failures)}",
+                nameof(definition));
+        }
+
+        NodeIdentity identity = definition.Directory.Identity;
+        if (identity.NodeId != definition.Options.NodeId || identity.ClusterId != definition.Options.ClusterId)
+        {
+            throw new ArgumentException(
+                $"The data directory belongs to node {identity.NodeId} of cluster {identity.ClusterId}, but the "
+                    + $"settings are for node {definition.Options.NodeId} of cluster {definition.Options.ClusterId}.",
+                nameof(definition));
+        }
+
+        definition.Directory.RequireLogOfKnownNode(DirectoryLayout.Log);
+    }
+
+    public static HostRuntime CreateRuntime(
+        ReplicaHostDefinition definition, HostCatalog catalog, HostedGroups groups)
+    {
+        try
+        {
+            return new HostRuntime(new HostParts
+            {
+                Options = definition.Options,
+                Directory = definition.Directory,
+                Records = definition.Records,
+                Transport = definition.Transport,
+                LinkTransport = definition.LinkTransport,
+                Groups = groups.WithCatalog,
+                Catalog = catalog,
+                TimeProvider = definition.TimeProvider,
+                LoggerFactory = definition.LoggerFactory,
+                Metrics = new ReplicationMetrics(
+                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId),
+            });
+        }
+        catch
+        {
+            groups.Dispose();
+            throw;
+        }
+    }
+}
