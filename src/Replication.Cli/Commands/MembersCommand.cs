@@ -28,8 +28,17 @@ internal static class MembersCommand
         {
             using ReplicationClient client = NewClient(settings, AnswerTimeout);
             using ReplicationClient patient = NewClient(settings, members.Timeout);
-            foreach (string group in Choose(await client.ListMembersAsync(), members))
+            GroupMembership[] all = await client.ListMembersAsync();
+            foreach (string group in Choose(all, members))
             {
+                // Unless it is named, a placed group is not asked, because all its nodes may be down.
+                if (!members.Groups.Contains(group)
+                    && Array.Find(all, each => each.IsPlaced && each.Group == group) is { } placed)
+                {
+                    Write(isJson, placed);
+                    continue;
+                }
+
                 Write(isJson, await Terminal.WithProgressAsync($"Waiting for '{group}'", members.IsChange
                     ? ChangeAsync(patient, client, group, settings) : client.GetMembersAsync(group)));
             }
@@ -58,7 +67,8 @@ internal static class MembersCommand
             {
                 throw new NodeException(
                     ExitCode.NotDone,
-                    $"Nothing was changed: the cluster chooses the members of placed stores and logs. {Remedy}");
+                    $"Nothing was changed: the cluster chooses the members of placed stores and logs. {Remedy}"
+                        + (chosen is [] ? " For other changes, first create a store that is on every node." : ""));
             }
 
             Console.Error.WriteLine($"Placed stores and logs keep their nodes. {Remedy}");

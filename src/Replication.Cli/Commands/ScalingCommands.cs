@@ -67,13 +67,14 @@ internal static class ScalingCommands
         await ChangeAsync(context, $"Adding node {member.NodeId}", cluster => cluster.AddNodeAsync(member));
         ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
         ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == member.NodeId);
+        string voters = string.Join(", ", placement.Nodes.Where(n => n.Role != MemberRole.Learner).Select(n => n.Id));
         string advice = node is { IsDraining: true }
             ? $" It is draining; 'replication node drain {node.Id} --cancel' lets it hold replicas."
             : node is { Replicas: 0 } && placement.Groups.Count > 0
                 ? " Run 'replication rebalance' to give it replicas."
             : "";
         context.Print(
-            $"Node {member.NodeId} is in the cluster.{advice}",
+            $"Node {member.NodeId} is in the cluster. The voters are {voters}.{advice}",
             node is null ? new() { ["node"] = member.NodeId.Value } : PlacementText.JsonOf(node));
     }
 

@@ -53,7 +53,11 @@ internal sealed class ClusterSurvey(
             if (node.Report is { } report && IsOfCluster(node, reached.Values) && report.NodeId == node.Id)
             {
                 reached.TryAdd(node.Id, node);
-                Ask(MembersOf(reached.Values));
+                if (reached.Values.SelectMany(known => known.Report!.Members)
+                    .Any(member => !reached.ContainsKey(member.NodeId) && !calls.ContainsKey(KeyOf(member))))
+                {
+                    Ask(MembersOf(reached.Values));
+                }
             }
         }
 

@@ -23,7 +23,10 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     private readonly ConditionalWeakTable<KeyValueStore, IServedStore> _stores = [];
 
     private readonly ReadinessProbe _readiness =
-        new(host.NodeId, () => StatusesOf(host), group => host.ReadBarrierAsync(group), time, logger);
+        new(host.NodeId, () => StatusesOf(host), group => host.ReadBarrierAsync(group), time, logger)
+        {
+            IsConnected = host.Network.IsConnectedTo,
+        };
 
     public NodeId NodeId => host.NodeId;
 

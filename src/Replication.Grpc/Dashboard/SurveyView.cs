@@ -17,20 +17,23 @@ internal static class SurveyView
     {
         NodeView[] nodes = [.. survey.Nodes.Select(node => ViewOf(node, self, survey))];
         HashSet<int> up = [.. nodes.Where(node => node.Health == Condition.Ok).Select(node => node.Id)];
+        var placed = survey.Placement.Groups.ToLookup(group => group.Group);
+        var sizes = survey.Groups.CountBy(Survey.StoreOf).ToDictionary();
         return new($"Node {self}")
         {
             ClusterId = IdOf(survey.Find(self)?.Report?.ClusterId),
             Nodes = nodes,
-            Groups = [.. survey.Groups.Select(group => WithPlacement(ViewOf(group, up), group, survey))],
+            Groups = [.. survey.Groups.Select(group => WithPlacement(ViewOf(group, up), group, survey, placed))],
             Links =
             [
                 .. survey.Groups.SelectMany(group => group.Links, ViewOf)
-                    .GroupBy(link => (link.Group, link.Name)).Select(Sum),
+                    .GroupBy(link => (link.Group, link.Name)).Select(same => Check(same, sizes[same.Key.Group])),
             ],
             Consumers =
             [
                 .. survey.Groups.SelectMany(group => group.Log?.Consumers ?? [], ViewOf)
-                    .GroupBy(consumer => (consumer.Group, consumer.Name)).Select(Sum),
+                    .GroupBy(consumer => (consumer.Group, consumer.Name)).Select(Sum)
+                    .Select(consumer => Check(consumer, survey)),
             ],
             Backup = BackupView.Of(survey),
         };
@@ -167,7 +170,8 @@ internal static class SurveyView
         return new(Survey.StoreOf(group), consumer.Name, health, status, position, consumer.Lag, instance);
     }
 
-    private static GroupView WithPlacement(GroupView view, GroupReport group, Survey survey)
+    private static GroupView WithPlacement(
+        GroupView view, GroupReport group, Survey survey, ILookup<string, GroupPlacement> byName)
     {
         if (!group.Members.Placed)
         {
@@ -176,7 +180,7 @@ internal static class SurveyView
 
         ClusterPlacement placement = survey.Placement;
         MoveInfo? move = placement.Moves.FirstOrDefault(each => each.Group == view.Name);
-        GroupPlacement? placed = placement.Groups.FirstOrDefault(each => each.Group == view.Name);
+        GroupPlacement? placed = byName[view.Name].FirstOrDefault();
         bool isUnreported = group.Kind == GroupReport.Types.Kind.Unspecified;
         (Condition health, string status) =
             isUnreported && view.Status == "No leader"
@@ -190,6 +194,26 @@ internal static class SurveyView
         string store = Survey.StoreOf(group);
         return view with { Health = health, Status = status, Store = store == view.Name ? null : store };
     }
+
+    private static LinkView Check(IGrouping<(string, string), LinkView> links, int partitions)
+    {
+        LinkView sum = Sum(links);
+        int alike = links.Count(link => link.Direction == sum.Direction);
+        return alike == partitions ? sum : sum with
+        {
+            Health = sum.Health == Condition.Critical ? sum.Health : Condition.Warning,
+            Status = $"{sum.Status}: {alike} of {partitions}",
+            Lag = null,
+            Rpo = null,
+        };
+    }
+
+    // The lag omits the partitions that no node reported.
+    private static ConsumerView Check(ConsumerView consumer, Survey survey) => consumer.Health < Condition.Warning
+        && survey.Groups.Any(group => group is { Kind: GroupReport.Types.Kind.Unspecified, Members.Placed: true }
+            && Survey.StoreOf(group) == consumer.Group)
+        ? consumer with { Health = Condition.Warning, Status = "Incomplete" }
+        : consumer;
 
     // The partitions of a store share one row. One unknown value could be the highest.
     private static LinkView Sum(IGrouping<(string, string), LinkView> links) => links.MaxBy(link => link.Health)! with

@@ -27,7 +27,7 @@ internal static class GroupRules
                     : "The nodes that responded have not been added to the group.",
                 "Bring a majority of the voters back and check the network between them. If a majority is lost for "
                     + (group.View.Members.Placed
-                        ? "good, restore the store from a backup."
+                        ? "good, save the store's remaining data and replace it; see 'Recovery' in the manual."
                         : "good, run 'replication recover-quorum'. Add a new node with 'replication members'."));
         }
     }

@@ -38,6 +38,9 @@ internal sealed class ReadinessProbe(
     private long _finishedAt;
     private bool? _wasReady;
 
+    /// <summary>Gets what tells whether this node is connected to a peer.</summary>
+    public Func<NodeId, bool> IsConnected { get; init; } = _ => true;
+
     /// <summary>Returns the result of a recent round, or of a new one.</summary>
     public Task<bool> IsReadyAsync()
     {
@@ -85,6 +88,12 @@ internal sealed class ReadinessProbe(
             groups = Array.FindAll(groups, group => group.Damage is null || !group.Raft.Leader.IsNone);
         }
 
+        // The same holds for a placed group whose other nodes are down.
+        if (groups.Any(group => !group.Raft.Leader.IsNone))
+        {
+            groups = Array.FindAll(groups, group => !group.IsPlaced || !group.Raft.Leader.IsNone || CanElect(group));
+        }
+
         if (groups.FirstOrDefault(group => group.Raft.Leader.IsNone) is { } leaderless)
         {
             return $"it knows no leader of group '{leaderless.Name}'";
@@ -105,6 +114,9 @@ internal sealed class ReadinessProbe(
             ? $"group '{failed}' could not serve a linearizable read within {BarrierTimeout.TotalSeconds} s"
             : null;
     }
+
+    private bool CanElect(GroupStatus group) => group.Raft.Membership.Members.Where(member => member.Votes)
+        .Sum(voter => voter.Id == self || IsConnected(voter.Id) ? 1 : -1) > 0;
 
     private GroupStatus[] Choose(GroupStatus[] groups)
     {

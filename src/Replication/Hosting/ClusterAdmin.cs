@@ -34,7 +34,7 @@ public sealed class ClusterAdmin
 
     /// <summary>Moves all placed replicas off a node, which may be dead, and waits until it has none.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="progress">Receives the placement several times a second.</param>
+    /// <param name="progress">Receives the placement up to five times a second.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The placement afterwards.</returns>
     /// <exception cref="ClusterException">The node is unknown, or the drain is blocked or was canceled.</exception>
@@ -135,7 +135,7 @@ public sealed class ClusterAdmin
         _calls.SetRebalancingAsync(false, cancellationToken);
 
     /// <summary>Waits until all drains, a requested rebalance and the moves in progress have finished.</summary>
-    /// <param name="progress">Receives the placement several times a second.</param>
+    /// <param name="progress">Receives the placement up to five times a second.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The placement afterwards.</returns>
     /// <exception cref="ClusterException">The remaining moves are blocked.</exception>

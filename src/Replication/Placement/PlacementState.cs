@@ -79,7 +79,7 @@ internal sealed record PlacementState
                 Decisions = Decisions + 1,
                 CompletedBeforeRebalance = IsRebalancing ? CompletedBeforeRebalance : CompletedMoves,
             },
-            CancelRebalance => CancelWhere(move => !Draining.Contains(move.From)) with
+            CancelRebalance => CancelWhere(m => m.Cause != MoveCause.DeadNode && !Draining.Contains(m.From)) with
             {
                 IsRebalancing = false,
                 WasRebalanceCancelled = WasRebalanceCancelled || IsRebalancing,
@@ -89,7 +89,7 @@ internal sealed record PlacementState
                 start.Moves.Aggregate(this with { Decisions = Decisions + 1 }, (state, move) => state.Start(move)),
             EndSpread end when Unspread.Contains(new(end.Store, end.Since)) =>
                 this with { Unspread = Unspread.Remove(end.Store) },
-            RecoverPlacement recovery => Recover(recovery.Node, [.. recovery.Kept]),
+            RecoverPlacement recovery => Recover(recovery.Node, recovery.Kept.ToLookup(k => k.Id, k => k.AloneAt)),
             MoveCommand step when Find(step.Group) is { } group && group.Generation == step.Generation =>
                 Advance(group, step),
             _ => this,
@@ -116,12 +116,15 @@ internal sealed record PlacementState
             Draining = Draining.Remove(drain.Node),
         };
 
-    private PlacementState Recover(NodeId node, HashSet<GroupId> kept) => Groups.Aggregate(
+    private PlacementState Recover(NodeId node, ILookup<GroupId, LogIndex> kept) => Groups.Aggregate(
         Empty with { Decisions = Decisions + 1, CompletedMoves = CompletedMoves },
         (state, group) => state.With(
             new PlacedGroup(group.Id, group.Name, group.Replicas, kept.Contains(group.Id) ? [node] : [])
             {
                 Generation = group.Generation + RecoveryGap,
+
+                // A new node with a lost node's id must not take earlier memberships for its own.
+                SettledAt = new LogId(Term.Zero, kept[group.Id].FirstOrDefault()),
             }));
 
     private PlacementState Start(MoveStart start)

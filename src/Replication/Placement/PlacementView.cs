@@ -1,13 +1,15 @@
 using Replication.Placement.Planning;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 
 namespace Replication.Placement;
 
 /// <summary>The cluster as one node sees it at one moment. The coordinator and a dry run both plan from it. Immutable.
 /// </summary>
 internal sealed class PlacementView(
-    PlacementState state, Membership members, IReadOnlyList<NodeHealth> nodes, Func<string, NodeId, bool> allows)
+    PlacementState state, Membership members, IReadOnlyList<NodeHealth> nodes, Func<string, NodeId, bool> allows,
+    Func<string, CopyRule> commitRuleOf)
 {
     private readonly Dictionary<NodeId, NodeHealth> _byId = nodes.ToDictionary(node => node.Id);
 
@@ -26,7 +28,11 @@ internal sealed class PlacementView(
     public NodeHealth HealthOf(NodeId node) => _byId.GetValueOrDefault(node) ?? new NodeHealth(node, null);
 
     /// <summary>Gets the input for placing new groups.</summary>
-    public PlannerInput ToPlannerInput() => new(PlannerNodes(replacesDead: true), [.. PlannerGroups()], Allows);
+    public PlannerInput ToPlannerInput() => InputOf(PlannerNodes(replacesDead: true), [.. PlannerGroups()]);
+
+    /// <summary>Names a group that has no majority without a node; null if there is none.</summary>
+    public string? GroupThatNeeds(NodeId node) => state.Groups.FirstOrDefault(group =>
+        group.Nodes.Contains(node) && !HasMajority(group, other => other.Id != node && other.IsReachable))?.Name;
 
     /// <summary>Plans the moves that follow those in progress. A move from no node adds a missing replica.</summary>
     /// <param name="balance">True to plan a rebalance, which also replaces dead nodes. False to plan only for draining
@@ -38,7 +44,7 @@ internal sealed class PlacementView(
         StandIns standIns = new(PlannerNodes(replacesDead));
         PlannerGroup[] groups =
             [.. PlannerGroups().Select(group => standIns.Complete(group, state.Find(group.Id)!.Replicas))];
-        PlacementPlan plan = PlacementPlanner.Plan(new PlannerInput(standIns.Nodes, groups, Allows), balance);
+        PlacementPlan plan = PlacementPlanner.Plan(InputOf(standIns.Nodes, groups), balance);
 
         // To the planner, a running node that has left the catalog is dead too. Its replicas can go only afterwards.
         int dead = plan.Moves.TakeWhile(move => move.Cause == MoveCause.DeadNode).Count();
@@ -49,10 +55,13 @@ internal sealed class PlacementView(
                 .OrderByDescending(each => each.IsFirst).Select(each => each.Move),
         ];
         var obstacles = moves.DistinctBy(move => move.Group).ToDictionary(move => move.Group, LastingObstacleOf);
+        string full = string.Concat(
+            nodes.Where(node => node.IsDiskFull).Select(node => $" Node {node.Id} lacks disk space."));
         return new PlacementPlan(
             [.. moves.Where(move => obstacles[move.Group] is null)],
             [
-                .. plan.Blocked.Select(move => move with { From = standIns.OriginalOf(move.From) }),
+                .. plan.Blocked.Select(move =>
+                    move with { From = standIns.OriginalOf(move.From), Obstacle = move.Obstacle + full }),
                 .. moves.Where(move => obstacles[move.Group] is not null)
                     .Select(move => new BlockedMove(move.Group, move.From, move.Cause, obstacles[move.Group]!)),
             ]);
@@ -76,8 +85,12 @@ internal sealed class PlacementView(
             node.IsUsable ? PlannerNodeState.Active
             : node.IsDraining && node.IsReachable ? PlannerNodeState.Draining
             : node.IsDraining || (node.IsDead && replacesDead) ? PlannerNodeState.Dead
-            : PlannerNodeState.Frozen)),
+            : PlannerNodeState.Frozen,
+            IsRetired: node.IsDraining && node.IsDead)),
     ];
+
+    private PlannerInput InputOf(IReadOnlyList<PlannerNode> planned, PlannerGroup[] groups) =>
+        new(planned, groups, Allows) { CommitRuleOf = commitRuleOf };
 
     private IEnumerable<PlannerGroup> PlannerGroups() => state.Groups.Where(group => group.Nodes.Count > 0)
         .Select(group => new PlannerGroup(group.Id, group.Store, group.ExpectedNodes));
@@ -98,8 +111,7 @@ internal sealed class PlacementView(
     private string? LastingObstacleOf(PlannedMove move)
     {
         PlacedGroup group = state.Find(move.Group)!;
-        NodeHealth? gone = group.ExpectedNodes.Select(HealthOf)
-            .FirstOrDefault(node => node is { IsDead: true } or { IsDraining: true, IsReachable: false });
+        NodeHealth? gone = group.ExpectedNodes.Select(HealthOf).FirstOrDefault(node => node.IsGone);
         return !HasMajority(group, node => !node.IsDead) ? NoMajority(group)
             : gone is not null && HealthOf(move.From).IsReachable
                 ? $"Node {gone.Id} has another replica and is down. Start that node, or replace it first."
@@ -118,5 +130,6 @@ internal sealed class PlacementView(
     private IEnumerable<NodeId> Unreachable(PlacedGroup group) => group.Nodes.Where(id => !HealthOf(id).IsReachable);
 
     private string NoMajority(PlacedGroup group) =>
-        $"The group has no majority. Start its unreachable nodes: {string.Join(", ", Unreachable(group))}.";
+        $"The group has no majority. Start its unreachable nodes: {string.Join(", ", Unreachable(group))}. If they are "
+        + "lost, save the store's remaining data and delete it; see 'Recovery' in the manual.";
 }

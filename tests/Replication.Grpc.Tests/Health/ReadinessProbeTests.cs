@@ -94,6 +94,20 @@ public class ReadinessProbeTests
         Assert.False(await NextRoundAsync());
     }
 
+    [Theory]
+    [InlineData(false, 2, true)]
+    [InlineData(true, 2, false)]
+    [InlineData(false, 0, false)]
+    public async Task A_partition_without_a_majority_does_not_count(bool isConnected, int otherLeader, bool isReady)
+    {
+        _groups.Add(Group("a", leader: 0) with { IsPlaced = true });
+        _groups.Add(Group("b", leader: otherLeader) with { IsPlaced = true });
+        ReadinessProbe probe =
+            new(new(1), () => _groups, BarrierAsync, _time, NullLogger.Instance) { IsConnected = _ => isConnected };
+
+        Assert.Equal(isReady, await probe.IsReadyAsync());
+    }
+
     private static GroupStatus Group(string name, MemberRole? role = MemberRole.Voter, int leader = 2)
     {
         RaftMember[] self = role is { } own ? [new(new NodeId(1), Role: own)] : [];

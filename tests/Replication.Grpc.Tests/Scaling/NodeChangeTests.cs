@@ -53,6 +53,9 @@ public sealed class NodeChangeTests
         Assert.DoesNotContain(await admin.ListNodesAsync(), node => node.IsDraining);
         await RefusedAsync(ClusterError.Blocked, "cannot be drained", () => admin.DrainNodeAsync(new(3)));
 
+        // A crash during an earlier addition has left a learner that never connects.
+        await RepeatAsync(() => cluster.Client.ChangeMembershipAsync(
+            "kv", new() { Learners = [cluster.Members[3] with { NodeId = new(8) }] }));
         await cluster.AddAsync(4);
         await cluster.UntilAsync(placement => placement.Nodes[2].Replicas == 0);
         await RepeatAsync(() => admin.RemoveNodeAsync(new(3)));

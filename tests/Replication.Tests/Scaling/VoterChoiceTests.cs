@@ -41,6 +41,10 @@ public sealed class VoterChoiceTests
         Assert.Equal(after, TextOf(ChoiceOf(before, unfit).Remove(Parse(before), new(1))));
 
     [Fact]
+    public void A_learner_with_priority_zero_is_not_promoted() => Assert.Equal(
+        "AAAab", TextOf(ChoiceOf("AAAab", 0).Grow([.. Parse("AAAa"), Parse("AAAab")[4] with { Priority = 0 }])));
+
+    [Fact]
     public void A_removal_that_breaks_the_commit_rule_is_refused() =>
         Assert.Null(new VoterChoice([], CopyRule.Parse("regions=2")).Remove(Parse("BAA"), new(1)));
 

@@ -43,6 +43,19 @@ internal sealed class CatalogFollower(CatalogContext host)
         }
     }
 
+    /// <summary>Gets the members that the catalog should have.</summary>
+    public Membership TargetOf(Membership present) =>
+        CatalogMembers.Choose(host.ReferenceGroups().Select(group => Followed(group, present)), present);
+
+    // A new learner that never connects must not hold up other changes.
+    private Membership Followed(HostedGroup group, Membership present)
+    {
+        Membership members = CatalogContext.MembersOf(group);
+        return members.Members.All(Counts) ? members : new(members.Members.Where(Counts), members.Outgoing);
+
+        bool Counts(RaftMember member) => member.Votes || present.Find(member.Id) is not null || host.Speaks(member.Id);
+    }
+
     private bool IsLeaving() => host.Groups.Catalog is { } catalog
         && host.Groups.All.Any(group => !group.Record.IsPlaced)
         && CatalogContext.MembersOf(catalog).Find(host.Self) is not null && host.ReferenceGroups().Length == 0;
@@ -50,7 +63,7 @@ internal sealed class CatalogFollower(CatalogContext host)
     // Null if there is nothing to do, or nothing that could succeed now.
     private Membership? Wanted(Membership present)
     {
-        Membership wanted = CatalogMembers.Choose(host.ReferenceGroups().Select(CatalogContext.MembersOf), present);
+        Membership wanted = TargetOf(present);
         bool isDue = present.Find(host.Self) is not null
             && (present.IsJoint || !wanted.Members.SequenceEqual(present.Members))
             && wanted.Members.All(member => present.Find(member.Id) is not null || host.Speaks(member.Id));
@@ -71,7 +84,7 @@ internal sealed class CatalogFollower(CatalogContext host)
         }
 
         IEnumerable<HostedGroup> evidence = host.ReferenceGroups()
-            .Where(group => CatalogContext.MembersOf(group).Members.SequenceEqual(wanted.Members))
+            .Where(group => Followed(group, present).Members.SequenceEqual(wanted.Members))
             .Take(MaxConfirmedGroups);
         await Task.WhenAll(evidence.Select(group => group.Client.ReadIndexForManyAsync(false, token).AsTask()))
             .ConfigureAwait(false);

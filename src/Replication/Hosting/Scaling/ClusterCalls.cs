@@ -141,15 +141,21 @@ internal sealed class ClusterCalls(
     // Returns whether the mark changed.
     private async Task<bool> MarkAsync(NodeId node, bool isDraining, CancellationToken token)
     {
-        // The first placement command needs every node. Until then, an unreachable one has nothing to drain.
+        // The first placement command needs every node. Until then, there is nothing to drain.
         PlacementState state = placement.View.Placement;
         if (state.Draining.Contains(node) == isDraining || (state.Version == 0 && !description.IsReachable(node)))
         {
             return false;
         }
 
-        await placement.ProposeAsync(new SetDraining(node, isDraining), token).ConfigureAwait(false);
-        return true;
+        try
+        {
+            return await placement.ProposeAsync(new SetDraining(node, isDraining), token).ConfigureAwait(false);
+        }
+        catch (CatalogException e) when (state.Version == 0 && e.Error == CatalogError.MembersNotReady)
+        {
+            return false;
+        }
     }
 
     // Makes a call once this node knows the current nodes and placement.

@@ -42,6 +42,9 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
                 throw Blocked(left, node);
             }
 
+            // Each read runs the planner, so a large cluster is asked less often.
+            await Task.Delay(Interval * (now.Groups.Count / 200), time, token).ConfigureAwait(false);
+
             // Stuck moves may occupy the slots that the pending ones wait for.
             MoveInfo[] stuck = AreStuck(left) ? left : AreStuck(now.Moves) ? [.. now.Moves] : [];
             bool isCertain = now is { Moves: [], Pending: [] } && now.Nodes.All(n => n.IsReachable || n.IsDraining)

@@ -18,6 +18,7 @@ internal sealed class NodeChanges(
 {
     private const int MaxParallelGroups = 32;
     private static readonly TimeSpan MaxPatience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxCatchUp = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
     private delegate RaftMember[] Choice(HostedGroup group, Membership present);
@@ -41,7 +42,8 @@ internal sealed class NodeChanges(
             throw Refusal(
                 $"Node {old.Id} is already in the cluster, at {old.Address}"
                 + (old.Region.Length > 0 ? $" in region '{old.Region}'" : " without a region")
-                + ". Give a new node an id that was never used. To change this one, use 'replication members'.");
+                + ". Give a new node an id that was never used. To change this one, use 'replication members'. "
+                + "If it was added by mistake, remove it first.");
         }
 
         HashSet<GroupId> approved = [];
@@ -50,17 +52,23 @@ internal sealed class NodeChanges(
 
         // Nodes connect only to members. One group is enough to find a wrong address, and is easy to restore.
         HostedGroup first = Groups()[0];
-        await ChangeAsync(first, Join, token).ConfigureAwait(false);
-        if (await FindProblemAsync(node, patience, token).ConfigureAwait(false) is { } problem)
+        try
         {
-            await ChangeAsync(first, (_, now) => [.. now.Members.Where(m => listed is not null || m != learner)], token)
-                .ConfigureAwait(false);
-            await follower.FollowAsync(token).ConfigureAwait(false);
-            throw problem;
+            await ChangeAsync(first, Join, token).ConfigureAwait(false);
+            if (await FindProblemAsync(node, patience, token).ConfigureAwait(false) is { } problem)
+            {
+                throw problem;
+            }
+        }
+        catch (Exception e) when (listed is null && e is ClusterException or OperationCanceledException)
+        {
+            await UndoAsync(first, learner).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
         }
 
         await ChangeAllAsync(Join, ApproveAsync, token).ConfigureAwait(false);
-        if (!await WaitAsync(() => isReachable(node.NodeId), patience, token).ConfigureAwait(false))
+        if (!await WaitAsync(() => Nodes.Find(learner.Id) is not null && isReachable(learner.Id), patience, token)
+            .ConfigureAwait(false))
         {
             throw Silent(node);
         }
@@ -123,6 +131,15 @@ internal sealed class NodeChanges(
 
     private static QuorumUnavailableException Unsettled() => new(
         "The catalog has not finished the change of its members. Repeat the call.", RejectReason.NoQuorum, default);
+
+    // It has its own time limit, because the caller may be gone.
+    private async Task UndoAsync(HostedGroup group, RaftMember learner)
+    {
+        using CancellationTokenSource limit = new(host.Definition.Options.WriteTimeout, host.Time);
+        await ChangeAsync(group, (_, now) => [.. now.Members.Where(member => member != learner)], limit.Token)
+            .ConfigureAwait(false);
+        await follower.FollowAsync(limit.Token).ConfigureAwait(false);
+    }
 
     private async Task<ClusterException?> FindProblemAsync(
         ClusterMember node, TimeSpan patience, CancellationToken token)
@@ -191,11 +208,11 @@ internal sealed class NodeChanges(
     private bool HasFollowed() => host.Groups.Catalog?.Client.Status.Raft is not { } catalog
         || catalog.Membership.Find(host.Self) is null
         || (!catalog.Membership.IsJoint && catalog.CommitIndex >= catalog.MembershipIndex
-            && Catalog.CatalogMembers.Choose(host.ReferenceGroups().Select(MembersOf), catalog.Membership).Members
-                .SequenceEqual(catalog.Membership.Members));
+            && follower.TargetOf(catalog.Membership).Members.SequenceEqual(catalog.Membership.Members));
 
     private async Task ChangeAsync(HostedGroup group, Choice choose, CancellationToken token)
     {
+        long start = host.Time.GetTimestamp();
         try
         {
             await new MembershipSteps(group.Client, host.Self, new(), host.Time) { Choose = Next }.RunAsync(token)
@@ -209,6 +226,14 @@ internal sealed class NodeChanges(
         RaftMember[] Next(Membership present)
         {
             RaftMember[] next = choose(group, present);
+            NodeId[] promoted = [.. next.Where(m => m.Votes && !present.IsVoter(m.Id)).Select(m => m.Id)];
+            if (promoted.Length > 0 && host.Time.GetElapsedTime(start) > MaxCatchUp)
+            {
+                throw Refusal(
+                    $"Node {string.Join(" or ", promoted)} is to vote in '{group.Name}', but has not caught up. If it "
+                    + "is still copying, repeat the call. If not, check its --stores, --logs and disk, or remove it.");
+            }
+
             RaftStatus status = group.Client.Status.Raft;
             return host.Definition.Options.ForwardWrites || status.Leader == host.Self
                 || next.SequenceEqual(present.Members)

@@ -48,7 +48,8 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, CopyRule rule)
     private Stack<RaftMember[]> Promotions(RaftMember[] members, int maxVotes)
     {
         Stack<RaftMember[]> results = [];
-        List<RaftMember> learners = [.. members.Where(member => !member.Votes && fit.Contains(member.Id))];
+        List<RaftMember> learners =
+            [.. members.Where(member => member is { Votes: false, Priority: > 0 } && fit.Contains(member.Id))];
         while (learners.Count > 0 && Votes(members) < maxVotes)
         {
             RaftMember best = learners.MinBy(learner => (VotesBeside(members, learner), RankOf(learner)));
