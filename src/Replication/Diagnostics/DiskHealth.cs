@@ -5,6 +5,7 @@ namespace Replication.Diagnostics;
 internal sealed class DiskHealth
 {
     private long _availableBytes = -1;
+    private int _refusedCopies;
 
     public RecentFlushes Flushes { get; } = new();
 
@@ -14,4 +15,9 @@ internal sealed class DiskHealth
         get => Volatile.Read(ref _availableBytes);
         set => Volatile.Write(ref _availableBytes, value);
     }
+
+    /// <summary>Gets how often a snapshot did not fit above the reserve.</summary>
+    public int RefusedCopies => Volatile.Read(ref _refusedCopies);
+
+    public void CountRefusedCopy() => Interlocked.Increment(ref _refusedCopies);
 }

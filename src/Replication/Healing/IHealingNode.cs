@@ -28,6 +28,9 @@ internal interface IHealingNode
     /// <inheritdoc cref="IPlacementPolicy.AllowsPlacement"/>
     bool AllowsPlacement(string group, NodeId peer);
 
+    /// <summary>Names a placed group that has no majority without a node; null if there is none.</summary>
+    string? GroupThatNeeds(NodeId peer);
+
     /// <summary>Posts a proposal to a group.</summary>
     void Propose(GroupId group, Proposal proposal);
 

@@ -88,6 +88,12 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
             return $"new member {joining} is still receiving the data";
         }
 
+        // The other nodes would forget its address, and could not reach that group when it returns.
+        if (node.GroupThatNeeds(voter.Id) is { } placed)
+        {
+            return $"placed group '{placed}' has no majority without it; start the node, or delete that store";
+        }
+
         // A joint configuration commits only if the old members can, and it cannot be withdrawn.
         RaftMember[] active = [.. group.Members.Where(member => group.IsActive(member.Id))];
         return 2 * active.Count(member => member.Votes) <= group.Members.Count(member => member.Votes)

@@ -5,6 +5,7 @@ using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Healing;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
@@ -34,6 +35,9 @@ internal sealed class HostHealing(
     public ITransport Transport => parts.Transport;
 
     public bool IsDiskFull => executors.Any(loop => loop.Executor.Turn.IsDiskFull);
+
+    /// <summary>Gets or sets the node's placement agent, which is created after the runtime.</summary>
+    public PlacementAgent? Placement { get; set; }
 
     /// <summary>Starts the loop. An error in it is a broken invariant, and faults the host.</summary>
     public void Start(MonotonicClock clock, ILogger logger, HostRuntime runtime)
@@ -68,6 +72,8 @@ internal sealed class HostHealing(
 
     public bool AllowsPlacement(string group, NodeId peer) =>
         parts.Transport is not IPlacementPolicy policy || policy.AllowsPlacement(group, peer);
+
+    public string? GroupThatNeeds(NodeId peer) => Placement?.View().GroupThatNeeds(peer);
 
     public void Propose(GroupId group, Proposal proposal)
     {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
+using Replication.Backup.Restoring;
 using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Groups;
@@ -52,6 +53,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly ClusterMembers _members;
     private Exception? _fault;
     private long _groupsPlaced;
+    private GroupId _recoveredCatalog;
     private volatile bool _isClosed;
 
     /// <summary>Recovers everything from disk; nothing runs yet.</summary>
@@ -126,6 +128,10 @@ internal sealed class HostRuntime : IAsyncDisposable
     public ReplicationMetrics Metrics => _parts.Metrics;
 
     public bool IsDiskFull => _executors.Any(loop => loop.Executor.Turn.IsDiskFull);
+
+    public int RefusedCopies => _disk.RefusedCopies;
+
+    public HostHealing? Healing => _healing;
 
     public HostVitals Vitals => new(
         _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
@@ -376,6 +382,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     private void RecoverGroup(HostedGroup group)
     {
         GroupOrigin origin = Origin(group, _log.Recovered.GetValueOrDefault(group.Id) ?? new RecoveredGroup());
+        _recoveredCatalog = group.Record.IsCatalog ? group.Id : _recoveredCatalog;
         origin.FinishInstallation(_log);
         if (_parts.Directory.IsRecoveryDue)
         {
@@ -388,11 +395,16 @@ internal sealed class HostRuntime : IAsyncDisposable
         _places[group.Id] = place;
     }
 
+    // A restored share has one voter, so a node that its peers refuse could otherwise serve it alone.
+    private bool HasMetCatalogLeader() =>
+        FindPlace(_recoveredCatalog)?.Group.Status.Raft.LastLogId.Index > CatalogRestore.SeedIndex;
+
     private GroupOrigin Origin(HostedGroup group, RecoveredGroup recovered) => new()
     {
         Name = group.Name,
         Id = group.Id,
         Record = group.Record,
+        IsAccepted = _parts.Directory.RestorePlan is null ? null : HasMetCatalogLeader,
         StartsAt = _clock.Now,
         Config = _parts.Config(group.Record, _seed, _bootId),
         Machine = group.Machine,

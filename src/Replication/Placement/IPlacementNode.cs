@@ -17,6 +17,9 @@ internal interface IPlacementNode
     /// <summary>Gets whether the disk is below its reserve. Thread-safe.</summary>
     bool IsDiskFull { get; }
 
+    /// <summary>Gets how often a snapshot did not fit on the disk since the process started.</summary>
+    int RefusedCopies { get; }
+
     /// <summary>Gets a committed state, however old. Thread-safe.</summary>
     PlacementState State { get; }
 

@@ -107,9 +107,10 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
         RaftMember[] staying = [.. VotersOf(status).Where(voter => voter.Id != source)];
         NodeId[] needed =
         [
+            // The target comes first, so that no other replica counts as an obstacle while the copy runs.
+            target.Id,
             .. staying.Select(voter => voter.Id)
                 .Where(id => id != context.Self && (IsActive(status, source) || IsActive(status, id))),
-            target.Id,
         ];
         _phase = MovePhase.Copying;
         if (!Check.Passes(group, status, needed))

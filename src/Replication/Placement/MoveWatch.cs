@@ -1,4 +1,5 @@
 using Replication.Diagnostics;
+using Replication.Placement.Planning;
 using Replication.Primitives;
 
 namespace Replication.Placement;
@@ -24,7 +25,9 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
 
         foreach (PlacedGroup group in view.State.Moving.Where(group => group.Move!.IsActive))
         {
-            if (_moves.TryAdd(group.Id.Value, new Watched(group) { ProgressAt = context.Clock }))
+            // A move that an earlier coordinator started may have been copying for any length of time.
+            TimeSpan age = group.Move!.HasJoined ? context.Settings.MaxInterruption : TimeSpan.Zero;
+            if (_moves.TryAdd(group.Id.Value, new Watched(group, context.Clock - age) { ProgressAt = context.Clock }))
             {
                 context.Logger.MoveStarted(group.Name, group.Move!.From.Value, group.Move.To.Value, group.Move.Cause);
             }
@@ -32,8 +35,7 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
             Watched watched = _moves[group.Id.Value];
             if (!watched.IsAbandoned && ReasonToAbandon(view, watched) is { } reason)
             {
-                watched.IsAbandoned = true;
-                context.Logger.MoveAbandoned(group.Name, group.Move!.To.Value, reason);
+                Abandon(watched, reason);
             }
 
             if (watched.IsAbandoned)
@@ -41,6 +43,39 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
                 context.Submit(new CancelMove(group.Id, group.Generation));
             }
         }
+    }
+
+    /// <summary>Cancels the least urgent and youngest of some active moves, unless one is being cancelled already.
+    /// </summary>
+    public void Preempt(PlacementState state, Func<ReplicaMove, bool> isInTheWay)
+    {
+        Watched[] active =
+            [.. state.Moving.Where(group => group.Move!.IsActive).Select(group => _moves[group.Id.Value])];
+        if (!active.Any(each => each.IsAbandoned)
+            && active.Where(each => isInTheWay(each.Move)).MaxBy(each => (each.Move.Cause, each.StartedAt)) is { } last)
+        {
+            Abandon(last, "Replacing a lost replica comes first.");
+        }
+    }
+
+    // Tells why a working replica must stay where it is.
+    private static string? ReasonToKeepSource(PlacementView view, PlacedGroup group, ReplicaMove move)
+    {
+        NodeHealth source = view.HealthOf(move.From);
+        (string? from, string? to) = (source.Member?.Region, view.HealthOf(move.To).Member?.Region);
+        return !source.IsReachable ? null
+            : group.Nodes.Any(node => view.HealthOf(node).IsGone) ? "Another replica must be replaced first."
+            : move.Cause == MoveCause.DeadNode && from is not null && from != to && CountIn(to) >= CountIn(from)
+                ? $"Node {move.From} has returned, and the move would put more replicas in one region."
+            : null;
+
+        int CountIn(string? region) => group.Nodes.Count(node => view.HealthOf(node).Member?.Region == region);
+    }
+
+    private void Abandon(Watched watched, string reason)
+    {
+        watched.IsAbandoned = true;
+        context.Logger.MoveAbandoned(watched.Group.Name, watched.Move.To.Value, reason);
     }
 
     private void Ended(PlacedGroup group, bool isCompleted)
@@ -58,29 +93,38 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
 
     private string? ReasonToAbandon(PlacementView view, Watched watched)
     {
-        NodeHealth target = view.HealthOf(watched.Group.Move!.To);
+        NodeHealth target = view.HealthOf(watched.Move.To);
         string? failure = target.Member is null ? "That node has left the cluster."
-            : target.IsDiskFull ? "That node's disk is full."
-            : target.IsDead || target.Silence > context.Settings.AbandonAfter ? "That node is unreachable."
-            : null;
+            : target.IsDiskFull ? "That node lacks disk space."
+            : target.IsDead || target.Silence > Patience(context.Settings.AbandonAfter) ? "That node is unreachable."
+            : ReasonToKeepSource(view, watched.Group, watched.Move);
         MoveNote? note = view.NoteOf(watched.Group);
         if (note is { Obstacle: null, Phase: MovePhase.Copying })
         {
             watched.ProgressAt = context.Clock;
         }
 
-        if (failure is not null || context.Clock - watched.ProgressAt < context.Settings.StuckAfter)
+        if (failure is not null || context.Clock - watched.ProgressAt < Patience(context.Settings.StuckAfter))
         {
             return failure;
         }
 
         _retryAt[watched.Group.Id] = context.Clock + context.Settings.StuckAfter;
         return note?.Obstacle ?? "The group has no leader, or cannot commit.";
+
+        // Cancelling discards the copy, so it pays to wait for as long as the copy has taken.
+        TimeSpan Patience(TimeSpan least) => new(Math.Max(
+            least.Ticks,
+            Math.Min((watched.ProgressAt - watched.StartedAt).Ticks, context.Settings.MaxInterruption.Ticks)));
     }
 
-    private sealed class Watched(PlacedGroup group)
+    private sealed class Watched(PlacedGroup group, TimeSpan startedAt)
     {
         public PlacedGroup Group => group;
+
+        public ReplicaMove Move => group.Move!;
+
+        public TimeSpan StartedAt => startedAt;
 
         public TimeSpan ProgressAt { get; set; }
 

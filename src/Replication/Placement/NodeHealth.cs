@@ -15,6 +15,9 @@ internal sealed record NodeHealth(NodeId Id, RaftMember? Member)
 
     public bool IsDraining { get; init; }
 
+    /// <summary>Gets whether nobody should wait for its return.</summary>
+    public bool IsGone => IsDead || (IsDraining && !IsReachable);
+
     /// <summary>Gets the time since its last report to the observer.</summary>
     public TimeSpan Silence { get; init; }
 

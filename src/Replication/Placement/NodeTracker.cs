@@ -56,7 +56,8 @@ internal sealed class NodeTracker(PlacementContext context)
         ImmutableSortedDictionary<NodeId, Peer> peers = Volatile.Read(ref _peers);
         IEnumerable<NodeId> ids = members.Members.Concat(members.Outgoing).Select(member => member.Id);
         return new PlacementView(
-            state, members, [.. ids.Union(HoldersOf(state)).Order().Select(HealthOf)], context.Node.AllowsPlacement);
+            state, members, [.. ids.Union(HoldersOf(state)).Order().Select(HealthOf)], context.Node.AllowsPlacement,
+            context.Settings.CommitRuleOf);
 
         NodeHealth HealthOf(NodeId id)
         {
@@ -70,7 +71,7 @@ internal sealed class NodeTracker(PlacementContext context)
                 IsReachable = isReachable,
                 IsDead = !isReachable && peer.Absence > context.Settings.DeadAfter,
                 IsDraining = state.Draining.Contains(id),
-                IsDiskFull = isSelf ? context.Node.IsDiskFull : peer.Report is { IsDiskFull: true },
+                IsDiskFull = isSelf ? context.Space.IsFull : peer.Report is { IsDiskFull: true },
                 Silence = isSelf ? TimeSpan.Zero : peer.Silence,
                 Report = peer.Report,
             };

@@ -17,7 +17,8 @@ internal sealed record PlacedGroup(GroupId Id, string Name, int Replicas, IReadO
     public long Generation { get; init; } = FirstGeneration;
 
     /// <summary>Gets a committed entry of the group at which <see cref="Nodes"/> were its only members; zero if they
-    /// have never changed. It proves the removal of every other node.</summary>
+    /// have never changed. It proves the removal of every other node. A quorum recovery sets only the index.
+    /// </summary>
     public LogId SettledAt { get; init; }
 
     public ReplicaMove? Move { get; init; }

@@ -154,6 +154,7 @@ internal sealed class PlacementAgent
 
     private void Act()
     {
+        _context.Space.Step(State, Clock);
         GroupStatus? catalog = _node.CatalogStatus;
         PlacementView view = ViewWith(catalog);
         PlacementState state = view.State;
@@ -220,8 +221,8 @@ internal sealed class PlacementAgent
         GroupId[] led = state.Unspread.IsEmpty ? [] :
             [.. _replicas.Groups.Select(each => each.Id).Where(id => _node.StatusOf(id)?.Raft.Role == RaftRole.Leader)];
         NodeReport report = new(
-            state.Version, _coordinator is not null, _node.IsDiskFull, _node.ReplicaCount, _tracker.Heard, _led.Notes,
-            led);
+            state.Version, _coordinator is not null, _context.Space.IsFull, _node.ReplicaCount, _tracker.Heard,
+            _led.Notes, led);
 
         // A node that was removed is in no list, and must still learn that it can free its replicas.
         IEnumerable<NodeId> receivers = isForAll ? _behind.Union(isInUse ? view.Nodes.Select(node => node.Id) : [])

@@ -123,7 +123,7 @@ internal static class PlacementCodec
                 break;
             case RecoverPlacement recovery:
                 WriteNumbers(ref writer, RecoverTag, recovery.Node.Value);
-                WriteGroupIds(ref writer, recovery.Kept);
+                WriteList(ref writer, recovery.Kept, WriteKept);
                 break;
             case StartRepair repair:
                 WriteNumbers(ref writer, StartRepairTag, repair.Group.Value, repair.Generation, repair.Term.Value);
@@ -155,7 +155,7 @@ internal static class PlacementCodec
         EndRebalanceTag => new EndRebalance(ReadNumber(ref reader)),
         StartMovesTag => new StartMoves(ReadNumber(ref reader), ReadList(ref reader, ReadStart)),
         EndSpreadTag => new EndSpread(ReadName(ref reader), ReadNumber(ref reader)),
-        RecoverTag => new RecoverPlacement(ReadNode(ref reader), ReadList(ref reader, ReadGroupId)),
+        RecoverTag => new RecoverPlacement(ReadNode(ref reader), ReadList(ref reader, ReadKept)),
         StartRepairTag => new StartRepair(ReadGroupId(ref reader), ReadNumber(ref reader), ReadTerm(ref reader)),
         ConfirmJoinTag => new ConfirmJoin(ReadGroupId(ref reader), ReadNumber(ref reader)),
         ClaimMoveTag => new ClaimMove(ReadGroupId(ref reader), ReadNumber(ref reader), ReadTerm(ref reader)),
@@ -164,6 +164,12 @@ internal static class PlacementCodec
             ReadGroupId(ref reader), ReadNumber(ref reader), ReadNodes(ref reader), ReadLogId(ref reader)),
         _ => throw Malformed("an unknown command"),
     };
+
+    private static void WriteKept(ref MessagePackWriter writer, KeptGroup kept) =>
+        WriteNumbers(ref writer, kept.Id.Value, kept.AloneAt.Value);
+
+    private static KeptGroup ReadKept(ref StrictReader reader) =>
+        new(ReadGroupId(ref reader), new(ReadNumber(ref reader)));
 
     private static void WriteStart(ref MessagePackWriter writer, MoveStart start) => WriteNumbers(
         ref writer, start.Move.Group.Value, start.Move.From.Value, start.Move.To.Value, (long)start.Move.Cause,

@@ -31,7 +31,10 @@ internal sealed record EndSpread(string Store, long Since) : PlacementCommand;
 
 /// <summary>Records a quorum recovery: one node is the only voter of the groups that it kept, and the others are lost.
 /// </summary>
-internal sealed record RecoverPlacement(NodeId Node, IReadOnlyList<GroupId> Kept) : PlacementCommand;
+internal sealed record RecoverPlacement(NodeId Node, IReadOnlyList<KeptGroup> Kept) : PlacementCommand;
+
+/// <summary>A group that survived a recovery, and the index from which the recovered node is its only member.</summary>
+internal sealed record KeptGroup(GroupId Id, LogIndex AloneAt);
 
 /// <summary>A command that applies to one generation of one group.</summary>
 internal abstract record MoveCommand(GroupId Group, long Generation) : PlacementCommand;

@@ -20,6 +20,8 @@ internal sealed class PlacementContext(IPlacementNode node, PlacementSettings se
 
     public ILogger Logger => logger;
 
+    public ReplicaSpace Space { get; } = new(node, settings.RefillAfter);
+
     /// <summary>Gets or sets for how long the agent has run. A pause of this process is no silence of a peer, and so
     /// does not count.</summary>
     public TimeSpan Clock { get; set; }

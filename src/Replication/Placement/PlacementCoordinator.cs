@@ -44,7 +44,10 @@ internal sealed class PlacementCoordinator(
         IEnumerable<MoveStart> ready = schedule.Queue
             .Where(start => _watch.RetryAt(start.Move.Group) <= context.Clock && view.ObstacleOf(start.Move) is null)
             .OrderBy(start => _watch.RetryAt(start.Move.Group));
-        Start(view, ready, [.. active.Select(group => (group.Move!.From, group.Move.To))]);
+        MoveStart[] urgent = [.. schedule.Queue.Where(start => IsUrgent(view, start.Move))];
+        List<(NodeId From, NodeId To)> running = [.. active.Select(group => (group.Move!.From, group.Move.To))];
+        MakeRoom(view, urgent, running);
+        Start(view, urgent.Length > 0 ? urgent : ready, running);
         _spreader.Step(view, active.Concat(ready.Select(start => state.Find(start.Move.Group)!)));
 
         // A node that was just added, or is briefly unreachable, would be left without its share.
@@ -99,6 +102,25 @@ internal sealed class PlacementCoordinator(
         return new Schedule(state.Version, context.Clock, isStable, plan.Moves.Count == 0, queue);
     }
 
+    // A group that was stuck before must not cancel other moves again and again.
+    private bool IsUrgent(PlacementView view, PlannedMove move) =>
+        move.Cause == MoveCause.DeadNode && !view.HealthOf(move.From).IsReachable
+        && _watch.RetryAt(move.Group) == TimeSpan.Zero && view.ObstacleOf(move) is null;
+
+    private void MakeRoom(PlacementView view, MoveStart[] urgent, List<(NodeId From, NodeId To)> running)
+    {
+        NodeId[] targets = [.. urgent.Select(start => start.Move.To).Distinct()];
+        bool hasFreeTarget = targets.Any(node => HasRoom(running, node));
+        if (targets.Length > 0 && (!hasFreeTarget || running.Count >= Settings.MaxMoves))
+        {
+            _watch.Preempt(view.State, move => view.HealthOf(move.From).IsReachable
+                && (hasFreeTarget || targets.Contains(move.From) || targets.Contains(move.To)));
+        }
+    }
+
+    private bool HasRoom(List<(NodeId From, NodeId To)> running, NodeId node) =>
+        running.Count(move => move.From == node || move.To == node) < Settings.MaxMovesPerNode;
+
     private void Start(PlacementView view, IEnumerable<MoveStart> ready, List<(NodeId From, NodeId To)> running)
     {
         if (running.Count >= Settings.MaxMoves
@@ -110,7 +132,8 @@ internal sealed class PlacementCoordinator(
         List<MoveStart> starts = [];
         foreach (MoveStart start in ready.TakeWhile(_ => running.Count < Settings.MaxMoves))
         {
-            if (HasRoom(start.Move.To) && (HasRoom(start.Move.From) || !view.HealthOf(start.Move.From).IsReachable))
+            if (HasRoom(running, start.Move.To)
+                && (HasRoom(running, start.Move.From) || !view.HealthOf(start.Move.From).IsReachable))
             {
                 starts.Add(start);
                 running.Add((start.Move.From, start.Move.To));
@@ -122,9 +145,6 @@ internal sealed class PlacementCoordinator(
             _starting = new StartMoves(view.State.Decisions, starts);
             context.Submit(_starting);
         }
-
-        bool HasRoom(NodeId node) =>
-            running.Count(move => move.From == node || move.To == node) < Settings.MaxMovesPerNode;
     }
 
     private void LogBlocked(PlacementState state, PlacementPlan plan)

@@ -10,7 +10,7 @@ internal abstract record PlacementPacket;
 /// <summary>What a node tells every other node once per interval.</summary>
 /// <param name="Version">The version of the sender's state.</param>
 /// <param name="IsCoordinator">Whether it leads the catalog, and has applied the entries of earlier terms.</param>
-/// <param name="IsDiskFull">Whether its disk is below the reserve.</param>
+/// <param name="IsDiskFull">Whether its disk is below the reserve, or a recent copy did not fit.</param>
 /// <param name="Replicas">How many placed replicas its disk holds.</param>
 /// <param name="Heard">The nodes that have reported to it in the last interval.</param>
 /// <param name="Notes">The moves that it carries out.</param>

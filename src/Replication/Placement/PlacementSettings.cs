@@ -1,3 +1,5 @@
+using Replication.Raft.Quorums;
+
 namespace Replication.Placement;
 
 /// <summary>The settings of a <see cref="PlacementAgent"/>.</summary>
@@ -18,10 +20,19 @@ internal sealed record PlacementSettings(TimeSpan Interval, TimeSpan DeadAfter, 
     /// <summary>Gets the most moves at one time to or from one running node.</summary>
     public int MaxMovesPerNode { get; init; } = 2;
 
+    /// <summary>Gets the commit rule of a store.</summary>
+    public Func<string, CopyRule> CommitRuleOf { get; init; } = _ => CopyRule.Majority;
+
+    /// <summary>Gets how long a node counts as full after a copy did not fit.</summary>
+    public TimeSpan RefillAfter { get; init; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>Gets the longest interruption that a long copy waits out.</summary>
+    public TimeSpan MaxInterruption => new(Math.Min(DeadAfter.Ticks, 5 * TimeSpan.TicksPerMinute));
+
     /// <summary>Gets after how much silence a node counts as unreachable.</summary>
     public TimeSpan ReportLifetime => 4 * Interval;
 
-    /// <summary>Gets how long a move waits for an unreachable node.</summary>
+    /// <summary>Gets the least time that a move waits for an unreachable node.</summary>
     public TimeSpan AbandonAfter => 10 * Interval;
 
     /// <summary>Gets how long a move, or the spreading of leaders, may make no progress.</summary>

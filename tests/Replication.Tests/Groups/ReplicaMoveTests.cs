@@ -92,6 +92,18 @@ public sealed class ReplicaMoveTests
     }
 
     [Fact]
+    public void Calls_are_routed_to_a_new_replica_only_once_it_votes()
+    {
+        Change([.. _cluster.Founders.Members, Learner(_spare)]);
+        AssertCatchesUp(_spare);
+        Assert.False(_spare.Group.Presence!.IsServingVoter);
+
+        Change(Voter(_leader), Voter(_other), Voter(_spare));
+        Assert.True(_spare.Group.Presence.IsServingVoter);
+        Assert.False(_moved.Group.Presence!.IsServingVoter);
+    }
+
+    [Fact]
     public void A_removal_from_an_earlier_placement_frees_nothing()
     {
         Assert.False(_moved.Free(2, LogId.Zero));

@@ -78,12 +78,14 @@ public sealed class HealerTests
     [InlineData("behind", "learner 4 is not caught up")]
     [InlineData("dead", "learner 4 has not been responding steadily")]
     [InlineData("excluded", "learner 4 is excluded by a residency rule")]
+    [InlineData("needed", "placed group 'single' has no majority without it")]
     [InlineData("copies", "cannot commit the change: 3 data copies are required")]
     public void An_obstacle_is_logged_once_and_nothing_is_proposed(string obstacle, string text)
     {
         Leader leader = new() { IsAllowed = obstacle != "excluded", Rule = new(obstacle == "copies" ? 3 : 1) };
         leader.Members.RemoveAll(member => obstacle == "none" && !member.Votes);
         leader.Behind.Add(obstacle == "behind" ? 4 : 0);
+        leader.NeededBy = obstacle == "needed" ? "single" : null;
         leader.Dead.Add(obstacle == "dead" ? 4 : 0);
 
         leader.Run(ReplaceSeconds + 10);
@@ -159,6 +161,8 @@ public sealed class HealerTests
 
         public HealthReport? ReportOfNode2 { get; set; }
 
+        public string? NeededBy { get; set; }
+
         public Instant Now { get; set; }
 
         public int Sent { get; private set; }
@@ -203,6 +207,8 @@ public sealed class HealerTests
         };
 
         public bool AllowsPlacement(string group, NodeId peer) => IsAllowed;
+
+        public string? GroupThatNeeds(NodeId peer) => NeededBy;
 
         public void Propose(GroupId group, Proposal proposal) =>
             Proposed.Add($"{MembershipRequest.TryRead(proposal.Payload)}");

@@ -12,16 +12,23 @@ namespace Replication.Groups.Moving;
 /// the group's executor.</summary>
 /// <remarks>A removal is not final: a joining replica replays old ones, and a removed one may be added again.</remarks>
 internal sealed class ReplicaPresence(
-    ReplicaGroup replica, GroupContext group, GroupRecord record, MessageOutlet outlet)
+    ReplicaGroup replica, GroupContext group, GroupRecord record, MessageOutlet outlet, Func<bool>? isAccepted)
 {
+    private static readonly TimeSpan AcceptanceInterval = TimeSpan.FromMilliseconds(50);
+
+    private bool _isAccepted = isAccepted is null;
     private volatile bool _isServing;
     private volatile bool _isBlank;
+    private volatile bool _votes;
 
     /// <summary>Occurs on the executor when the replica stops serving.</summary>
     public event Action? Left;
 
     /// <summary>Gets whether the applied state is that of a member in its current placement. Thread-safe.</summary>
     public bool IsServing => _isServing;
+
+    /// <summary>Gets whether calls should be routed here. A learner may still be far behind. Thread-safe.</summary>
+    public bool IsServingVoter => _isServing && _votes;
 
     /// <summary>Gets whether nothing is applied, so that a local read would find the group empty. Thread-safe.
     /// </summary>
@@ -31,8 +38,11 @@ internal sealed class ReplicaPresence(
     /// its successor has the whole log when the removal commits, and no write has an unknown outcome.</summary>
     public bool IsInTransit => !Raft.Membership.IsVoter(group.Raft.Self) || Raft.LastLogId.Index < record.AbsentAt;
 
-    /// <summary>Gets when the delayed acknowledgements are due.</summary>
-    public Instant Deadline => outlet.IsPaused ? Rate.FreeAt : Instant.Never;
+    public bool HoldsWrites => !_isAccepted || IsInTransit;
+
+    /// <summary>Gets when the delayed acknowledgements, or the next check for acceptance, are due.</summary>
+    public Instant Deadline =>
+        outlet.IsPaused ? Rate.FreeAt : _isAccepted ? Instant.Never : group.Turn.Now + AcceptanceInterval;
 
     private ref readonly RaftStatus Raft => ref group.Raft.Status;
 
@@ -88,8 +98,10 @@ internal sealed class ReplicaPresence(
 
         _isBlank = replica.AppliedId == LogId.Zero;
         LogIndex applied = LogIndex.Max(replica.AppliedId.Index, Raft.CompactedIndex);
-        if (applied >= record.AbsentAt && IsMemberAt(applied))
+        _isAccepted = _isAccepted || isAccepted!();
+        if (_isAccepted && applied >= record.AbsentAt && IsMemberAt(applied))
         {
+            _votes = !IsInTransit || group.Raft.MembershipAt(applied).IsVoter(group.Raft.Self);
             _isServing = true;
             return;
         }

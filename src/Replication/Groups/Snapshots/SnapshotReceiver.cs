@@ -190,6 +190,7 @@ internal sealed class SnapshotReceiver
 
         if (offset is not { } begin)
         {
+            _turn.Disk.CountRefusedCopy();
             _turn.Logger.SnapshotHasNoRoom(_owner.Name, incoming.File.LengthBytes, _settings.DiskReserveBytes);
             _incoming = null;
             return;
@@ -314,6 +315,7 @@ internal sealed class SnapshotReceiver
             }
             else if (!hasSpace)
             {
+                _turn.Disk.CountRefusedCopy();
                 _turn.Logger.ShipmentHasNoRoom(_owner.Name, incoming.File.LengthBytes, _settings.DiskReserveBytes);
                 Drop();
             }

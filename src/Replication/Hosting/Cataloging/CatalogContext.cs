@@ -4,6 +4,7 @@ using Replication.Groups.Formats;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 using Replication.Transport;
 
 namespace Replication.Hosting.Cataloging;
@@ -62,6 +63,9 @@ internal sealed record CatalogContext(
     /// <summary>Tells whether the residency rules allow a store on a node.</summary>
     public bool Allows(string store, NodeId node) =>
         Definition.Transport is not IPlacementPolicy policy || policy.AllowsPlacement(store, node);
+
+    public CopyRule CommitRuleOf(string store) =>
+        Definition.Options.GroupCommitRules.TryGetValue(store, out CopyRule? own) ? own : Definition.Options.CommitRule;
 
     public void Send(NodeId peer, CatalogPacket packet)
     {

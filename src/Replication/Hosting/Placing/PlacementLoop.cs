@@ -145,7 +145,8 @@ internal sealed class PlacementLoop : IPlacementNode
 
     public void Found(PlacedGroup group)
     {
-        if (FindCreation(group) is { } creation)
+        // Only a restored group has the id of its name. It starts from its backup, and never empty.
+        if (group.Id != GroupId.FromName(group.Name) && FindCreation(group) is { } creation)
         {
             GroupRecord record = creation.Group with { Generation = PlacedGroup.FirstGeneration };
             Change(group, "create", token => PlaceAsync(record, token));

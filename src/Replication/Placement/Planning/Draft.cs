@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 
 namespace Replication.Placement.Planning;
 
@@ -8,15 +9,16 @@ internal sealed class Draft
 {
     private readonly SortedDictionary<string, Store> _stores = new(StringComparer.Ordinal);
     private readonly Func<string, NodeId, bool> _allows;
+    private readonly Func<string, CopyRule> _ruleOf;
     private readonly List<PlannedMove> _moves = [];
 
     public Draft(PlannerInput input)
     {
-        _allows = input.Allows;
+        (_allows, _ruleOf) = (input.Allows, input.CommitRuleOf);
         IEnumerable<PlannerNode> holders = input.Groups.SelectMany(group => group.Nodes).Distinct()
             .Select(id => new PlannerNode(id, string.Empty, PlannerNodeState.Dead));
         Dictionary<NodeId, Node> nodes = input.Nodes.Concat(holders).DistinctBy(node => node.Id)
-            .ToDictionary(node => node.Id, node => new Node(node.Id, node.Region, node.State));
+            .ToDictionary(node => node.Id, node => new Node(node.Id, node.Region, node.State, node.IsRetired));
         Active = [.. nodes.Values.Where(node => node.State == PlannerNodeState.Active).OrderBy(node => node.Id)];
         foreach (PlannerGroup group in input.Groups.OrderBy(group => group.Id.Value))
         {
@@ -41,7 +43,7 @@ internal sealed class Draft
     public int Changes { get; private set; }
 
     public Store StoreOf(string name) =>
-        _stores.TryGetValue(name, out Store? store) ? store : _stores[name] = new Store(name);
+        _stores.TryGetValue(name, out Store? store) ? store : _stores[name] = new Store(name, _ruleOf(name));
 
     public Group AddGroup(GroupId id, Store store)
     {
@@ -54,9 +56,13 @@ internal sealed class Draft
 
     /// <summary>Tells whether a replica may move. Its group must stay spread over regions at least as evenly.</summary>
     /// <remarks>A dead replica counts as if it worked, or an outage would gather the votes in one region.</remarks>
-    public bool CanMove(Group group, Node from, Node to) => !group.Nodes.Contains(to)
-        && (from.Region == to.Region || group.CountIn(to.Region) < group.CountIn(from.Region))
-        && Allows(group.Store, to);
+    public bool CanMove(Group group, Node from, Node to) =>
+        (from.Region == to.Region || group.CountIn(to.Region) < group.CountIn(from.Region))
+        && CanReplace(group, from, to);
+
+    /// <summary>Tells whether a move obeys the residency and commit rules, whatever it does to the spread.</summary>
+    public bool CanReplace(Group group, Node from, Node to) =>
+        !group.Nodes.Contains(to) && group.KeepsRule(from, to) && Allows(group.Store, to);
 
     /// <summary>Tells whether a replica is there only in this plan, so that moving it on costs no further move.
     /// </summary>
@@ -81,7 +87,7 @@ internal sealed class Draft
         Changes++;
     }
 
-    internal sealed class Node(NodeId id, string region, PlannerNodeState state)
+    internal sealed class Node(NodeId id, string region, PlannerNodeState state, bool isRetired)
     {
         public NodeId Id => id;
 
@@ -89,14 +95,18 @@ internal sealed class Draft
 
         public PlannerNodeState State => state;
 
+        public bool IsRetired => isRetired;
+
         public List<Group> Groups { get; } = [];
     }
 
-    internal sealed class Store(string name)
+    internal sealed class Store(string name, CopyRule rule)
     {
         private readonly Dictionary<Node, int> _replicas = [];
 
         public string Name => name;
+
+        public CopyRule Rule => rule;
 
         public int Groups { get; set; }
 
@@ -125,6 +135,11 @@ internal sealed class Draft
 
             return count;
         }
+
+        /// <summary>Tells whether a move keeps the regions that the commit rule needs.</summary>
+        public bool KeepsRule(Node from, Node to) => from.Region == to.Region || CountIn(from.Region) > 1
+            || (!store.Rule.Regions.Contains(from.Region)
+                && (CountIn(to.Region) == 0 || Nodes.DistinctBy(node => node.Region).Count() > store.Rule.RegionsMin));
 
         public void Add(Node node)
         {

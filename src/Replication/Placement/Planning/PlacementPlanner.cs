@@ -3,8 +3,8 @@ using Replication.Raft.Primitives;
 namespace Replication.Placement.Planning;
 
 /// <summary>Decides where replicas belong. Both methods are pure functions.</summary>
-/// <remarks>The goals, by priority: obey the residency rules, spread each group over regions, spread each store over
-/// nodes, and give all nodes equally many replicas. Sizes and traffic are not considered.</remarks>
+/// <remarks>The goals, by priority: obey the residency and commit rules, spread each group over regions, spread each
+/// store over nodes, and give all nodes equally many replicas. Sizes and traffic are not considered.</remarks>
 internal static class PlacementPlanner
 {
     /// <summary>Chooses the nodes for a new store's groups. The first node of each should lead it.</summary>
@@ -25,7 +25,10 @@ internal static class PlacementPlanner
             Draft.Group group = added[index] = draft.AddGroup(default, created);
             while (group.Nodes.Count < replicas)
             {
-                group.Add(Best(group, allowed.Except(group.Nodes), leaving: null)!);
+                IEnumerable<Draft.Node> required = allowed.Where(node =>
+                    created.Rule.Regions.Contains(node.Region) && group.CountIn(node.Region) == 0);
+                group.Add(
+                    Best(group, required, leaving: null) ?? Best(group, allowed.Except(group.Nodes), leaving: null)!);
             }
         }
 
@@ -75,7 +78,10 @@ internal static class PlacementPlanner
         {
             foreach (Draft.Node from in group.Nodes.FindAll(node => mustLeave(group.Store, node)))
             {
-                if (Best(group, draft.Active.Where(node => draft.CanMove(group, from, node)), from) is { } to)
+                IEnumerable<Draft.Node> targets = from.IsRetired
+                    ? draft.Active.Where(node => draft.CanReplace(group, from, node))
+                    : draft.Active.Where(node => draft.CanMove(group, from, node));
+                if (Best(group, targets, from) is { } to)
                 {
                     draft.Move(group, from, to, cause);
                 }
@@ -129,7 +135,13 @@ internal static class PlacementPlanner
             return "The residency rules allow no other available node. Add a node in an allowed region.";
         }
 
+        if (!Array.Exists(free, node => draft.CanReplace(group, from, node)))
+        {
+            return $"The commit rule ({group.Store.Rule}) needs this replica. Add a node in region '{from.Region}'.";
+        }
+
         string place = from.Region.Length > 0 && draft.Allows(group.Store, from) ? $"region '{from.Region}' or " : "";
-        return $"Any move would put more replicas in one region. Add a node in {place}a new region.";
+        return $"Any move would put more replicas in one region. Add a node in {place}a new region. To give the region "
+            + "up, stop and drain the node; its replicas move once it has been down for ReplaceVoterAfter.";
     }
 }

@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 
 namespace Replication.Placement.Planning;
 
@@ -23,7 +24,10 @@ internal enum PlannerNodeState
 /// <param name="Id">The node.</param>
 /// <param name="Region">Its region; empty if it has none.</param>
 /// <param name="State">What the planner may do with it.</param>
-internal sealed record PlannerNode(NodeId Id, string Region, PlannerNodeState State = PlannerNodeState.Active);
+/// <param name="IsRetired">Whether it is dead and an operator has given it up. Its replicas may then go to any region.
+/// </param>
+internal sealed record PlannerNode(
+    NodeId Id, string Region, PlannerNodeState State = PlannerNodeState.Active, bool IsRetired = false);
 
 /// <summary>A placed group.</summary>
 /// <param name="Id">The group.</param>
@@ -36,7 +40,11 @@ internal sealed record PlannerGroup(GroupId Id, string Store, IReadOnlyList<Node
 /// <param name="Groups">The placed groups.</param>
 /// <param name="Allows">Tells whether the residency rules allow a store on a node.</param>
 internal sealed record PlannerInput(
-    IReadOnlyList<PlannerNode> Nodes, IReadOnlyList<PlannerGroup> Groups, Func<string, NodeId, bool> Allows);
+    IReadOnlyList<PlannerNode> Nodes, IReadOnlyList<PlannerGroup> Groups, Func<string, NodeId, bool> Allows)
+{
+    /// <summary>Gets the commit rule of a store.</summary>
+    public Func<string, CopyRule> CommitRuleOf { get; init; } = _ => CopyRule.Majority;
+}
 
 /// <summary>Why a replica moves, the most urgent reason first.</summary>
 internal enum MoveCause

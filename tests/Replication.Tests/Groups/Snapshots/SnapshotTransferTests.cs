@@ -293,6 +293,7 @@ public sealed class SnapshotTransferTests
         network.RunFor(10);
         Assert.Empty(network.Requests);
         Assert.Empty(follower.List());
+        Assert.NotEqual(0, follower.RefusedCopies);
 
         disk.CapacityBytes = 4_200_000;
         Assert.True(network.RunUntil(() => network.Requests.Count > 8));

@@ -60,6 +60,8 @@ internal sealed class TransferNode : ISnapshotOwner, ITransport
 
     public SnapshotLeftovers Leftovers { get; private set; }
 
+    public int RefusedCopies => _turn.Disk.RefusedCopies;
+
     public bool IsDiskFull
     {
         get => _turn.IsDiskFull;

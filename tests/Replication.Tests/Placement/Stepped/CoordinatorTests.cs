@@ -129,6 +129,20 @@ public sealed class CoordinatorTests
     }
 
     [Fact]
+    public void A_node_is_needed_by_a_group_that_has_no_majority_without_it()
+    {
+        ModelCluster cluster = new(4);
+        cluster.Create();
+        cluster.Add("single", 1, 4);
+        (cluster[3].IsUp, cluster[4].IsUp) = (false, false);
+        cluster.Run(6);
+        PlacementView view = cluster[1].Agent.View();
+
+        Assert.Null(view.GroupThatNeeds(new(3)));
+        Assert.Equal("single", view.GroupThatNeeds(new(4)));
+    }
+
+    [Fact]
     public void Stuck_groups_do_not_block_the_others()
     {
         ModelCluster cluster = new(4) { Settings = ModelCluster.Manual with { MaxMoves = 1 } };
@@ -155,7 +169,7 @@ public sealed class CoordinatorTests
         cluster.Apply(new RequestRebalance());
         cluster.Settle(40);
 
-        Assert.EndsWith("2, 3.", cluster[4].Agent.View().Plan().Blocked[0].Obstacle, StringComparison.Ordinal);
+        Assert.Contains("2, 3.", cluster[4].Agent.View().Plan().Blocked[0].Obstacle, StringComparison.Ordinal);
         Assert.Single(cluster.Events, 3923);
     }
 

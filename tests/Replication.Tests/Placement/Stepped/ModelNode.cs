@@ -29,6 +29,8 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
 
     public bool IsDiskFull { get; set; }
 
+    public int RefusedCopies { get; set; }
+
     public bool IsForbidden { get; set; }
 
     public PlacementState State { get; set; } = PlacementState.Empty;

@@ -22,7 +22,7 @@ public sealed class PlacementStateTests
         Start, new SetDraining(new(3), true), new RequestRebalance(), new ConfirmJoin(Group, 2),
         new ClaimMove(Group, 2, new(9)), new CancelMove(Group, 2), new StartRepair(new(8), 1, new(6)),
         new FinishMove(Group, 2, [new(1), new(2), new(4)], new(new(9), new(300))), new EndSpread("b", 5),
-        new EndRebalance(3), new CancelRebalance(), new RecoverPlacement(new(1), [Group]),
+        new EndRebalance(3), new CancelRebalance(), new RecoverPlacement(new(1), [new(Group, new(77))]),
     ];
 
     [Fact]
@@ -45,10 +45,11 @@ public sealed class PlacementStateTests
     [Fact]
     public void A_recovery_leaves_the_kept_groups_on_one_node_and_the_others_on_none()
     {
-        PlacementState state = Created.Apply(Start).Apply(new RecoverPlacement(new(2), [Group]));
+        PlacementState state = Created.Apply(Start).Apply(new RecoverPlacement(new(2), [new(Group, new(77))]));
 
         Assert.Equal([new NodeId(2)], state.Find(Group)!.Holders);
         Assert.True(state.Find(Group)!.Generation > int.MaxValue);
+        Assert.Equal(77, state.Find(Group)!.SettledAt.Index.Value);
         Assert.Empty(state.Find(new(8))!.Holders);
     }
 

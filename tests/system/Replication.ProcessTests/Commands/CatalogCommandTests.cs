@@ -34,6 +34,12 @@ public sealed class CatalogCommandTests : ToolTestBase
     });
 
     [Fact]
+    public Task A_default_of_two_replicas_comes_with_a_warning() => WithDevAsync(["--nodes=2"], async () =>
+        Assert.Contains(
+            "tolerates no failure", $"{await RunAsync("store", "create", "p", "--partitions=1", "--timeout=1min")}",
+            StringComparison.Ordinal));
+
+    [Fact]
     public Task A_partitioned_store_is_one_name() => WithDevAsync(["--nodes=1"], async () =>
     {
         JsonNode store = await JsonAsync("store", "create", "p", "--partitions", "2", "--epoch", "5");
