@@ -1,12 +1,14 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using Replication.Access;
 using Replication.Backup;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Encryption;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Api;
 using Replication.Grpc.Surveys;
 using Replication.Kv;
 using Replication.Parsing;
@@ -51,6 +53,12 @@ internal static class BackupCommands
     private static readonly Option<int?> Epoch =
         CommandLine.Number("--epoch", "the stores' lowest new epoch (default: above every backup's)", int.MaxValue);
 
+    private static readonly Option<bool> DryRun =
+        CommandLine.Flag("--dry-run", "write nothing; print a new plan's id and each member's share");
+
+    private static readonly Option<string> Plan =
+        CommandLine.Option("--plan", "ID", "with several members: the id that --dry-run printed", text => text);
+
     private static readonly Option<string> S3Endpoint = CommandLine.Option(
         "--s3-endpoint", "URL", "an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)", text => text);
 
@@ -61,9 +69,12 @@ internal static class BackupCommands
     {
         Command create = new("create", "Back up a running cluster.") { To, Incremental, Hold };
         Command verify = new("verify", "Check and list the backups in a location.") { Location, Number };
-        Command restore = new Command("restore", "Restore a backup as the first node of a new cluster.") { Location }
+        Command restore = new Command("restore", "Restore a backup as a founding node of a new cluster.") { Location }
             .WithSettings("DataDirectory", "ClusterId", "NodeId", "Member").With(Number, Revision, Timestamp, Epoch);
-        restore.Options.Single(option => option.Name == "--member").Description = "this node's id and address";
+        restore.Options.Single(option => option.Name == "--member").Description =
+            "this node's id and address; with --dry-run or --plan, those of all members";
+        restore.With(DryRun, Plan).WithSettings("Policy").Options[^1].Description =
+            "with --dry-run or --plan: apply this policy's residency rules to the members' regions";
         AddKey(create.With(Compress, AllowPlainText), "encrypt the backup with this key file");
         AddKey(verify.WithConfig(), "also authenticate and decrypt the backups with this key file");
         AddKey(restore.With(PlainDirectory), "open the backup and encrypt the data directory with this key file");
@@ -149,14 +160,6 @@ internal static class BackupCommands
     private static async Task<ExitCode> RestoreAsync(ParseResult parsed)
     {
         NodeSettings settings = SettingSources.ReadForClient(parsed);
-        RequiredSettings.Check(settings);
-        if (settings.Ranked(settings.Members.Values) is not [ClusterMember node] || node.NodeId != settings.Host.NodeId)
-        {
-            throw new ArgumentException(
-                $"--member must name only this node, as {settings.Host.NodeId}=HOST:PORT. Restore one node, and add "
-                + "the others with 'replication init --join true' and 'replication members --add'.");
-        }
-
         RestoreOptions options = new()
         {
             Backup = parsed.GetValue(Number),
@@ -166,7 +169,62 @@ internal static class BackupCommands
             Revision = parsed.GetValue(Revision),
             Timestamp = parsed.GetValue(Timestamp),
             Epoch = parsed.GetValue(Epoch),
+            Members = settings.Ranked(settings.Members.Values),
+            PlanId = parsed.GetValue(Plan),
         };
+        if ((parsed.GetValue(DryRun) || options.PlanId is not null)
+            && settings.Network.Access is { HasPolicy: true } access)
+        {
+            AccessPolicy policy =
+                access.PolicyFile is { } file ? AccessPolicy.Load(file) : AccessPolicy.Parse(access.PolicyText!);
+            options.AllowsPlacement = (store, member) =>
+                MemberPlacement.Allows(policy, store, member.Region.Length > 0 ? member.Region : null);
+        }
+
+        return parsed.GetValue(DryRun)
+            ? await PlanAsync(parsed, settings.Host.ClusterId, options)
+            : await RestoreNodeAsync(parsed, settings, options);
+    }
+
+    private static async Task<ExitCode> PlanAsync(ParseResult parsed, Guid cluster, RestoreOptions options)
+    {
+        RequiredSettings.Need(cluster == Guid.Empty, "--cluster-id");
+        RequiredSettings.Need(options.Members.Count == 0, "--member");
+        ClusterRestorePlan plan = await RunAsync(parsed, parsed.GetValue(Location)!, "Planning", (storage, stop) =>
+            BackupArchive.PlanRestoreAsync(storage, cluster, options, stop));
+        PrintRows(parsed,
+        [
+            .. plan.Shares.Select(share => new JsonObject
+            {
+                ["node"] = share.NodeId.Value,
+                ["groups"] = share.Groups.Count,
+                ["bytes"] = share.Bytes,
+                ["backup"] = plan.Backup,
+                ["plan"] = plan.Id,
+            }),
+        ]);
+        Warn(plan.Warnings);
+        EpochOption.WarnAfterRestore(options.Epoch);
+        await Console.Error.WriteLineAsync(
+            $"Nothing was written. On every member, repeat this command with --plan {plan.Id} instead of --dry-run, "
+            + "and with its own --node-id and --data-directory.");
+        return ExitCode.Stopped;
+    }
+
+    private static async Task<ExitCode> RestoreNodeAsync(
+        ParseResult parsed, NodeSettings settings, RestoreOptions options)
+    {
+        RequiredSettings.Check(settings);
+        bool isShare = options.Members.Count > 1;
+        ClusterMember node = options.Members.FirstOrDefault(member => member.NodeId == settings.Host.NodeId)
+            ?? throw new ArgumentException($"--member must name this node, as {settings.Host.NodeId}=HOST:PORT.");
+        if (isShare && options.PlanId is null)
+        {
+            throw new ArgumentException(
+                "Without --plan, --member must name only this node. To restore a share on each member, run this "
+                + "command once with --dry-run, which prints the plan's id.");
+        }
+
         IReadOnlyList<RestoredGroup> groups = await RunAsync(
             parsed, parsed.GetValue(Location)!, "Restoring", (storage, stop) => BackupArchive.RestoreAsync(
                 storage, new PhysicalFileSystem(settings.DataDirectory), settings.Host.ClusterId, node, options, stop));
@@ -178,13 +236,16 @@ internal static class BackupCommands
         Warn(groups.SelectMany(group => group.Warnings));
         EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
-            $"Restored backup {groups[0].Backup}. Start the node, then add members: replication run --node-id "
+            (isShare
+                ? "Restored this node's share. Restore the other members with the same plan, and start each"
+                : $"Restored backup {groups[0].Backup}. Start the node, then add members")
+            + ": replication run --node-id "
             + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}"
             + (groups.FirstOrDefault(group => group.IsEtcd) is { } etcd
                 ? $" --etcd IP:PORT --etcd-store {DataText.Printable(etcd.Name)}"
                 : "")
             + (settings.Host.EncryptionKey is { } key && !options.PlainDirectory ? $" --encryption-key {key}" : ""));
-        if (groups.Any(group => group.Replicas is not null))
+        if (!isShare && groups.Any(group => group.Replicas is not null))
         {
             await Console.Error.WriteLineAsync(
                 "Placed stores and logs have one replica until you run 'replication node add' for each further node, "
@@ -284,7 +345,7 @@ internal static class BackupCommands
 
     public static void PrintRows(ParseResult parsed, JsonObject[] rows)
     {
-        if (parsed.GetValue(CommandLine.Json))
+        if (parsed.GetValue(CommandLine.Json) || rows is [])
         {
             Array.ForEach(rows, row => Console.WriteLine(row.ToJsonString()));
             return;

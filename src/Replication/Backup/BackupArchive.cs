@@ -107,15 +107,34 @@ public static class BackupArchive
         return [.. verified.Values];
     }
 
-    /// <summary>Restores a backup as the data directory of a new one-node cluster, which other nodes then join. The
-    /// directory cannot be started until the restore is complete.</summary>
+    /// <summary>Divides a restore among <see cref="RestoreOptions.Members"/>, and writes nothing. Call it once. Each
+    /// member then calls <see cref="RestoreAsync"/> with the same options and the plan's id.</summary>
+    /// <param name="storage">The location.</param>
+    /// <param name="clusterId">The new cluster's id.</param>
+    /// <param name="options">The members, and what to restore.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The plan. Every call makes a new one.</returns>
+    /// <exception cref="BackupException">A manifest is damaged or missing, or the options do not fit.</exception>
+    /// <exception cref="EncryptionKeyException">A master key is missing or wrong.</exception>
+    /// <exception cref="DataDirectoryException">The cluster id or a member is invalid.</exception>
+    public static async Task<ClusterRestorePlan> PlanRestoreAsync(
+        IBackupStorage storage, Guid clusterId, RestoreOptions options, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
+        location.Keys = options.KeyWrapper;
+        return await RestoredCluster.PlanAsync(location, clusterId, options).ConfigureAwait(false);
+    }
+
+    /// <summary>Restores a backup as the data directory of a new one-node cluster, which other nodes then join, or
+    /// restores one member's share of a plan. The directory cannot be started until the restore is complete.</summary>
     /// <param name="storage">The location.</param>
     /// <param name="directory">An empty directory.</param>
     /// <param name="clusterId">The new cluster's id. It may be the old one; old nodes are refused either way.</param>
     /// <param name="node">The node that will run from the directory.</param>
     /// <param name="options">What to restore; by default all of the newest backup.</param>
     /// <param name="cancellationToken">Cancels the restore and removes what it wrote.</param>
-    /// <returns>The restored groups.</returns>
+    /// <returns>The groups and partitions that this node restored.</returns>
     /// <exception cref="BackupException">A file is damaged or missing, or the options do not fit.</exception>
     /// <exception cref="EncryptionKeyException">A master key is missing or wrong. Nothing was written.</exception>
     /// <exception cref="DataDirectoryException">The directory is not empty, or the node is invalid.</exception>
@@ -129,10 +148,10 @@ public static class BackupArchive
         options ??= new();
         BackupLocation location = await BackupLocation.OpenAsync(storage, cancellationToken).ConfigureAwait(false);
         location.Keys = options.KeyWrapper;
-        RestoreChoice choice = await RestoreChoice.MakeAsync(location, options).ConfigureAwait(false);
-        RestorePlan[] plans = choice.Plans;
+        RestoredCluster cluster =
+            await RestoredCluster.ForNodeAsync(location, clusterId, node, options).ConfigureAwait(false);
+        (RestoreChoice choice, RestorePlan[] plans) = (cluster.Choice, cluster.ShareOf(node.NodeId));
         List<OtherHistory> others = await OtherHistory.FindAsync(location, choice, options).ConfigureAwait(false);
-        EpochFloors floors = await RestoreEpochs.FindAsync(location, options).ConfigureAwait(false);
         Func<EncryptedFileSystem>? encrypt = null;
         if (options is { KeyWrapper: { } keys, PlainDirectory: false })
         {
@@ -140,10 +159,9 @@ public static class BackupArchive
             encrypt = await EncryptedDirectory.PrepareAsync(directory, keys, cancellationToken).ConfigureAwait(false);
         }
 
-        DirectoryRestore restore =
-            new(location, directory, options) { TakenAt = choice.Backup.CreatedAt, Encrypt = encrypt };
+        DirectoryRestore restore = new(location, directory, options) { Cluster = cluster, Encrypt = encrypt };
         List<RestoredGroup> restored =
-            await BlockingStream.RunAsync(() => restore.Run(clusterId, node, plans, floors)).ConfigureAwait(false);
+            await BlockingStream.RunAsync(() => restore.Run(node.NodeId)).ConfigureAwait(false);
         string[] warnings =
         [
             .. choice.Warnings.Union(location.ReadWarning is { } unread ? [unread] : []),

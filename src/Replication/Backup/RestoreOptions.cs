@@ -1,6 +1,7 @@
 using Replication.Encryption;
 using Replication.Primitives;
 using Replication.Storage.Engine;
+using Replication.Storage.Identity;
 using Replication.Storage.Records;
 
 namespace Replication.Backup;
@@ -39,4 +40,23 @@ public sealed class RestoreOptions
     /// <summary>Gets or sets whether <see cref="KeyWrapper"/> only opens the backup, and the directory is plain text.
     /// A custom engine or record log needs this. The default is false.</summary>
     public bool PlainDirectory { get; set; }
+
+    /// <summary>Gets or sets all members of the new cluster, each of which restores its share. Empty, the default,
+    /// means only the restored node. Several members need a <see cref="PlanId"/>.</summary>
+    public IReadOnlyList<ClusterMember> Members { get; set; } = [];
+
+    /// <summary>Gets or sets the id that <see cref="BackupArchive.PlanRestoreAsync"/> returned for these options.
+    /// </summary>
+    public string? PlanId { get; set; }
+
+    /// <summary>Gets or sets what tells whether a member may hold the store or log with a name; null allows all.
+    /// </summary>
+    public Func<string, ClusterMember, bool>? AllowsPlacement { get; set; }
+
+    internal RestoreOptions WithBackup(int number)
+    {
+        var copy = (RestoreOptions)MemberwiseClone();
+        copy.Backup = number;
+        return copy;
+    }
 }

@@ -34,6 +34,10 @@ internal sealed class GroupOrigin
     /// <summary>Gets the node's record of the group. Only a placed group needs it.</summary>
     public GroupRecord? Record { get; init; }
 
+    /// <summary>Gets what tells whether the cluster has accepted this node. A placed group serves nothing until then.
+    /// Null means that it has.</summary>
+    public Func<bool>? IsAccepted { get; init; }
+
     public required RaftConfig Config { get; init; }
 
     public required ICheckpointedStateMachine Machine { get; init; }

@@ -69,7 +69,9 @@ internal sealed class ReplicaGroup : IDisposable
         _raft = new RaftView(_core);
         _context = new GroupContext(Name, Id, settings, turn, _raft, Slot);
         _outlet = new MessageOutlet(Id, _log, turn.Messages, origin.Config.AppendBytesMax);
-        Presence = origin.Record is { IsPlaced: true } placed ? new(this, _context, placed, _outlet) : null;
+        Presence = origin.Record is { IsPlaced: true } placed
+            ? new(this, _context, placed, _outlet, origin.IsAccepted)
+            : null;
         _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule, IsPlaced = Presence is not null };
         _cleanup = new CleanupProposals(this, turn);
         _compactor = new LogCompactor(_context, _log, IsWitness);
@@ -86,7 +88,7 @@ internal sealed class ReplicaGroup : IDisposable
             IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
             IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax
                 || _compactions?.CheckStall() == true,
-            HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true || Presence is { IsInTransit: true }));
+            HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true || Presence is { HoldsWrites: true }));
         Snapshots = new GroupSnapshots(
             _context, origin, _applier, Checkpoints, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
 

@@ -9,7 +9,7 @@ namespace Replication.Transport;
 /// <param name="Identity">Cluster, node and directory.</param>
 /// <param name="Address">Where it is reached, for those who don't know it yet.</param>
 /// <param name="Founders">The ids of the members that the cluster began with, in order with spaces between; empty if it
-/// joined later.</param>
+/// joined later. If they were restored with a plan, its id follows.</param>
 /// <param name="Incarnation">See <see cref="DataDirectory.Incarnation"/>.</param>
 /// <param name="Boots">Its starts from its data directory.</param>
 public readonly record struct PeerHello(
@@ -25,6 +25,7 @@ public readonly record struct PeerHello(
 /// </remarks>
 public sealed class PeerHandshake
 {
+    private const string PlanMark = " plan ";
     private readonly DataDirectory _directory;
     private readonly string _founders;
     private volatile Uri _address;
@@ -34,7 +35,8 @@ public sealed class PeerHandshake
     public PeerHandshake(DataDirectory directory)
     {
         _directory = directory;
-        _founders = string.Join(' ', directory.Founders.Select(founder => founder.NodeId.Value));
+        _founders = string.Join(' ', directory.Founders.Select(founder => founder.NodeId.Value))
+            + (directory.RestorePlan is { } plan ? PlanMark + plan : "");
         _address = directory.Members.First(member => member.NodeId == directory.Identity.NodeId).Address;
     }
 
@@ -63,9 +65,20 @@ public sealed class PeerHandshake
     {
         version = Math.Min(hello.VersionMax, Hello.VersionMax);
         return JudgeVersion(hello, version) ?? JudgeIdentity(hello.Identity, expected, authenticated)
+            ?? JudgeRestore(Hello, hello) ?? JudgeRestore(hello, Hello)
             ?? JudgeIncarnation(hello) ?? JudgeFounders(hello) ?? JudgeDirectory(hello)
             ?? (_directory.TryEnterIncarnation(hello.Incarnation) ? null : JudgeIncarnation(hello));
     }
+
+    // Each founder of a restored cluster has data that no other has, so an empty node must not take its id. A founder
+    // without a plan in a later incarnation has recovered the cluster since.
+    private static string? JudgeRestore(in PeerHello restored, in PeerHello other) =>
+        other.Founders != restored.Founders && restored.Founders.Split(PlanMark) is [var founders, var plan]
+        && founders.Split(' ').Contains($"{other.Identity.NodeId}")
+        && (other.Incarnation <= restored.Incarnation || other.Founders.Contains(PlanMark, StringComparison.Ordinal))
+            ? $"node {restored.Identity.NodeId} was restored with plan {plan}, but node {other.Identity.NodeId} was "
+                + "not: restore every member into an empty directory with the same plan"
+            : null;
 
     private string? JudgeVersion(in PeerHello hello, int version) =>
         version >= hello.VersionMin && version >= Hello.VersionMin

@@ -14,6 +14,9 @@ namespace Replication.Backup.Restoring;
 /// learn from it which groups to host, and the epoch floors of the others.</summary>
 internal static class CatalogRestore
 {
+    /// <summary>Gets the index of the restored snapshot. Only an elected leader appends after it.</summary>
+    public static LogIndex SeedIndex => new(1);
+
     public static GroupRecord RecordOf(GroupState state, Membership members)
     {
         GroupRecord record =
@@ -23,21 +26,23 @@ internal static class CatalogRestore
             : record with { Founders = members, IsFromCatalog = true, IsPlaced = true };
     }
 
-    public static void Write(
-        IFileSystem files, WalBatch batch, GroupState[] restored, Membership members, int incarnation,
-        ReadOnlyMemory<byte> attachment)
+    public static void Write(IFileSystem files, WalBatch batch, RestoredCluster cluster)
     {
+        GroupState[] restored = Array.ConvertAll(cluster.Choice.Plans, plan => plan.Last);
+        (Membership members, int incarnation) = (cluster.Layout.Members, cluster.Incarnation);
         CatalogChange[] changes =
         [
             .. from state in restored.OrderBy(state => state.Store, StringComparer.Ordinal)
                    .ThenBy(state => state.Partition?.Index)
                where state.IsInCatalog
                let replicas = state.Layout?.Replicas ?? 0
-               select new CatalogChange(RecordOf(state, members), incarnation) { Replicas = replicas },
+               let record = RecordOf(state, cluster.Layout.MembersOf(state))
+               select new CatalogChange(record, incarnation) { Replicas = replicas },
         ];
         CatalogChange[] floors =
         [
-            .. EpochFloors.Read(files).List().ExceptBy(restored.Select(state => state.Store), each => each.Store)
+            .. cluster.Floors.List().ExceptBy(restored.Select(state => state.Store), each => each.Store)
+                .OrderBy(each => each.Store, StringComparer.Ordinal)
                 .Select(each => new CatalogChange(GroupRecord.OfFloor(each.Store, each.Floor), incarnation)),
         ];
         if (changes.Length + floors.Length == 0)
@@ -47,8 +52,9 @@ internal static class CatalogRestore
 
         // Release 0.2 cannot read floors. If it can read the groups, the node adds them after the upgrade.
         changes = Array.Exists(restored, state => state.IsUpgraded) ? [.. changes, .. floors] : changes;
-        GroupId id = new(Random.Shared.NextInt64(1, long.MaxValue));
-        LogId last = new(new Term(1), new LogIndex(1));
+        GroupId id = new(cluster.EntropyOf(group: ""));
+        LogId last = new(new Term(1), SeedIndex);
+        ReadOnlyMemory<byte> attachment = GroupRestore.AttachmentOf(members, default);
         string folder = DirectoryLayout.StateOf(id);
         FilePath.CreateDurableDirectory(files, folder);
         SnapshotFile.Write(

@@ -12,38 +12,31 @@ using Replication.Storage.Wal;
 
 namespace Replication.Backup.Restoring;
 
-/// <summary>Builds the data directory of a cluster's only node, as if it had just installed a snapshot of each group.
+/// <summary>Builds the data directory of a cluster's founder, as if it had just installed a snapshot of each group.
 /// The identity file is written last: without it, a directory can neither be started nor initialized.</summary>
 internal sealed class DirectoryRestore(BackupLocation location, IFileSystem files, RestoreOptions options)
 {
-    /// <summary>Gets when the backup was taken. The log time of an idle group may be much older.</summary>
-    public required DateTimeOffset TakenAt { get; init; }
+    public required RestoredCluster Cluster { get; init; }
 
     /// <summary>Gets what turns encryption on in the empty directory; null for a plain one.</summary>
     public Func<EncryptedFileSystem>? Encrypt { get; init; }
 
-    public List<RestoredGroup> Run(Guid clusterId, ClusterMember node, RestorePlan[] plans, EpochFloors floors)
+    public List<RestoredGroup> Run(NodeId node)
     {
-        InMemoryFileSystem draft = new();
-        DataDirectory.Initialize(draft, clusterId, node.NodeId, [node], Guid.NewGuid());
-
-        // The old cluster may have been recovered or restored since the backup, so the next number may be in use.
-        int incarnation = Math.Max(
-            plans.Max(plan => plan.Last.Incarnation) + 1, GroupState.IncarnationAt(DateTimeOffset.UtcNow));
         RequireEmpty();
         using IDisposable locked = files.Lock(DirectoryLayout.Lock);
         RequireEmpty();
         try
         {
-            IdentityContent identity = IdentityFile.Read(draft) with { Incarnation = incarnation };
+            IdentityContent identity = Cluster.NewIdentity(node);
             if (Encrypt is not null)
             {
                 files = Encrypt();
                 identity = identity with { Version = IdentityFile.EncryptedVersion };
             }
 
-            floors.Write(files);
-            return Write(identity, plans);
+            Cluster.Floors.Write(files);
+            return Write(identity, Cluster.ShareOf(node));
         }
         catch
         {
@@ -54,13 +47,16 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
 
     private List<RestoredGroup> Write(IdentityContent identity, RestorePlan[] plans)
     {
-        Membership members = new(identity.Founders.Select(node => node.InGroup()));
-        GroupRestore restore = new(location, files, options, members, identity.Incarnation);
         WalBatch batch = new();
         List<RestoredGroup> restored = [];
         foreach (RestorePlan plan in plans)
         {
             (GroupState state, GroupId id) = (plan.Last, GroupId.FromName(plan.Last.Name));
+            Membership members = Cluster.Layout.MembersOf(state);
+
+            // A placed group has one restored replica. If that is restored again, it must start another history.
+            long entropy = state.Layout is null ? Cluster.EntropyOf(state.Name) : Random.Shared.NextInt64();
+            GroupRestore restore = new(location, files, options, members, Cluster, entropy);
             StorePosition position = restore.Run(plan, out LogId last, out bool isEtcd);
             restored.Add(new(state.Name, state.Kind, position)
             {
@@ -78,14 +74,14 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
             }
         }
 
-        CatalogRestore.Write(
-            files, batch, Array.ConvertAll(plans, plan => plan.Last), members, identity.Incarnation,
-            restore.AttachmentAt(default));
+        CatalogRestore.Write(files, batch, Cluster);
         GroupKindsFile.Write(files, restored.ToDictionary(
             group => GroupId.FromName(group.Name), group => new RecordedKind(group.Kind, IsCertain: true)));
 
+        // The log time of an idle group may be much older than its backup.
+        DateTimeOffset takenAt = Cluster.Choice.Backup.CreatedAt;
         ClockFile.Write(
-            files, Math.Min(TakenAt.ToUnixTimeMilliseconds(), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
+            files, Math.Min(takenAt.ToUnixTimeMilliseconds(), DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()));
 
         // A recorded start keeps the node from waiting for a bootstrap.
         IdentityFile.Write(files, identity with { Boots = BootHistory.None.With(WriteLog(batch)) });

@@ -22,14 +22,20 @@ using Replication.Storage.Snapshots;
 
 namespace Replication.Backup.Restoring;
 
-/// <summary>Writes the checkpoints of restored groups, with new members and without sessions or links.</summary>
+/// <summary>Writes the checkpoint of a restored group, with new members and without sessions or links.</summary>
+/// <remarks>Several nodes restore an unplaced group, so its state must depend only on the arguments.</remarks>
 internal sealed class GroupRestore(
-    BackupLocation location, IFileSystem files, RestoreOptions options, Membership members, int incarnation)
+    BackupLocation location, IFileSystem files, RestoreOptions options, Membership members, RestoredCluster cluster,
+    long entropy)
 {
     // Versions and session ids are log indexes. Those that the old cluster issued after the backup must not come back.
     private const long IndexGap = 1L << 40;
 
-    private readonly EpochFloors _floors = EpochFloors.Read(files);
+    private readonly EpochFloors _floors = cluster.Floors;
+
+    public static ReadOnlyMemory<byte> AttachmentOf(Membership members, HybridTimestamp timestamp) =>
+        SessionedStateMachine.WithSessions(
+            GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
 
     public StorePosition Run(RestorePlan plan, out LogId last, out bool isEtcd)
     {
@@ -78,7 +84,8 @@ internal sealed class GroupRestore(
         // A standby sees no keep-alives. They take no revision, so the next backup may have some before the target.
         bool mayLackRenewals =
             lastRead.Origin?.Role != GeoRole.Primary || (lastRead != plan.Last && !replay.IsPastTarget);
-        StorePosition position = replay.Finish(mayLackRenewals, isEdge) with { StoreId = state.Position.StoreId };
+        StorePosition position =
+            replay.Finish(mayLackRenewals, isEdge, entropy) with { StoreId = state.Position.StoreId };
         last = engine.CheckpointId;
         isEtcd = replay.IsEtcd;
         return position with { Timestamp = rewoundTo ?? position.Timestamp };
@@ -101,7 +108,7 @@ internal sealed class GroupRestore(
         isEdge = saved is { Geo.Source.IsWhole: false };
         StoreHead? head = saved is null ? null : saved with
         {
-            Incarnation = incarnation,
+            Incarnation = cluster.Incarnation,
             Geo = GeoState.None,
             Progress = CopyProgress.None,
             Holds = [],
@@ -118,8 +125,8 @@ internal sealed class GroupRestore(
         if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)
         {
             log.IsLog = true;
-            log.Metadata =
-                RestoreEpochs.BranchLog(chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, incarnation, _floors);
+            log.Metadata = RestoreEpochs.BranchLog(
+                chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, cluster.Incarnation, _floors, entropy);
             keepsNumbers = log.Metadata is not null;
         }
         else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])
@@ -144,6 +151,5 @@ internal sealed class GroupRestore(
         return head;
     }
 
-    public ReadOnlyMemory<byte> AttachmentAt(HybridTimestamp timestamp) => SessionedStateMachine.WithSessions(
-        GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
+    private ReadOnlyMemory<byte> AttachmentAt(HybridTimestamp timestamp) => AttachmentOf(members, timestamp);
 }

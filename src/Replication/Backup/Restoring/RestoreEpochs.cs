@@ -12,8 +12,8 @@ namespace Replication.Backup.Restoring;
 /// <summary>Chooses the epochs of restored groups.</summary>
 internal static class RestoreEpochs
 {
-    /// <summary>Finds epochs above those of every backup in a location, whichever of them is restored.</summary>
-    public static async Task<EpochFloors> FindAsync(BackupLocation location, RestoreOptions options)
+    /// <summary>Finds epochs above those of every backup up to a number, whichever of them is restored.</summary>
+    public static async Task<EpochFloors> FindAsync(BackupLocation location, RestoreOptions options, int lastBackup)
     {
         if (options.Epoch is < 1 or > EpochFloors.Max)
         {
@@ -22,7 +22,7 @@ internal static class RestoreEpochs
         }
 
         Dictionary<string, int> floors = new(StringComparer.Ordinal);
-        foreach (int number in location.Complete)
+        foreach (int number in location.Complete.Where(number => number <= lastBackup))
         {
             foreach ((GroupState state, _, _) in await ReadGroupsAsync(location, number).ConfigureAwait(false))
             {
@@ -53,7 +53,7 @@ internal static class RestoreEpochs
 
     /// <summary>Branches the history of a log, so that the cursors of restored records stay valid. Returns null before
     /// format 4, where only a linked log has a head.</summary>
-    public static LogHead? BranchLog(byte[]? metadata, string name, int incarnation, EpochFloors floors)
+    public static LogHead? BranchLog(byte[]? metadata, string name, int incarnation, EpochFloors floors, long entropy)
     {
         if (metadata is null || LogHead.Decode(metadata) is not { IsUpgraded: true } head)
         {
@@ -64,7 +64,7 @@ internal static class RestoreEpochs
         head.RestartRetention();
         head.Settings = head.Settings with { Clock = RetentionClock.Unset };
         Prepare(head, name, floors);
-        head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
+        head.BeginEpoch(entropy, new HybridTimestamp(long.MaxValue));
         return head;
     }
 

@@ -206,6 +206,8 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
+    internal string? RestorePlan => _content.RestorePlan;
+
     internal bool IsEncrypted => Files is EncryptedFileSystem;
 
     /// <summary>Continues with the encrypted view, and durably makes earlier releases refuse the directory.</summary>

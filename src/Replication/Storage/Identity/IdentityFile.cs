@@ -14,7 +14,7 @@ namespace Replication.Storage.Identity;
 /// (4), priority (4), length of the address (4), address in UTF-8, length of the region (4), region in UTF-8, whether
 /// it is a witness (1). Peers: count (4), then of each node id (4),
 /// directory id (16); then of each, in the same order, count (4) and id (4) of its last start that was met, without
-/// which none was.
+/// which none was. The identity of a node that was restored with a plan ends with its id: length (4), UTF-8.
 /// </remarks>
 internal static class IdentityFile
 {
@@ -58,6 +58,11 @@ internal static class IdentityFile
             writer.Write(id);
         }
 
+        if (content.RestorePlan is { } plan)
+        {
+            WriteText(writer, plan);
+        }
+
         AtomicFile.Write(files, Name, content.Version, stream.ToArray());
     }
 
@@ -76,9 +81,12 @@ internal static class IdentityFile
             found = found with { Incarnation = TakeInt32(ref content), IsRecoveryDue = TakeBoolean(ref content) };
         }
 
-        return content.IsEmpty
-            ? found
-            : found with { IsRolledBack = TakeBoolean(ref content), Boots = TakeBoots(ref content) };
+        if (!content.IsEmpty)
+        {
+            found = found with { IsRolledBack = TakeBoolean(ref content), Boots = TakeBoots(ref content) };
+        }
+
+        return content.IsEmpty ? found : found with { RestorePlan = TakeText(ref content) };
     }
 
     public static void WritePeers(IFileSystem files, SortedDictionary<NodeId, KnownPeer> peers)
@@ -229,4 +237,7 @@ internal sealed record IdentityContent(
 
     /// <summary>Gets the format version of the file.</summary>
     public int Version { get; init; } = IdentityFile.TablesVersion;
+
+    /// <summary>Gets the id of the plan with which all founders must have been restored; null for none.</summary>
+    public string? RestorePlan { get; init; }
 }

@@ -1,0 +1,275 @@
+using Replication.Backup;
+using Replication.Backup.Restoring;
+using Replication.Errors;
+using Replication.Hosting;
+using Replication.Partitioning;
+using Replication.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Tests.Backup.Scheduling;
+using Replication.Tests.Catalog;
+using Replication.Tests.Hosting;
+using Replication.Tests.Placement;
+using Replication.Transport;
+using static Replication.Tests.Catalog.CatalogCluster;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Backup;
+
+public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClassFixture<SharedRestoreTests.Source>
+{
+    private static readonly string[] Partitions = PartitionName.GroupsOf("items", 6);
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(7)]
+    public async Task Each_member_restores_its_share_and_the_replicas_grow_back(int nodes)
+    {
+        RestoreOptions options = await PlanAsync(nodes);
+        InMemoryFileSystem[] disks =
+            await Task.WhenAll(Enumerable.Range(1, nodes).Select(node => RestoreAsync(node, options)));
+        Assert.Equal(Partitions, disks.SelectMany(ShareOn).Order(StringComparer.Ordinal));
+        Assert.Equal(nodes == 3 ? 2 : 1, disks.Max(disk => ShareOn(disk).Length));
+
+        await using HostCluster cluster = NewCluster();
+        foreach ((int at, InMemoryFileSystem disk) in disks.Index())
+        {
+            await cluster.StartNodeAsync(at + 1, disk);
+        }
+
+        await UntilAsync(() => cluster.Hosts.All(
+            host => host.Placement.View.Placement.Groups.Count(group => group.Nodes.Count == 2) == 6));
+        Assert.Equal(Math.Min(nodes, 5), cluster.Node(1).Placement.View.Nodes.Members.Count(node => node.Votes));
+        Assert.Equal("kept", await GetAsync(cluster.Node(nodes), "plain"));
+        await PutAsync(cluster.Node(nodes), "plain", "new");
+        foreach (ReplicaHost host in cluster.Hosts)
+        {
+            Assert.Equal(30, await CountAsync(host));
+            Assert.Equal("new", await GetAsync(host, "plain"));
+        }
+    }
+
+    [Fact]
+    public async Task Unplaced_groups_start_the_same_history_on_every_member()
+    {
+        RestoreOptions options = await PlanAsync(2);
+        long first = await HistoryAsync(1, options);
+
+        Assert.Equal(first, await HistoryAsync(2, options));
+
+        async Task<long> HistoryAsync(int node, RestoreOptions plan) =>
+            (await BackupArchive.RestoreAsync(source.Storage, new InMemoryFileSystem(), ClusterId, Member(node), plan))
+            .Single(group => group.Name == "plain").Position.HistoryId;
+    }
+
+    [Fact]
+    public async Task A_share_is_served_only_after_the_cluster_has_accepted_its_node()
+    {
+        RestoreOptions options = await PlanAsync(3);
+        InMemoryFileSystem disk = await RestoreAsync(1, options);
+        string group = Partitions[PartitionKey.PartitionOf("k", Partitions.Length)];
+        Assert.Contains(group, ShareOn(disk));
+        await using HostCluster cluster = NewCluster();
+        ReplicaHost first = await cluster.StartNodeAsync(1, disk);
+        await cluster.LeaderAsync(group);
+
+        await Assert.ThrowsAsync<GroupRemovedException>(() => first.KeyValueStore(group).GetStringAsync("k"));
+        Task write = first.KeyValueStore(group).PutAsync("k", "held");
+        await Task.WhenAny(write, Task.Delay(500));
+        Assert.False(write.IsCompletedSuccessfully);
+
+        await cluster.StartNodeAsync(2, await RestoreAsync(2, options));
+        await write.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await RetryAsync(() => first.OpenStore(group).PutAsync("k", "new"));
+        Assert.Equal("new", await GetAsync(first, group));
+    }
+
+    // The in-memory network has no handshake that would refuse the node.
+    [Fact]
+    public async Task An_empty_node_never_founds_a_restored_partition()
+    {
+        RestoreOptions options = await PlanAsync(3);
+        string[] missing = ShareOn(await RestoreAsync(3, options));
+        await using HostCluster cluster = NewCluster();
+        await cluster.StartNodeAsync(1, await RestoreAsync(1, options));
+        await cluster.StartNodeAsync(2, await RestoreAsync(2, options));
+        ReplicaHost empty = await cluster.StartJoinerAsync(3);
+        await RetryAsync(() => cluster.Node(1).Placement.ReadAsync(default));
+        await UntilAsync(() => cluster.Node(1).Placement.Status.Nodes.Count(node => node.IsReachable) == 3);
+
+        await cluster.CreatePlacedAsync("later", 3);
+
+        Assert.Empty(empty.Groups.Intersect(missing));
+    }
+
+    [Fact]
+    public async Task A_restore_that_differs_from_its_plan_writes_nothing()
+    {
+        Action<RestoreOptions>[] changes =
+        [
+            options => options.Backup = 1,
+            options => options.Groups = ["items"],
+            options => options.Epoch = 50,
+            options => options.Timestamp = source.BeforeIncrement,
+            options => options.Members = [Member(1), Member(2)],
+            options => options.Members = [Member(1), Member(2), Member(3) with { Region = "eu" }],
+            options => options.AllowsPlacement = (store, node) => store != "items" || node.NodeId.Value == 1,
+            options => options.PlanId = options.PlanId![..^1],
+            options => options.PlanId = "tomorrow",
+            options => options.PlanId = null,
+        ];
+        foreach (Action<RestoreOptions> change in changes)
+        {
+            (RestoreOptions options, InMemoryFileSystem disk) = (await PlanAsync(3), new InMemoryFileSystem());
+            change(options);
+
+            BackupException error = await Assert.ThrowsAsync<BackupException>(
+                () => BackupArchive.RestoreAsync(source.Storage, disk, ClusterId, Member(1), options));
+
+            Assert.Contains("plan", error.Message, StringComparison.Ordinal);
+            Assert.Empty(disk.List(""));
+        }
+    }
+
+    [Fact]
+    public async Task A_later_backup_does_not_change_a_plan()
+    {
+        IReadOnlyList<RestoredGroup> groups = await BackupArchive.RestoreAsync(
+            source.Storage, new InMemoryFileSystem(), ClusterId, Member(1), source.EarlyPlan);
+
+        Assert.Equal([1, 1], groups.Select(group => group.Backup));
+    }
+
+    [Fact]
+    public async Task Members_refuse_another_plan_an_initialized_node_and_a_repeated_restore()
+    {
+        RestoreOptions options = await PlanAsync(3);
+        using DataDirectory own = DataDirectory.Open(await RestoreAsync(1, options), ClusterId, new(1));
+        InMemoryFileSystem founder = new(), joiner = new(), newcomer = new();
+        DataDirectory.Initialize(founder, ClusterId, new(2), options.Members, Guid.NewGuid());
+        DataDirectory.InitializeToJoin(joiner, ClusterId, new(2), options.Members, Guid.NewGuid());
+        DataDirectory.InitializeToJoin(newcomer, ClusterId, new(4), [Member(1), Member(4)], Guid.NewGuid());
+
+        Assert.All(
+            [founder, joiner, await RestoreAsync(2, await PlanAsync(3))],
+            disk => Assert.Contains("with the same plan", Judge(disk, 2), StringComparison.Ordinal));
+        Assert.Null(Judge(newcomer, 4));
+        Assert.Null(Judge(await RestoreAsync(2, options), 2));
+        Assert.Contains("it was wiped", Judge(await RestoreAsync(2, options), 2), StringComparison.Ordinal);
+
+        string? Judge(InMemoryFileSystem disk, int node)
+        {
+            using DataDirectory peer = DataDirectory.Open(disk, ClusterId, new(node));
+            return new PeerHandshake(own).Judge(new PeerHandshake(peer).Hello, default, default, out _);
+        }
+    }
+
+    [Fact]
+    public async Task Shares_obey_residency()
+    {
+        ClusterRestorePlan plan = await PlanWithAsync((store, node) => store != "items" || node.NodeId.Value > 1);
+
+        Assert.Equal([1, 4, 4], plan.Shares.Select(share => share.Groups.Count));
+        await Assert.ThrowsAsync<BackupException>(() => PlanWithAsync((store, _) => store != "items"));
+        await Assert.ThrowsAsync<BackupException>(() => PlanWithAsync((_, node) => node.NodeId.Value > 1));
+
+        Task<ClusterRestorePlan> PlanWithAsync(Func<string, ClusterMember, bool> allows) =>
+            BackupArchive.PlanRestoreAsync(
+                source.Storage, ClusterId,
+                new() { Members = [Member(3), Member(1), Member(2)], AllowsPlacement = allows });
+    }
+
+    [Fact]
+    public void Plan_ids_round_trip_and_a_stray_character_is_refused()
+    {
+        Random random = new(1);
+        for (int i = 0; i < 200; i++)
+        {
+            PlanId id = new(Next(), Next(), Next(), Next(), random.NextInt64());
+            string text = id.ToString();
+            Assert.Equal(id, PlanId.Parse(text));
+            Assert.Throws<BackupException>(
+                () => PlanId.Parse(text.Insert(random.Next(text.Length), $"{"- gé"[i % 4]}")));
+        }
+
+        int Next() => random.Next(1, int.MaxValue);
+    }
+
+    private static HostCluster NewCluster() =>
+        new() { Configure = CatalogCluster.Configure, Define = PlacedCluster.DefineNothing };
+
+    private static string[] ShareOn(InMemoryFileSystem disk) =>
+        Array.FindAll(Partitions, group => disk.List(DirectoryLayout.StateOf(GroupId.FromName(group))).Count > 0);
+
+    private static async Task<int> CountAsync(ReplicaHost host)
+    {
+        PartitionedStore store = await host.OpenPartitionedStoreAsync("items");
+        return await RetryAsync(
+            () => store.EnumerateAsync("").CountAsync(item => Text(item.Key) == Text(item.Value)).AsTask());
+    }
+
+    private Task<RestoreOptions> PlanAsync(int nodes) => source.PlanAsync(nodes);
+
+    private async Task<InMemoryFileSystem> RestoreAsync(int node, RestoreOptions options)
+    {
+        InMemoryFileSystem disk = new();
+        await BackupArchive.RestoreAsync(source.Storage, disk, ClusterId, Member(node), options);
+        return disk;
+    }
+
+    /// <summary>Three backups: a full one, another in a later epoch, and an increment with the data.</summary>
+    public sealed class Source : IAsyncLifetime
+    {
+        internal MemoryStorage Storage { get; } = new();
+
+        internal RestoreOptions EarlyPlan { get; private set; } = new();
+
+        internal HybridTimestamp BeforeIncrement { get; private set; }
+
+        public async Task InitializeAsync()
+        {
+            await using HostCluster cluster = await PlacedCluster.StartAsync(2);
+            ReplicaHost host = cluster.Node(1);
+            await cluster.CreatePlacedAsync("items", 2, 6);
+            await CreateAsync(host, "plain");
+            await PutAsync(host, "plain", "old");
+            await UntilUpgradedAsync(cluster.Hosts);
+            await BackUpAsync(host, isIncremental: false);
+            EarlyPlan = await PlanAsync(3);
+            await RetryAsync(() => host.Links("plain").RaiseEpochAsync(9));
+            BackupInfo full = await BackUpAsync(host, isIncremental: false);
+            BeforeIncrement = new(full.Groups.SelectMany(group => group.Partitions.Append(group))
+                .Max(group => group.Position.Timestamp.Value));
+            await PutAsync(host, "plain", "kept");
+            PartitionedStore store = await host.OpenPartitionedStoreAsync("items");
+            foreach (string key in Enumerable.Range(0, 30).Select(number => $"k{number}"))
+            {
+                await RetryAsync(() => store.PartitionFor(key).PutAsync(key, key));
+            }
+
+            await BackUpAsync(host, isIncremental: true);
+        }
+
+        public Task DisposeAsync() => Task.CompletedTask;
+
+        internal async Task<RestoreOptions> PlanAsync(int nodes)
+        {
+            RestoreOptions options = new() { Members = [.. Enumerable.Range(1, nodes).Select(Member)] };
+            options.PlanId = (await BackupArchive.PlanRestoreAsync(Storage, ClusterId, options)).Id;
+            return options;
+        }
+
+        private Task<BackupInfo> BackUpAsync(ReplicaHost host, bool isIncremental) => RetryAsync(async () =>
+        {
+            try
+            {
+                return await host.BackupAsync(Storage, new() { Incremental = isIncremental });
+            }
+            catch (BackupException error) when (error.InnerException is QuorumUnavailableException election)
+            {
+                throw election;
+            }
+        });
+    }
+}
