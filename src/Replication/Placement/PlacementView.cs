@@ -41,7 +41,7 @@ internal sealed class PlacementView(
 
     public PlacementPlan Plan(bool balance, bool replacesDead)
     {
-        StandIns standIns = new(PlannerNodes(replacesDead));
+        StandIns standIns = new(PlannerNodes(replacesDead), Allows);
         PlannerGroup[] groups =
             [.. PlannerGroups().Select(group => standIns.Complete(group, state.Find(group.Id)!.Replicas))];
         PlacementPlan plan = PlacementPlanner.Plan(InputOf(standIns.Nodes, groups), balance);

@@ -5,9 +5,10 @@ namespace Replication.Placement;
 
 /// <summary>Presents missing replicas, and those on nodes that have left the catalog, as replicas on dead nodes.
 /// </summary>
-/// <remarks>Their region is unknown. A stand-in is in its group's fullest region, from where the planner may move it to
-/// any other.</remarks>
-internal sealed class StandIns(PlannerNode[] real)
+/// <remarks>Their region is unknown. A missing replica stands in its group's fullest region, from where the planner may
+/// move it to any other. A departed one may have been the only one in its region, so it stands in the emptiest region
+/// that has a spare node, even if that node is unavailable now.</remarks>
+internal sealed class StandIns(PlannerNode[] real, Func<string, NodeId, bool> allows)
 {
     private readonly Dictionary<NodeId, string> _regions = real.ToDictionary(node => node.Id, node => node.Region);
     private readonly Dictionary<(NodeId Original, int Slot, string Region), NodeId> _ids = [];
@@ -27,13 +28,17 @@ internal sealed class StandIns(PlannerNode[] real)
             return group;
         }
 
-        string region = group.Nodes.Where(_regions.ContainsKey).GroupBy(node => _regions[node])
-            .MaxBy(same => same.Count())?.Key ?? string.Empty;
+        ILookup<string, NodeId> known = group.Nodes.Where(_regions.ContainsKey).ToLookup(node => _regions[node]);
+        string fullest = known.MaxBy(same => same.Count())?.Key ?? string.Empty;
+        string emptiest = Nodes.Where(node => _regions.ContainsKey(node.Id) && !group.Nodes.Contains(node.Id))
+            .Where(node => allows(group.Store, node.Id))
+            .MinBy(node => known[node.Region].Count())?.Region ?? fullest;
         IEnumerable<NodeId> slots =
             group.Nodes.Concat(Enumerable.Repeat(NodeId.None, Math.Max(0, replicas - group.Nodes.Count)));
         return group with
         {
-            Nodes = [.. slots.Select((node, slot) => _regions.ContainsKey(node) ? node : IdOf(node, slot, region))],
+            Nodes = [.. slots.Select((node, slot) => _regions.ContainsKey(node) ? node
+                : IdOf(node, slot, node.IsNone ? fullest : emptiest))],
         };
     }
 
