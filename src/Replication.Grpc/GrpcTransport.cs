@@ -401,7 +401,9 @@ public sealed class GrpcTransport
 
     internal void Serve(IServedHost host, CancellationToken faulted)
     {
-        if (_options.Access.AuditLog is { } log && host.FindLog(log) is null)
+        // The catalog may place the log on other nodes. The writer warns if it cannot reach one.
+        if (_options.Access.AuditLog is { } log && host.FindLog(log) is null
+            && _reporter.Host?.Router.MayRoute(log) != true)
         {
             _logger.AuditLogMissing(log);
         }

@@ -37,7 +37,8 @@ public sealed class PlacedServiceTests : Applications
             Assert.Equal(WriteOutcome.Committed, (await LogOf(node).AppendAsync("r"u8.ToArray())).Outcome);
         }
 
-        Assert.Single(nodes, node => !Node(node).GetLeadershipToken("placed").IsCancellationRequested);
+        await Waiting.UntilAsync(() => Task.FromResult(
+            nodes.Count(node => !Node(node).GetLeadershipToken("placed").IsCancellationRequested) == 1));
     }
 
     private static IDistributedCache CacheOf(IHost node) => node.Services.GetRequiredService<IDistributedCache>();

@@ -42,6 +42,8 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
 
     public ReplicaHost this[int node] => _hosts[node];
 
+    public IReadOnlyDictionary<int, IFileSystem> Disks => _disks;
+
     /// <summary>Makes node 1 win the elections, and keep the lead on a busy machine.</summary>
     public static void PreferFirstNode(ReplicaHostDefinition node)
     {

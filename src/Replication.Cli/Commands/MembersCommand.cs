@@ -29,7 +29,14 @@ internal static class MembersCommand
             using ReplicationClient client = NewClient(settings, AnswerTimeout);
             using ReplicationClient patient = NewClient(settings, members.Timeout);
             GroupMembership[] all = await client.ListMembersAsync();
-            foreach (string group in Choose(all, members))
+            string[] chosen = Choose(all, members);
+            if (members.IsChange && chosen is [] && all is not [])
+            {
+                Write(isJson, await Terminal.WithProgressAsync(
+                    "Waiting for the catalog", ChangeCatalogAsync(patient.Cluster, ChangeOf(settings))));
+            }
+
+            foreach (string group in chosen)
             {
                 // Unless it is named, a placed group is not asked, because all its nodes may be down.
                 if (!members.Groups.Contains(group)
@@ -63,12 +70,11 @@ internal static class MembersCommand
         if (members.IsChange && placed.Length > 0)
         {
             const string Remedy = "Use 'replication node' and 'replication rebalance' to move their replicas.";
-            if (chosen.Length == 0 || chosen.Intersect(placed).Any())
+            if (chosen.Intersect(placed).Any())
             {
                 throw new NodeException(
                     ExitCode.NotDone,
-                    $"Nothing was changed: the cluster chooses the members of placed stores and logs. {Remedy}"
-                        + (chosen is [] ? " For other changes, first create a store that is on every node." : ""));
+                    $"Nothing was changed: the cluster chooses the members of placed stores and logs. {Remedy}");
             }
 
             Console.Error.WriteLine($"Placed stores and logs keep their nodes. {Remedy}");
@@ -77,19 +83,34 @@ internal static class MembersCommand
         return chosen;
     }
 
+    private static MembershipChange ChangeOf(NodeSettings settings) => new()
+    {
+        Voters = settings.Ranked(settings.Change.Voters),
+        Learners = settings.Ranked(settings.Change.Learners),
+        Removed = settings.Change.Removed,
+    };
+
+    // With only placed groups, the catalog has no group whose members it could follow.
+    private static async Task<GroupMembership> ChangeCatalogAsync(ClusterAdmin cluster, MembershipChange change)
+    {
+        await cluster.ChangeNodesAsync(change);
+        IReadOnlyList<ClusterNode> nodes = await cluster.ListNodesAsync();
+        return new()
+        {
+            Group = "(catalog)",
+            Members = new(nodes.Select(node => node.Member.InGroup(node.Role))),
+            IsChanging = false,
+            Leader = default,
+        };
+    }
+
     private static async Task<GroupMembership> ChangeAsync(
         ReplicationClient patient, ReplicationClient client, string group, NodeSettings settings)
     {
         MemberSettings members = settings.Change;
-        MembershipChange change = new()
-        {
-            Voters = settings.Ranked(members.Voters),
-            Learners = settings.Ranked(members.Learners),
-            Removed = members.Removed,
-        };
         try
         {
-            return await patient.ChangeMembershipAsync(group, change);
+            return await patient.ChangeMembershipAsync(group, ChangeOf(settings));
         }
         catch (QuorumUnavailableException e) when (e.Reason != RejectReason.MajorityNotActive)
         {

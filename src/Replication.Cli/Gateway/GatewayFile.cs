@@ -80,6 +80,9 @@ internal sealed class GatewayFile : IDisposable
         path, Environment.GetEnvironmentVariable, SettingSources.ReadCommandLine(parsed),
         setting => parsed.ValuesOf(setting.Option).Any());
 
+    public Task<bool> IsPartitionedAsync(string source, CancellationToken token) =>
+        _sources.IsPartitionedAsync(source, token);
+
     public void Dispose() => _sources.Dispose();
 
     private void AddMounts(YamlValue mounts)

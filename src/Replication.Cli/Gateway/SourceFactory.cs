@@ -69,6 +69,10 @@ internal sealed class SourceFactory(ConfigValues values) : IDisposable
             ? cluster
             : throw name.Error($"'{values.Text(name)}' is not a source of type cluster or standby.");
 
+    public async Task<bool> IsPartitionedAsync(string source, CancellationToken token) =>
+        _clusters.TryGetValue(source, out var cluster)
+        && await cluster.Client.GetPartitionCountAsync(cluster.Store, token) is not null;
+
     public void Dispose()
     {
         foreach ((ReplicationClient client, _) in _clusters.Values)

@@ -21,6 +21,9 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls
     private static readonly RemoteMethod<RemoveNodeRequest, RemoveNodeResponse> Remove = new(
         static (node, request, options) => node.Cluster.RemoveNodeAsync(request, options), static _ => null);
 
+    private static readonly RemoteMethod<ChangeNodesRequest, ChangeNodesResponse> Change = new(
+        static (node, request, options) => node.Cluster.ChangeNodesAsync(request, options), static _ => null);
+
     private static readonly RemoteMethod<DrainNodeRequest, DrainNodeResponse> Drain = new(
         static (node, request, options) => node.Cluster.DrainNodeAsync(request, options), static _ => null);
 
@@ -38,6 +41,9 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls
 
     public async Task<bool> RemoveAsync(NodeId node, CancellationToken token) =>
         (await CallAsync(Remove, new() { NodeId = node.Value }, token).ConfigureAwait(false)).Removed;
+
+    public Task ChangeAsync(MembershipChange change, CancellationToken token) =>
+        CallAsync(Change, new() { Change = change.ToApi("") }, token);
 
     public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) =>
         CallAsync(Drain, new() { NodeId = node.Value, Cancel = !isDraining }, token);

@@ -44,6 +44,26 @@ internal sealed class ClusterService(MembershipApi membership, ApiErrors errors)
             Removed = await cluster.RemoveAsync(IdOf(request.NodeId), context.WorkToken()).ConfigureAwait(false),
         });
 
+    public override Task<ChangeNodesResponse> ChangeNodes(ChangeNodesRequest request, ServerCallContext context) =>
+        ChangeAsync(context, async cluster =>
+        {
+            MembershipChange change = errors.Validate("", WriteOutcome.Unspecified, () => ChangeOf(request));
+            if (Caller.Of(context) is { } admin)
+            {
+                await DemandResidencyAsync(admin, cluster, change, context.WorkToken()).ConfigureAwait(false);
+            }
+
+            try
+            {
+                await cluster.ChangeAsync(change, context.WorkToken()).ConfigureAwait(false);
+                return new ChangeNodesResponse();
+            }
+            catch (ArgumentException e)
+            {
+                throw errors.Of("", RejectReason.InvalidArgument, WriteOutcome.Unspecified, e.Message);
+            }
+        });
+
     public override Task<DrainNodeResponse> DrainNode(DrainNodeRequest request, ServerCallContext context) =>
         ChangeAsync(context, async cluster =>
         {
@@ -67,6 +87,34 @@ internal sealed class ClusterService(MembershipApi membership, ApiErrors errors)
             MemberConversions.ToCluster(request.Node ?? throw new ArgumentException("The request names no node."));
         ClusterAdmin.Check(node);
         return membership.RefusalOf(node) is { } refusal ? throw new ArgumentException(refusal) : node;
+    }
+
+    private MembershipChange ChangeOf(ChangeNodesRequest request)
+    {
+        MembershipChange change = request.Change is { Group: "" } given
+            ? given.ToChange()
+            : throw new ArgumentException("The request needs a change that names no group.");
+        string? refusal =
+            change.Voters.Concat(change.Learners).Select(membership.RefusalOf).FirstOrDefault(text => text is not null);
+        return refusal is null ? change : throw new ArgumentException(refusal);
+    }
+
+    // A node takes its replicas to its new address.
+    private async Task DemandResidencyAsync(
+        Caller admin, ClusterCalls cluster, MembershipChange change, CancellationToken token)
+    {
+        ClusterPlacement now = await cluster.ReadAsync(balance: false, token).ConfigureAwait(false);
+        Members nodes = new(now.Nodes.Select(node => node.Member.InGroup()));
+        foreach (ClusterMember node in change.Voters.Concat(change.Learners))
+        {
+            foreach (string store in now.Groups.Where(group => group.Nodes.Contains(node.NodeId))
+                .Select(group => group.Store).Distinct())
+            {
+                await membership.Placement
+                    .DemandAsync(admin, store, nodes, new() { Learners = [node] }, "ClusterNodes/ChangeNodes", token)
+                    .ConfigureAwait(false);
+            }
+        }
     }
 
     private Task<T> ChangeAsync<T>(ServerCallContext context, Func<ClusterCalls, Task<T>> change)

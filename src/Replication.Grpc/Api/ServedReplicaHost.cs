@@ -26,6 +26,7 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
         new(host.NodeId, () => StatusesOf(host), group => host.ReadBarrierAsync(group), time, logger)
         {
             IsConnected = host.Network.IsConnectedTo,
+            IsDataNode = () => host.ClusterCalls.IsDataNode,
         };
 
     public NodeId NodeId => host.NodeId;

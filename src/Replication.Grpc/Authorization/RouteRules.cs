@@ -179,6 +179,9 @@ internal sealed class RouteRules
         Change<RemoveNodeRequest>("RemoveNode", r => $" -{r.NodeId}");
         Change<DrainNodeRequest>("DrainNode", r => $" {r.NodeId}{(r.Cancel ? " cancel" : "")}");
         Change<RebalanceRequest>("Rebalance", r => r.Cancel ? " cancel" : "");
+        Add<ChangeNodesRequest>(
+            "ClusterNodes/ChangeNodes",
+            (call, r) => Describe(call, r.Change ?? new()).Demand(Admin, AccessPolicy.AllStores));
 
         void Change<T>(string method, Func<T, string> describe) => Add<T>("ClusterNodes/" + method, (call, request) =>
             (call with { Operation = call.Operation + describe(request) }).Demand(Admin, AccessPolicy.AllStores));

@@ -41,6 +41,9 @@ internal sealed class ReadinessProbe(
     /// <summary>Gets what tells whether this node is connected to a peer.</summary>
     public Func<NodeId, bool> IsConnected { get; init; } = _ => true;
 
+    /// <summary>Gets what tells whether a node without groups is in the cluster, and can forward calls.</summary>
+    public Func<bool> IsDataNode { get; init; } = () => true;
+
     /// <summary>Returns the result of a recent round, or of a new one.</summary>
     public Task<bool> IsReadyAsync()
     {
@@ -77,7 +80,7 @@ internal sealed class ReadinessProbe(
         // Other nodes serve a group while its replica moves to or from this one.
         GroupStatus[] hosted = [.. statuses().Where(group => !group.IsInTransit)];
         GroupStatus[] groups = [.. hosted.Where(group => group.Raft.Membership.Find(self) is { HoldsData: true })];
-        if (groups.Length == 0 && hosted.Length > 0)
+        if (groups.Length == 0 && (hosted.Length > 0 || !IsDataNode()))
         {
             return "it is a witness, was removed, or has not been added yet";
         }

@@ -32,6 +32,19 @@ public sealed class ClusterAdmin
         return _calls.AddAsync(node, cancellationToken);
     }
 
+    /// <summary>Changes addresses, voters or witnesses in a cluster that has only placed stores and logs.</summary>
+    /// <remarks>Placed groups keep their nodes, and soon take over a new address, priority or region.</remarks>
+    /// <param name="change">The change to the members of the catalog.</param>
+    /// <param name="cancellationToken">Stops the call between two steps.</param>
+    /// <exception cref="ArgumentException">The resulting members are invalid.</exception>
+    /// <exception cref="ClusterException">A node to remove holds replicas, or the cluster has unplaced groups. The
+    /// catalog follows those, so change their members instead.</exception>
+    public Task ChangeNodesAsync(MembershipChange change, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(change);
+        return _calls.ChangeAsync(change, cancellationToken);
+    }
+
     /// <summary>Moves all placed replicas off a node, which may be dead, and waits until it has none.</summary>
     /// <param name="node">The node.</param>
     /// <param name="progress">Receives the placement up to five times a second.</param>
@@ -62,8 +75,20 @@ public sealed class ClusterAdmin
     /// <param name="cancellationToken">Stops the call between two steps.</param>
     /// <returns>False if the node was not in the cluster.</returns>
     /// <exception cref="ClusterException">The node holds replicas, or the cluster cannot run without it.</exception>
-    public Task<bool> RemoveNodeAsync(NodeId node, CancellationToken cancellationToken = default) =>
-        _calls.RemoveAsync(Checked(node), cancellationToken);
+    public async Task<bool> RemoveNodeAsync(NodeId node, CancellationToken cancellationToken = default)
+    {
+        try
+        {
+            return await _calls.RemoveAsync(Checked(node), cancellationToken).ConfigureAwait(false);
+        }
+        catch (QuorumUnavailableException e)
+        {
+            throw new QuorumUnavailableException(
+                $"{e.Message} If node {node} is to stay and is listed as drained, add it again and run "
+                    + $"'replication node drain {node} --cancel'.",
+                e.Reason, e.Leader);
+        }
+    }
 
     /// <summary>Lists the <see cref="ClusterPlacement.Nodes"/>.</summary>
     /// <param name="cancellationToken">Stops the wait.</param>

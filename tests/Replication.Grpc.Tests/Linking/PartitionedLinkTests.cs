@@ -1,3 +1,4 @@
+using Replication.Access;
 using Replication.Backup;
 using Replication.Errors;
 using Replication.Geo;
@@ -90,10 +91,59 @@ public sealed class PartitionedLinkTests : TwoSiteTest
     }
 
     [Fact]
-    public async Task Copying_and_backups_continue_through_nodes_that_have_lost_all_replicas()
+    public async Task Positions_and_leases_survive_a_failover_and_a_later_move()
     {
-        await using Site east = await new Site(Authority, nodes: 2).StartAsync();
         await using Site west = await new Site(Authority, nodes: 2).StartAsync();
+        PartitionedLinks links = await LinkAsync(East, west);
+        PartitionedStore old = await East.Client.OpenPartitionedStoreAsync("items");
+        PartitionedStore store = await west.Client.OpenPartitionedStoreAsync("items");
+        string key = Keys.First(each => PartitionKey.PartitionOf(each, 3) == 1);
+        string leased = $"{{{key}}}/leased";
+        long lease = (await old.Partitions[1].GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+        await old.PutAsync(leased, "v", leaseId: lease);
+        PartitionedPosition copied = await old.GetPositionAsync();
+        await FillAsync(old, "copied");
+        await UntilFilledAsync(west, "copied");
+        await RetryAsync(() => links.PauseAsync("dr"));
+        await old.PutStringAsync(key, "lost");
+        PartitionedPosition lost = await old.GetPositionAsync();
+
+        await RetryAsync(() => links.FailoverAsync("dr"));
+        await FillAsync(store, "new");
+        await CheckAsync();
+        int holder = west.Nodes[1].FindGroup("items#1/3") is null ? 2 : 1;
+        await RetryAsync(() => west.Client.Cluster.DrainNodeAsync(new(holder)));
+        await CheckAsync();
+
+        await RetryAsync(async () => await store.PartitionForLease(lease).RevokeLeaseAsync(lease));
+        Assert.Null(await store.GetStringAsync(leased));
+        Assert.All(await links.GetStatusAsync(), result => Assert.Equal(GeoRole.Primary, result.Status!.Role));
+
+        async Task CheckAsync()
+        {
+            using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+            var changes = await store.WatchAsync(KeyRange.All, copied).SelectMany(batch => batch.Changes)
+                .Select(change => (Key: change.Item.KeyAsString(), Value: change.Item.ValueAsString()))
+                .Distinct().Take(2 * Keys.Length).ToListAsync(patience.Token);
+            Assert.All(Keys, each => Assert.Equal(
+                ["copied", "new"], changes.Where(change => change.Key == each).Select(change => change.Value)));
+            var gap = await Assert.ThrowsAsync<KeyValueStoreException>(
+                async () => await store.WatchAsync(KeyRange.All, lost).CountAsync(patience.Token));
+            Assert.Equal(StoreError.SessionLost, gap.Error);
+            Assert.Equal("v", await store.WithSession(copied).GetStringAsync(leased));
+            await RetryAsync(async () => Assert.NotNull(await store.PartitionForLease(lease).KeepAliveAsync(lease)));
+        }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Copying_and_backups_continue_through_nodes_that_have_lost_all_replicas(bool hasPolicy)
+    {
+        await using Site east = await new Site(Authority, nodes: 2) { Configure = Guard }.StartAsync();
+        await using Site west = await new Site(Authority, nodes: 2) { Configure = Guard }.StartAsync();
+        Allow(east, west);
+        Allow(west, east);
         PartitionedLinks links = await LinkAsync(east, west);
         PartitionedStore store = await east.Client.OpenPartitionedStoreAsync("items");
         await FillAsync(store, "before");
@@ -122,7 +172,36 @@ public sealed class PartitionedLinkTests : TwoSiteTest
         await RetryAsync(() => embedded.SwitchoverAsync("dr"));
         await FillAsync(await west.Client.OpenPartitionedStoreAsync(links.Name), "reversed");
         await UntilFilledAsync(east, "reversed");
+        if (hasPolicy)
+        {
+            // The rights of the forwarding node must not stand in for those of the other cluster.
+            Allow(west, west);
+            PartitionedLinks standby = await east.Client.OpenPartitionedLinksAsync("items");
+            await LoopbackCluster.UntilAsync(async () => (await standby.GetStatusAsync()).All(
+                result => result.Status?.Links[0].Error?.Contains("'items'", StringComparison.Ordinal) == true));
+        }
+
+        void Guard(Site site, GrpcTransportOptions options) =>
+            options.Access.PolicyText = hasPolicy ? PolicyOf(site, site) : null;
+
+        static void Allow(Site site, Site other)
+        {
+            foreach (GrpcTransport node in site.Nodes.Transports.Values)
+            {
+                node.Access?.Update(AccessPolicy.Parse(PolicyOf(site, other)));
+            }
+        }
     }
+
+    private static string PolicyOf(Site site, Site other) => $$"""
+        version: 1
+        principals:
+          operator: [{certificate: "replication://{{site.Id}}/operator"}]
+          linked: [{certificate: "replication://{{other.Id}}/node/*"}]
+        rules:
+          - {principals: [operator], stores: ["*"], allow: [read, write, admin]}
+          - {principals: [linked], stores: [items], allow: [read, write, admin]}
+        """;
 
     private static Task CreateAsync(Site site, string name, int? count, GroupKind kind = GroupKind.KeyValueStore) =>
         RetryAsync(() => site.Client.CreateStoreAsync(name, kind, new() { Replicas = 1, Partitions = count }, default));

@@ -9,6 +9,7 @@ using Replication.Grpc.Calls;
 using Replication.Grpc.Forwarding;
 using Replication.Hosting.Routing;
 using Replication.Kv;
+using Replication.Storage.Inspection;
 
 namespace Replication.Grpc.Tests.Placement;
 
@@ -74,11 +75,44 @@ public sealed class ForwardingTests
 
         RpcException ended = await Assert.ThrowsAsync<RpcException>(() => watch.ResponseStream.MoveNext());
         Assert.Equal(StatusCode.Unavailable, ended.StatusCode);
+
+        // A write on a connection whose end the node has not noticed yet would be indeterminate.
+        var peers = (PeerGroups)((IRoutingTransport)cluster.Nodes.Transports[other]).Peers!;
+        var replica = peers.Routes.Of("a")!.Replicas.Single();
+        var read = FailAsync(entry.KeyValue.GetAsync(new(get) { Level = Grpc.Api.V1.ReadLevel.Eventual }));
+        await LoopbackCluster.UntilAsync(
+            () => Task.FromResult(read.IsCompleted || replica.Health is { IsResponsive: false, Failure: not null }));
         ReplicationError[] errors = await Task.WhenAll(
-            FailAsync(entry.KeyValue.GetAsync(new(get) { Level = Grpc.Api.V1.ReadLevel.Eventual })),
+            read,
             FailAsync(entry.KeyValue.GetAsync(new(get) { Group = "maybe-new" })),
             FailAsync(entry.KeyValue.PutAsync(new() { Group = "a", Key = get.Key })));
         Assert.All(errors, e => Assert.Equal((RejectReason.NoQuorum, WriteOutcome.Rejected), (e.Reason, e.Outcome)));
+    }
+
+    [Fact]
+    public async Task A_group_that_quorum_recovery_lost_is_unavailable_and_not_unknown()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);
+        await cluster.CreateAsync("a", replicas: 1);
+        int survivor = cluster.NodeWithout("a");
+        await cluster.Nodes.DisposeAsync();
+        QuorumRecovery.Execute(cluster.Nodes.Disks[survivor], cluster.ClusterId, "test");
+        await cluster.Nodes.StartAsync(survivor);
+        using NodeChannel entry = Dial(cluster, survivor);
+        GetRequest get = new() { Group = "a", Key = Bytes("k"), Level = Grpc.Api.V1.ReadLevel.Eventual };
+
+        // That also holds before the node has recorded the loss.
+        await LoopbackCluster.UntilAsync(async () =>
+        {
+            var failure = await Assert.ThrowsAsync<RpcException>(() => entry.KeyValue.GetAsync(get).ResponseAsync);
+            Assert.Equal(StatusCode.Unavailable, failure.StatusCode);
+            return failure.Status.Detail.Contains("quorum recovery", StringComparison.Ordinal);
+        });
+
+        ReplicationError put = await FailAsync(entry.KeyValue.PutAsync(new() { Group = "a", Key = get.Key }));
+        Assert.Equal((RejectReason.NoQuorum, WriteOutcome.Rejected), (put.Reason, put.Outcome));
+        ReplicationClient client = cluster.Connect(options => options.CallTimeout = TimeSpan.FromSeconds(1));
+        await Assert.ThrowsAsync<QuorumUnavailableException>(() => client.KeyValueStore("a").GetStringAsync("k"));
     }
 
     [Fact]

@@ -54,7 +54,8 @@ public sealed class PartitionedClientTests
         await cluster.CreateAsync("s", replicas: 1, partitions: 2);
         await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
         await (await cluster.Connect().OpenPartitionedLogAsync("l")).AppendStringAsync("k", "v");
-        ReplicationClient client = cluster.Connect(options => options.CallTimeout = TimeSpan.FromSeconds(1));
+        ReplicationClient client = cluster.Connect(
+            options => options.CallTimeout = options.AttemptTimeout = options.ConnectTimeout = TimeSpan.FromSeconds(1));
         using CancellationTokenSource patience = new(4 * LoopbackCluster.Patience);
         await using var watch = await StartAsync(
             async () => (await client.OpenPartitionedStoreAsync("s")).WatchAsync(KeyRange.All));
@@ -64,7 +65,14 @@ public sealed class PartitionedClientTests
         await cluster[2].DisposeAsync();
 
         await Task.WhenAll(
-            Assert.ThrowsAsync<QuorumUnavailableException>(async () => await watch.MoveNextAsync()),
+            Assert.ThrowsAsync<QuorumUnavailableException>(async () =>
+            {
+                // Progress of the other partition may come first.
+                while (await watch.MoveNextAsync())
+                {
+                    Assert.Empty(watch.Current.Changes);
+                }
+            }),
             Assert.ThrowsAsync<QuorumUnavailableException>(async () => await records.MoveNextAsync()));
 
         async Task<IAsyncEnumerator<T>> StartAsync<T>(Func<Task<IAsyncEnumerable<T>>> open)

@@ -59,7 +59,12 @@ internal sealed class PlacedCluster(LoopbackCluster nodes) : IAsyncDisposable
 
     public ReplicationClient Connect(Action<ReplicationClientOptions> configure, params int[] endpoints)
     {
-        ReplicationClientOptions options = new() { CallTimeout = LoopbackCluster.Patience };
+        ReplicationClientOptions options = new()
+        {
+            CallTimeout = LoopbackCluster.Patience,
+            AttemptTimeout = LoopbackCluster.Patience / 3,
+            ConnectTimeout = LoopbackCluster.Patience / 3,
+        };
         foreach (int node in endpoints is [] ? Running : endpoints)
         {
             options.Endpoints.Add(AddressOf(node));

@@ -59,8 +59,16 @@ internal sealed class GrowingCluster : IAsyncDisposable
 
     public Task AddAsync(int node) => RepeatAsync(() => Admin.AddNodeAsync(Members[node - 1]));
 
-    public Task CreateAsync(int partitions, int replicas = 3) => RepeatAsync(() => Client.CreateStoreAsync(
-        "orders", GroupKind.KeyValueStore, new StoreLayout { Partitions = partitions, Replicas = replicas }));
+    /// <summary>Creates "orders", and waits until the founders know it and have their replicas.</summary>
+    public async Task CreateAsync(int partitions, int replicas = 3)
+    {
+        await RepeatAsync(() => Client.CreateStoreAsync(
+            "orders", GroupKind.KeyValueStore, new StoreLayout { Partitions = partitions, Replicas = replicas }));
+        ReplicaHost[] founders = [Nodes[1], Nodes[2], Nodes[3]];
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(founders.All(host =>
+            host.Router.View.FindStore("orders") is not null
+            && host.Groups.Count(host.Router.IsPlaced) == host.Router.View.Placement.ReplicasOn(host.NodeId))));
+    }
 
     public Task UntilAsync(Func<ClusterPlacement, bool> condition) =>
         LoopbackCluster.UntilAsync(async () => condition(await Admin.GetPlacementAsync()));

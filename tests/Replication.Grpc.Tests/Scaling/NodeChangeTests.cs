@@ -1,5 +1,8 @@
 using Replication.Errors;
+using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
 using Replication.Raft.Members;
 using static Replication.Grpc.Tests.Scaling.GrowingCluster;
 
@@ -16,6 +19,7 @@ public sealed class NodeChangeTests
             await StartAsync(6, hasUnplacedStore ? null : node => node.KeyValueStores.Clear());
         await cluster.CreateAsync(partitions: 1);
 
+        Assert.False(await cluster.Nodes.Transports[6].IsReadyAsync());
         await Task.WhenAll(cluster.AddAsync(4), cluster.AddAsync(5), cluster.AddAsync(6));
 
         // A node that pauses is passed over, until a repeated call promotes it.
@@ -27,6 +31,8 @@ public sealed class NodeChangeTests
         ClusterPlacement grown = await cluster.Admin.GetPlacementAsync();
         ClusterNode learner = Assert.Single(grown.Nodes, node => node.Role == MemberRole.Learner);
         Assert.Equal([1, 1, 1, 0, 0, 0], grown.Nodes.Select(node => node.Replicas));
+        Assert.Equal(hasUnplacedStore ? 1 : 0, cluster.Nodes[6].Groups.Count);
+        await LoopbackCluster.UntilAsync(cluster.Nodes.Transports[6].IsReadyAsync);
 
         await RepeatAsync(() => cluster.Nodes[learner.Id.Value].Cluster.DrainNodeAsync(new(1)));
         await RepeatAsync(() => cluster.Admin.RemoveNodeAsync(new(1)));
@@ -49,6 +55,7 @@ public sealed class NodeChangeTests
             ClusterError.NodeNotEmpty, "2 placed replicas", () => cluster.Client.ChangeMembershipAsync("kv", removal));
         await RefusedAsync(
             ClusterError.Refused, "chooses", () => cluster.Client.ChangeMembershipAsync("orders#0/2", removal));
+        await RefusedAsync(ClusterError.Refused, "only placed", () => admin.ChangeNodesAsync(removal));
         await RefusedAsync(ClusterError.UnknownNode, "1, 2, 3", () => admin.DrainNodeAsync(new(9)));
         Assert.DoesNotContain(await admin.ListNodesAsync(), node => node.IsDraining);
         await RefusedAsync(ClusterError.Blocked, "cannot be drained", () => admin.DrainNodeAsync(new(3)));
@@ -83,6 +90,64 @@ public sealed class NodeChangeTests
             cluster.Nodes[4].ListGroups().All(group => group.Status.Raft.Membership.ToString() == "(1 3 4)")));
         Assert.Null(cluster.Nodes[1].CatalogGroup);
     }
+
+    [Fact]
+    public async Task A_cluster_with_only_placed_stores_changes_the_address_of_a_node()
+    {
+        await using GrowingCluster cluster = await StartAsync(3, node => node.KeyValueStores.Clear());
+        await cluster.CreateAsync(partitions: 1);
+        await RefusedAsync(
+            ClusterError.NodeNotEmpty, "drain 3", () => cluster.Admin.ChangeNodesAsync(new() { Removed = [new(3)] }));
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => cluster.Admin.ChangeNodesAsync(new() { Learners = cluster.Members }));
+        cluster.Members[2] = cluster.Members[2] with { Address = TestNode.Members(1)[0].Address };
+        await cluster.Nodes[3].DisposeAsync();
+        await cluster.Nodes.StartAsync(3);
+
+        await RepeatAsync(() => cluster.Admin.ChangeNodesAsync(new() { Voters = [cluster.Members[2]] }));
+
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(Enumerable.Range(1, 3).All(node =>
+            cluster.Nodes[node].Status("orders#0/1").Raft.Membership.Find(new(3)) == cluster.Members[2].InGroup())));
+        await cluster.Nodes[2].DisposeAsync();
+        await Placement.PlacedCluster.RetryAsync(() => cluster.Nodes[3].OpenStore("orders#0/1").PutAsync("k", "v"));
+        Assert.Equal(cluster.Members, (await cluster.Admin.ListNodesAsync()).Select(node => node.Member));
+    }
+
+    [Fact]
+    public Task A_refused_removal_leaves_the_node_active() => LoopbackCluster.UntilAsync(async () =>
+    {
+        await using GrowingCluster cluster = await StartAsync(3, node =>
+        {
+            node.KeyValueStores.Clear();
+            node.Options.IdleHeartbeatInterval = node.Options.HeartbeatInterval;
+        });
+        await cluster.CreateAsync(partitions: 1);
+        await RepeatAsync(() => cluster.Client.DeleteStoreAsync("orders"));
+        await cluster.Nodes[3].DisposeAsync();
+        ReplicaHost host = cluster.Nodes[1];
+
+        // A new leader takes node 3 for alive during one election timeout, so an election spoils the attempt.
+        long term = 0;
+        await LoopbackCluster.UntilAsync(async () =>
+        {
+            term = Term();
+            await RepeatAsync(() => host.Placement.ReadAsync(default));
+            await Task.Delay(TimeSpan.FromSeconds(1));
+            return term == Term();
+        });
+        Task<Exception?> removal = Record.ExceptionAsync(() => host.Cluster.RemoveNodeAsync(new(2)));
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(removal.IsCompleted || term != Term()));
+        if (!removal.IsCompleted
+            || await removal is not QuorumUnavailableException { Reason: RejectReason.MajorityNotActive })
+        {
+            return false;
+        }
+
+        Assert.Equal([false, false, false], (await host.Cluster.ListNodesAsync()).Select(node => node.IsDraining));
+        return true;
+
+        long Term() => host.CatalogGroup!.Client.Status.Raft.CurrentTerm.Value;
+    });
 
     [Fact]
     public async Task A_node_with_a_wrong_address_or_id_is_not_added()

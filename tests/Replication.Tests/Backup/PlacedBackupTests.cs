@@ -48,6 +48,7 @@ public sealed class PlacedBackupTests
         StoreInfo items = (await RetryAsync(() => first.ListStoresAsync())).Single(store => store.Name == "items");
         Assert.Equal((2, 3), (items.Replicas, items.Partitions));
         await restored.AddNodeAsync(2);
+        await HostCluster.UntilAsync(() => first.Placement.Status.Nodes.Count(node => node.IsReachable) == 2);
         await RetryAsync(() => first.Cluster.RebalanceAsync());
 
         Assert.All(PartitionName.GroupsOf("items", 3), group => Assert.Equal(2, restored.HostsOf(group).Length));

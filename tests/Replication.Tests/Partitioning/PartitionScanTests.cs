@@ -36,6 +36,7 @@ public sealed class PartitionScanTests : PartitionTestBase
             scan.MergeAsync(index => scan.ReadPagesAsync(index, default), Patience).GetAsyncEnumerator(Patience);
 
         await NextAsync(keys, cursor => cursor.Offset == 1);
+        await UntilAsync(() => partitions[0].Limits.Count > 1);
         Assert.Equal(2, partitions[0].Limits.Count);
         Assert.All(partitions, partition => Assert.Empty(partition.Holds));
 

@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Hosting;
 using Replication.Placement;
 using Replication.Placement.Planning;
@@ -36,7 +37,18 @@ internal static class PlacedCluster
         GroupKind kind = GroupKind.KeyValueStore, ReplicaHost? via = null)
     {
         StoreLayout layout = new() { Replicas = replicas, Partitions = partitions };
-        StoreInfo store = await RetryAsync(() => (via ?? cluster.First()).CreateStoreAsync(name, kind, layout));
+        StoreInfo store = await RetryAsync(async () =>
+        {
+            try
+            {
+                return await (via ?? cluster.First()).CreateStoreAsync(name, kind, layout);
+            }
+            catch (CatalogException late) when (late.Message.Contains("is unreachable.", StringComparison.Ordinal))
+            {
+                // A slow node has missed the survey.
+                throw new QuorumUnavailableException(late.Message, default, default);
+            }
+        });
         await UntilAsync(() => cluster.Hosts.All(host => host.Placement.View is var view
             && view.FindStore(name) is { } known && known.Info.Id == store.Id
             && known.Groups.All(group => view.Placement.Find(group.Id) is { } placed

@@ -54,6 +54,19 @@ public sealed class RoutedHandleTests
         }
     }
 
+    [Fact]
+    public async Task A_stream_that_never_opens_fails_instead_of_waiting()
+    {
+        await using HostCluster cluster =
+            await PlacedCluster.StartAsync(1, options => options.WriteTimeout = TimeSpan.FromSeconds(1));
+        using CancellationTokenSource patience = new(HostCluster.Patience);
+
+        IAsyncEnumerable<int> stream = new RoutedCalls(cluster.Node(1).Router, "a").StreamAsync<int>(
+            _ => throw new QuorumUnavailableException("", RejectReason.NotLeader, default), true, patience.Token);
+
+        await Assert.ThrowsAsync<QuorumUnavailableException>(async () => await stream.AnyAsync());
+    }
+
     [Theory]
     [InlineData(0, 1)]
     [InlineData(7, 2)]

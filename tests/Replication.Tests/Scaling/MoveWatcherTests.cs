@@ -76,6 +76,8 @@ public sealed class MoveWatcherTests
 
         public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => throw new NotSupportedException();
 
+        public Task ChangeAsync(MembershipChange change, CancellationToken token) => throw new NotSupportedException();
+
         public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) => Task.CompletedTask;
 
         public Task SetRebalancingAsync(bool isRebalancing, CancellationToken token) => Task.CompletedTask;

@@ -96,6 +96,7 @@ internal sealed class RoutedCalls(GroupRouter router, string group)
             if (router.Find(group, attempt) is { } replica)
             {
                 IAsyncEnumerator<T>? items = null;
+                bool wasOpen = false;
                 try
                 {
                     while (true)
@@ -111,10 +112,12 @@ internal sealed class RoutedCalls(GroupRouter router, string group)
                         catch (Exception e) when (
                             HasLeft(replica, e) || (waits && hasBegun && e is QuorumUnavailableException))
                         {
+                            // An idle stream ends without an item when its replica leaves.
+                            wasOpen |= items is not null && e is not QuorumUnavailableException;
                             break;
                         }
 
-                        attempt = 0;
+                        (attempt, wasOpen) = (0, true);
                         yield return items.Current;
                     }
                 }
@@ -123,7 +126,8 @@ internal sealed class RoutedCalls(GroupRouter router, string group)
                     await (items?.DisposeAsync().AsTask() ?? Task.CompletedTask).ConfigureAwait(false);
                 }
 
-                (start, hasBegun) = (attempt == 0 ? router.Time.GetTimestamp() : start, true);
+                start = attempt == 0 && wasOpen ? router.Time.GetTimestamp() : start;
+                hasBegun |= wasOpen;
             }
 
             bool isOver = IsLate(start) && !(waits && hasBegun);

@@ -14,6 +14,9 @@ internal sealed class ClusterCalls(
     CatalogContext host, HostPlacement placement, PlacementDescription description, NodeChanges changes,
     CatalogClient client) : IClusterCalls
 {
+    /// <summary>Gets whether this node knows that it is in the cluster, and is no witness.</summary>
+    public bool IsDataNode => changes.Nodes.Find(host.Self) is { HoldsData: true };
+
     /// <summary>Gets this node's copy of the placement; null if it knows no placed group.</summary>
     /// <param name="plans">Whether to plan a rebalance.</param>
     public ClusterPlacement? Describe(bool plans) =>
@@ -46,14 +49,7 @@ internal sealed class ClusterCalls(
 
                 if (changes.Nodes.Find(node.NodeId) is null)
                 {
-                    // An empty node with that id would take over the votes of the old one.
-                    if (placement.View.Placement.ReplicasOn(node.NodeId) > 0)
-                    {
-                        throw new ClusterException(
-                            ClusterError.NodeNotEmpty,
-                            $"Node {node.NodeId} has left the cluster, and its replicas are not replaced yet. Wait "
-                                + "for that, or add a node with an id that was never used.");
-                    }
+                    ThrowIfIdIsInUse(node.NodeId);
 
                     // The mark of a node that was just removed may still be there.
                     await MarkAsync(node.NodeId, false, either).ConfigureAwait(false);
@@ -69,14 +65,46 @@ internal sealed class ClusterCalls(
         {
             ThrowIfNotEmpty(node);
             changes.CheckRemoval(node);
-            if (placement.View.Placement.Version > 0 && changes.Nodes.Find(node) is not null)
+
+            // After the mark, neither a move nor a new store can choose the node.
+            bool hasMarked = placement.View.Placement.Version > 0 && changes.Nodes.Find(node) is not null
+                && await MarkAsync(node, true, either).ConfigureAwait(false);
+            try
             {
-                // After the mark, neither a move nor a new store can choose the node.
-                await MarkAsync(node, true, either).ConfigureAwait(false);
+                ThrowIfNotEmpty(node);
+                return await changes.RemoveAsync(node, either).ConfigureAwait(false);
+            }
+            catch (ReplicationException e) when (hasMarked && IsRefusal(e) && changes.IsInAllGroups(node))
+            {
+                // After any other failure the node may still leave, so it must stay empty.
+                await MarkAsync(node, false, either).ConfigureAwait(false);
+                throw;
+            }
+        },
+        token);
+
+    public Task ChangeAsync(MembershipChange change, CancellationToken token) => RunAsync(
+        either =>
+        {
+            if (host.Groups.Catalog is not { } catalog || host.ReferenceGroups() is not [])
+            {
+                throw new ClusterException(
+                    ClusterError.Refused,
+                    "This call is for a cluster that has only placed stores and logs. Change the members of the "
+                        + "unplaced groups instead, with 'replication members' or ChangeMembershipAsync.");
+            }
+
+            foreach (NodeId node in change.Removed)
+            {
                 ThrowIfNotEmpty(node);
             }
 
-            return await changes.RemoveAsync(node, either).ConfigureAwait(false);
+            foreach (ClusterMember member in change.Voters.Concat(change.Learners))
+            {
+                ThrowIfIdIsInUse(member.NodeId);
+            }
+
+            return new MembershipSteps(catalog.Client, host.Self, change, host.Time).RunAsync(either);
         },
         token);
 
@@ -127,6 +155,21 @@ internal sealed class ClusterCalls(
         }
     }
 
+    private static bool IsRefusal(Exception failure) =>
+        failure is ClusterException or QuorumUnavailableException { Reason: RejectReason.MajorityNotActive };
+
+    // An empty node with that id would take over the votes of the old one.
+    private void ThrowIfIdIsInUse(NodeId node)
+    {
+        if (changes.Nodes.Find(node) is null && placement.View.Placement.ReplicasOn(node) > 0)
+        {
+            throw new ClusterException(
+                ClusterError.NodeNotEmpty,
+                $"Node {node} has left the cluster, and its replicas are not replaced yet. Wait for that, or add a "
+                    + "node with an id that was never used.");
+        }
+    }
+
     private void ThrowIfNotEmpty(NodeId node)
     {
         if (placement.View.Placement.ReplicasOn(node) is > 0 and int count)
@@ -170,7 +213,7 @@ internal sealed class ClusterCalls(
 
             // Planning must not occupy a socket thread or an executor.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            return changes.Nodes.Find(host.Self) is { HoldsData: true }
+            return IsDataNode
                 ? await call(either).ConfigureAwait(false)
                 : throw new QuorumUnavailableException(
                     $"Node {host.Self} is a witness or not a member. Send the request to another node.",

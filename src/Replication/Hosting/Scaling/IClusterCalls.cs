@@ -17,6 +17,8 @@ internal interface IClusterCalls
 
     Task<bool> RemoveAsync(NodeId node, CancellationToken token);
 
+    Task ChangeAsync(MembershipChange change, CancellationToken token);
+
     Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token);
 
     Task SetRebalancingAsync(bool isRebalancing, CancellationToken token);

@@ -110,6 +110,9 @@ internal sealed class NodeChanges(
         }
     }
 
+    /// <summary>Tells whether no group has begun to remove a node.</summary>
+    public bool IsInAllGroups(NodeId node) => Groups().All(group => MembersOf(group).Members.Any(m => m.Id == node));
+
     /// <returns>Whether the node was a member.</returns>
     public async Task<bool> RemoveAsync(NodeId node, CancellationToken token)
     {

@@ -15,6 +15,7 @@ public sealed class GatewayCommandTests : ToolTestBase
         using ReplicationClient cluster = Connect();
         await cluster.KeyValueStore("kv").PutAsync("orders/1", "paid");
         await cluster.KeyValueStore("kv").PutAsync("orders/2", "open");
+        await SucceedAsync("store", "create", "p", "--partitions=2");
         await using (SqliteConnection database = new($"Data Source={PathOf("old.db")};Pooling=false"))
         {
             database.Open();
@@ -27,6 +28,7 @@ public sealed class GatewayCommandTests : ToolTestBase
             listen: 127.0.0.1:0
             sources:
               eu: {type: cluster, endpoints: ["{{Connection[1]}}"], timeout: 1min}
+              parts: {type: cluster, endpoints: ["{{Connection[1]}}"], store: p, timeout: 1min}
               hot: {type: cache, of: eu, prefix: orders/}
               old: {type: sqlite, path: old.db, table: t, keyColumn: k, valueColumn: v, timeout: 1min}
               gone: {type: sqlite, path: gone.db, table: t, keyColumn: k, breakDuration: 10min}
@@ -55,8 +57,15 @@ public sealed class GatewayCommandTests : ToolTestBase
         using ReplicationClient client = Connect();
         RangeQuery small = new(KeyRange.Prefix("o/")) { Limit = 1 };
         Assert.Equal(3, await client.KeyValueStore("kv").EnumerateAsync(small).CountAsync());
+        string warnings = "";
+        while (!warnings.Contains("Source parts: Its store is partitioned", StringComparison.Ordinal))
+        {
+            warnings += await gateway.StandardError.ReadLineAsync().WaitAsync(TimeSpan.FromMinutes(1))
+                ?? throw new EndOfStreamException(warnings);
+        }
+
         PosixSignals.Send(gateway.Id, PosixSignals.Terminate);
         Assert.Equal(0, await ExitCodeAsync(gateway));
-        Assert.Contains("Source old: Every get reads all", await gateway.StandardError.ReadToEndAsync());
+        Assert.Contains("Source old: Every get reads all", warnings + await gateway.StandardError.ReadToEndAsync());
     });
 }
