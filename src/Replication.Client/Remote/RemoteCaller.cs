@@ -81,9 +81,9 @@ internal sealed class RemoteCaller(
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
-            Endpoint? endpoint = await (endpoints.Routes.Find(request) is { } replicas
-                ? ChooseReplicaAsync(replicas, route, isLocal, cancellationToken)
-                : ChooseAsync(route, isLocal, cancellationToken)).ConfigureAwait(false);
+            Endpoint? endpoint = endpoints.Routes.Find(request) is { } replicas
+                ? await ChooseReplicaAsync(replicas, route, isLocal, cancellationToken).ConfigureAwait(false)
+                : await ChooseAsync(route, isLocal, cancellationToken).ConfigureAwait(false);
             TimeSpan left = TimeLeft(start);
             if (endpoint is null || left <= TimeSpan.Zero || cancellationToken.IsCancellationRequested)
             {

@@ -36,8 +36,8 @@ public sealed class PlannerTests(ITestOutputHelper output)
         int[] counts = Counts(after);
         int fewest = counts.Zip(Counts(before), (now, was) => Math.Max(0, now - was)).Sum();
         output.WriteLine($"{counts.Min()} to {counts.Max()} replicas, {plan.Moves.Count} moves, at least {fewest}");
-        Assert.All(counts, count => Assert.InRange(count, 108, 132));
-        Assert.InRange(plan.Moves.Count, fewest, 1.2 * fewest);
+        Assert.All(counts, count => Assert.InRange(count, 117, 122));
+        Assert.Equal(fewest, plan.Moves.Count);
         Assert.Empty(PlacementPlanner.Plan(after, balance: true).Moves);
     }
 
