@@ -91,6 +91,18 @@ public sealed class ForwardedAccessTests() : GuardedNodeTest("ch", "us")
     }
 
     [Fact]
+    public async Task A_new_address_may_not_take_a_replica_to_a_forbidden_region()
+    {
+        await CreateAsync();
+        await using GatewayServer listener = new(Secure(new(), 1, "us"), "kv");
+        await listener.StartAsync(new GatewayTests.Reader(_ => Local));
+
+        await DeniedAsync(
+            () => As("root").Cluster.ChangeNodesAsync(new() { Voters = [new(new(1), listener.Address!)] }),
+            "placement in region 'us'");
+    }
+
+    [Fact]
     public async Task A_removed_node_loses_its_rights_even_on_an_open_stream()
     {
         await CreateAsync();

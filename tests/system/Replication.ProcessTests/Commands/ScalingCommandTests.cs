@@ -1,6 +1,12 @@
+using System.Net;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
+using Replication.Grpc;
+using Replication.Hosting;
 using Replication.ProcessTests.Support;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Records;
 
 namespace Replication.ProcessTests.Commands;
 
@@ -32,6 +38,30 @@ public sealed class ScalingCommandTests : ToolTestBase
 
         string[] nodes = Lines(await SucceedAsync("node", "list", "--json", "--timeout", "1min"));
         Assert.Equal([2, 2, 2], nodes.Select(line => (int)JsonNode.Parse(line)!["replicas"]!));
+    }
+
+    [Fact]
+    public async Task Members_changes_the_catalog_if_all_stores_are_placed()
+    {
+        // The tool's own nodes always have an unplaced store.
+        (InMemoryFileSystem disk, Guid id, int port) = (new InMemoryFileSystem(), Guid.NewGuid(), FreePorts.Take(1)[0]);
+        DataDirectory.Initialize(disk, id, new(1), [new(new(1), new($"http://127.0.0.1:{port}"))], Guid.NewGuid());
+        DataDirectory directory = DataDirectory.Open(disk, id, new(1));
+        GrpcTransport transport = new(new() { Listen = new IPEndPoint(IPAddress.Loopback, port) }, directory);
+        await using ReplicaHost host = await ReplicaHost.StartAsync(new()
+        {
+            Options = new() { ClusterId = id, NodeId = new(1) },
+            Directory = directory,
+            Records = new SegmentRecordLogFactory(),
+            Transport = transport,
+        });
+        transport.Serve(host);
+        Connection = ["--endpoints", $"127.0.0.1:{port}"];
+        await UntilAsync("ready", "store", "create", "orders", "--partitions", "1");
+
+        await UntilAsync("(catalog)", "members", "--add", $"1={Connection[1]},region=eu");
+
+        await UntilAsync("\"region\":\"eu\"", "members", "--groups", "orders");
     }
 
     // The commands are idempotent, and may meet an election or a node that lags.
