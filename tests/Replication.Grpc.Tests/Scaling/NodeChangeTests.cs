@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using static Replication.Grpc.Tests.Scaling.GrowingCluster;
