@@ -74,7 +74,7 @@ internal static class BackupCommands
         restore.Options.Single(option => option.Name == "--member").Description =
             "this node's id and address; with --dry-run or --plan, those of all members";
         restore.With(DryRun, Plan).WithSettings("Policy").Options[^1].Description =
-            "with --dry-run or --plan: apply this policy's residency rules to the members' regions";
+            "apply this policy's residency rules to the members' regions";
         AddKey(create.With(Compress, AllowPlainText), "encrypt the backup with this key file");
         AddKey(verify.WithConfig(), "also authenticate and decrypt the backups with this key file");
         AddKey(restore.With(PlainDirectory), "open the backup and encrypt the data directory with this key file");
@@ -172,13 +172,20 @@ internal static class BackupCommands
             Members = settings.Ranked(settings.Members.Values),
             PlanId = parsed.GetValue(Plan),
         };
-        if ((parsed.GetValue(DryRun) || options.PlanId is not null)
-            && settings.Network.Access is { HasPolicy: true } access)
+
+        // A node's configuration may have a policy and leave the region to its certificate. It must still restore.
+        bool checksResidency = parsed.ValuesOf("--policy").Any() || parsed.GetValue(DryRun)
+            || options.PlanId is not null || options.Members.Any(member => member.Region.Length > 0);
+        if (checksResidency && settings.Network.Access is { HasPolicy: true } access)
         {
             AccessPolicy policy =
                 access.PolicyFile is { } file ? AccessPolicy.Load(file) : AccessPolicy.Parse(access.PolicyText!);
             options.AllowsPlacement = (store, member) =>
                 MemberPlacement.Allows(policy, store, member.Region.Length > 0 ? member.Region : null);
+        }
+        else if (settings.Network.Access is { HasPolicy: true })
+        {
+            Warn(["the configured policy's residency rules are not checked, because --member names no region."]);
         }
 
         return parsed.GetValue(DryRun)
@@ -237,7 +244,8 @@ internal static class BackupCommands
         EpochOption.WarnAfterRestore(options.Epoch);
         await Console.Error.WriteLineAsync(
             (isShare
-                ? "Restored this node's share. Restore the other members with the same plan, and start each"
+                ? "Restored this node's share; the table counts only its partitions. Restore the other members with "
+                    + "the same plan, and start each"
                 : $"Restored backup {groups[0].Backup}. Start the node, then add members")
             + ": replication run --node-id "
             + $"{node.NodeId} --cluster-id {settings.Host.ClusterId} --data-directory {settings.DataDirectory}"

@@ -97,14 +97,16 @@ internal sealed class ClientContext
                     && e.Message.StartsWith("There is no group", StringComparison.Ordinal))
             {
                 string remedy = hasStore ? "Choose one with --store." : "'run' and 'dev' host logs with --logs NAME.";
+                string problem = e.Message;
                 if (groups.FirstOrDefault(name => e.Message.Contains($"group '{name}':", StringComparison.Ordinal))
                     is { } other)
                 {
-                    remedy = $"'{other}' is a group of another kind. {remedy}";
+                    problem = $"'{PartitionName.StoreOf(other)}' is a group of another kind.";
+                    remedy = "'replication store list' shows which are stores and which are logs.";
                 }
 
                 string names = string.Join(", ", groups.Select(PartitionName.StoreOf).Distinct());
-                throw new NodeException(ExitCode.BadSetting, $"{e.Message} The groups are: {names}. {remedy}", e);
+                throw new NodeException(ExitCode.BadSetting, $"{problem} The groups are: {names}. {remedy}", e);
             }
         });
     }

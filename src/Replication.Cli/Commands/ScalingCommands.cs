@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Runtime.InteropServices;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
@@ -64,12 +65,18 @@ internal static class ScalingCommands
         NodeSettings settings = context.Settings;
         string text = context.Arguments.GetRequiredValue(Member);
         ClusterMember member = settings.Ranked([SettingText.Member(text, settings.DefaultScheme)])[0];
+        if (!context.IsJson)
+        {
+            await Console.Error.WriteLineAsync($"Waiting for node {member.NodeId} at {member.Address.Authority}.");
+        }
+
         await ChangeAsync(context, $"Adding node {member.NodeId}", cluster => cluster.AddNodeAsync(member));
         ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
         ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == member.NodeId);
-        string voters = string.Join(", ", placement.Nodes.Where(n => n.Role != MemberRole.Learner).Select(n => n.Id));
+        string voters = IdsOf(placement.Nodes.Where(each => each.Role != MemberRole.Learner));
         string advice = node is { IsDraining: true }
             ? $" It is draining; 'replication node drain {node.Id} --cancel' lets it hold replicas."
+            : placement.Nodes.FirstOrDefault(IsStranded) is { } down && down != node ? $" {AdviceFor(down)}"
             : node is { Replicas: 0 } && placement.Groups.Count > 0
                 ? " Run 'replication rebalance' to give it replicas."
             : "";
@@ -86,18 +93,40 @@ internal static class ScalingCommands
             context, $"Removing node {node}", async cluster => isRemoved = await cluster.RemoveNodeAsync(node));
         isRemoved |= before.Any(each => each.Id == node);
         context.Print(
-            isRemoved ? $"Node {node} is removed. You can stop it now." : $"Node {node} is not in the cluster.",
+            isRemoved
+                ? $"Node {node} is removed. You can stop it now."
+                : $"Node {node} is not in the cluster, so nothing was removed. Its nodes are {IdsOf(before)}.",
             new() { ["node"] = node.Value, ["removed"] = isRemoved });
         if (before.Count == 3 && before.Any(each => each.Id == node && each.Role != MemberRole.Learner))
         {
             await Console.Error.WriteLineAsync("Warning: with two nodes, the cluster tolerates no failure.");
         }
+        else if (before.Any(each => each.Id == node && each.Role != MemberRole.Learner))
+        {
+            await Console.Error.WriteLineAsync(
+                "Another node may have gained or lost a vote to keep the number odd; see 'replication node list'.");
+        }
     }
+
+    private static string IdsOf(IEnumerable<ClusterNode> nodes) => string.Join(", ", nodes.Select(node => node.Id));
+
+    private static bool IsStranded(ClusterNode node) =>
+        node is { IsReachable: false, IsDraining: false, Replicas: > 0 };
+
+    private static string AdviceFor(ClusterNode down) =>
+        $"Node {down.Id} is unreachable and holds replicas. Before a rebalance, start it or, if it is lost, run "
+        + $"'replication node drain {down.Id}'.";
+
+    // The signal still ends the process.
+    private static PosixSignalRegistration OnInterrupt(string advice) => PosixSignalRegistration.Create(
+        PosixSignal.SIGINT, _ => Console.Error.WriteLine($"{Environment.NewLine}Interrupted. {advice}"));
 
     private static async Task ChangeAsync(ClientContext context, string work, Func<ClusterAdmin, Task> change)
     {
         using ReplicationClient patient =
             new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
+        using PosixSignalRegistration interrupt =
+            OnInterrupt($"{work} may be incomplete. Run the command again to continue.");
         try
         {
             await Terminal.WithProgressAsync(work, change(patient.Cluster));
@@ -161,6 +190,11 @@ internal static class ScalingCommands
         }
         else
         {
+            foreach (ClusterNode down in (await cluster.ListNodesAsync()).Where(IsStranded))
+            {
+                await Console.Error.WriteLineAsync($"Warning: {AdviceFor(down)}");
+            }
+
             (ClusterPlacement end, long moved) =
                 await FollowAsync(cluster, progress => cluster.RebalanceAsync(progress));
             context.Print(
@@ -171,12 +205,20 @@ internal static class ScalingCommands
                 await Console.Error.WriteLineAsync(
                     $"Warning: node {node.Id} is unreachable and was left out. If it is lost, drain it.");
             }
+
+            if (end.Groups.Any(group => group.Nodes.Count < group.Replicas))
+            {
+                await Console.Error.WriteLineAsync("Warning: some groups lack replicas until you add nodes.");
+            }
         }
     }
 
     private static async Task<(ClusterPlacement End, long Moved)> FollowAsync(
         ClusterAdmin cluster, Func<IProgress<ClusterPlacement>, Task<ClusterPlacement>> run)
     {
+        using PosixSignalRegistration interrupt = OnInterrupt(
+            "An accepted request continues. Follow it with 'replication rebalance --status', or repeat this command "
+            + "with --cancel.");
         long before = (await cluster.GetPlacementAsync()).CompletedMoves;
         using ProgressLine<ClusterPlacement> progress = new(now =>
             $"Moves: {now.CompletedMoves - before} done, {now.Moves.Count} running, {now.Pending.Count} waiting"

@@ -72,7 +72,8 @@ internal static class StatusCommand
             .. Amounts.Stores(placed.SelectMany(store => store.Unavailable), _ => true)
                 .Select(store => $"No leader of {store} responded."),
             .. nodes.Where(KnowsNoLeader)
-                .Select(node => $"Node {node.Id} knows no leader: it is isolated, refused or not added; see its log."),
+                .Select(node =>
+                    $"Node {node.Id} knows no leader: it is isolated, refused, removed or not added; see its log."),
         ];
         if (problems.Length > 0)
         {

@@ -66,11 +66,27 @@ internal static class StoreCommands
         StoreInfo store = await Terminal.WithProgressAsync("Creating", CreateAndWaitAsync(context, name, kind, layout));
         await EpochOption.ApplyToStoreAsync(context, name);
         context.Print($"The {KindOf(store)} '{name}' is ready.", JsonOf(store));
-        if (layout.Replicas is null && store.Replicas == 2)
+        if (layout is { Replicas: null, Partitions: not null })
         {
-            await Console.Error.WriteLineAsync(
-                $"Warning: '{name}' has 2 replicas and tolerates no failure, even with a witness. The count cannot "
-                    + "be changed, so add a third data node and create it again if it must tolerate one.");
+            await WarnOfSmallClusterAsync(context, store);
+        }
+    }
+
+    private static async Task WarnOfSmallClusterAsync(ClientContext context, StoreInfo store)
+    {
+        try
+        {
+            int nodes = (await context.Client.Cluster.ListNodesAsync()).Count(node => !node.Member.IsWitness);
+            if (nodes < store.Replicas)
+            {
+                await Console.Error.WriteLineAsync(
+                    $"Warning: '{store.Name}' starts with {nodes} of {store.Replicas} replicas and tolerates no "
+                        + "failure. It gets the rest by itself as you add data nodes with 'replication node add'.");
+            }
+        }
+        catch (ReplicationException e)
+        {
+            await Console.Error.WriteLineAsync($"Warning: its replicas could not be counted. {e.Message}");
         }
     }
 

@@ -1,4 +1,5 @@
 using Replication.Grpc.Api.V1;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Doctor;
 
@@ -14,7 +15,9 @@ internal static class ConsumerRules
         }
 
         string name = after.Status.Group;
-        return log.Consumers.Select(consumer => Trimmed(name, log, consumer) ?? Lagging(name, before?.Log, consumer))
+        string whole = after.Members is { Placed: true } ? PartitionName.StoreOf(name) : name;
+        return log.Consumers
+            .Select(consumer => Trimmed(name, log, consumer) ?? Lagging(name, whole, before?.Log, consumer))
             .OfType<Finding>().Select(finding => finding with { Groups = [name] });
     }
 
@@ -27,7 +30,7 @@ internal static class ConsumerRules
                 + "consumer. To make retention wait for consumers, use 'replication log retention --wait-up-to'.");
 
     // A busy consumer always has some lag, so it must also lack a record that is older than the sample.
-    private static Finding? Lagging(string name, LogInfoResponse? before, LogConsumerStatus consumer)
+    private static Finding? Lagging(string name, string whole, LogInfoResponse? before, LogConsumerStatus consumer)
     {
         if (before?.Consumers.FirstOrDefault(known => known.Name == consumer.Name) is not { } earlier
             || consumer.Cursor.Position >= before.LastPosition || consumer.Lag < earlier.Lag)
@@ -39,10 +42,12 @@ internal static class ConsumerRules
         return consumer.ActiveInstance.Length == 0
             ? new(
                 FindingKind.LaggingConsumer, Severity.Warning, $"{evidence} and no active instance.",
-                $"Start it, or remove it with 'replication log consumer delete {name} {consumer.Name}'.")
+                "Start it, or wait for a running instance to take over. If it is no longer needed, remove it with "
+                    + $"'replication log consumer delete {whole} {consumer.Name}'.")
             : new(
                 FindingKind.LaggingConsumer, Severity.Warning,
                 $"{evidence} and is not catching up. The lag was {earlier.Lag} when the sample began.",
-                $"Check instance '{consumer.ActiveInstance}' for a slow handler or a record that keeps failing.");
+                $"Check instance '{consumer.ActiveInstance}' for a slow handler or a record that keeps failing. If it "
+                    + "has just died, another instance can take over once its lease expires.");
     }
 }

@@ -53,7 +53,8 @@ internal static class GroupRules
             $"{state} {DescribeVoters(group)}{ruleText}",
             working.Length < group.Members.Count()
                 ? "Repair or replace the members that do not work. Until then, restart no other node."
-                : group.View.Members.Placed ? "Keep the data in a store with at least three replicas, on as many nodes."
+                : group.View.Members.Placed
+                    ? "If it is under-replicated, fix that. Otherwise copy the data to a store with more replicas."
                 : "Add voters with 'replication members'. Use at least three, and one more than a commit rule needs.");
     }
 

@@ -51,8 +51,21 @@ internal static class PlacementRules
                 + (down.Length > 0 ? $" No response from {Amounts.Nodes(down)}." : ""),
             down.Length > 0
                 ? "Start the node. If it is lost for good, replace its replicas with 'replication node drain'."
-                : "Add nodes with 'replication node add'. The missing replicas are then created automatically.")
+                : $"{HowToGrow(survey)} The missing replicas are then created automatically.")
         { Nodes = down, Groups = [placed.Group] };
+
+    private static string HowToGrow(Survey survey)
+    {
+        int[] down =
+        [
+            .. survey.Placement.Nodes
+                .Where(node => !node.Member.IsWitness && !node.IsDraining && !Works(survey, node.Id))
+                .Select(node => node.Id.Value),
+        ];
+        return down.Length > 0
+            ? $"Start {Amounts.Nodes(down)}; during a restore, restore each one's share first."
+            : "Add nodes with 'replication node add'.";
+    }
 
     private static IEnumerable<Finding> Moves(ClusterPlacement placement)
     {
@@ -90,7 +103,11 @@ internal static class PlacementRules
         int moves = placement.Pending.Count(
             move => move.Reason is MoveReason.Balance or MoveReason.RegionSpread && names.Contains(move.Group));
         int[] loads = [.. placement.Nodes.Where(n => !n.IsDraining && !n.Member.IsWitness).Select(n => n.Replicas)];
-        if (moves > 0 && placement is { IsRebalancing: false, Moves: [] } && loads.Length > 0)
+
+        // A drain often leaves even nodes one move short of the best spread of a store.
+        bool isEven = loads.Length == 0
+            || (placement.Pending is [{ Reason: MoveReason.Balance }] && loads.Max() - loads.Min() <= 1);
+        if (moves > 0 && placement is { IsRebalancing: false, Moves: [] } && !isEven)
         {
             yield return new(
                 FindingKind.Imbalance, Severity.Warning,

@@ -10,13 +10,16 @@ public sealed record StoreLayout
     internal const int MaxReplicas = 9;
 
     /// <summary>Gets how many nodes hold the store, or each partition of it, from 1 to 9.</summary>
-    /// <value>By default all nodes. With <see cref="Partitions"/> it is 3, or fewer in a smaller cluster.</value>
+    /// <value>By default all nodes. With <see cref="Partitions"/> it is 3; a smaller cluster starts with fewer, and
+    /// adds the rest as nodes join.</value>
     public int? Replicas { get; init; }
 
     /// <summary>Gets the number of partitions, from 1 to 1,024; null if the store is not partitioned.</summary>
     public int? Partitions { get; init; }
 
     internal bool IsPlaced => Replicas is not null || Partitions is not null;
+
+    internal int? WantedReplicas => IsPlaced ? Replicas ?? DefaultReplicas : null;
 
     /// <exception cref="ArgumentException">A store of this name cannot have the layout.</exception>
     internal static void Check(string name, StoreLayout layout)
@@ -37,8 +40,6 @@ public sealed record StoreLayout
         }
     }
 
-    /// <summary>Tells whether an existing store has this layout. The default of the replicas depends on the size of
-    /// the cluster at the time, so it matches any number.</summary>
-    internal bool Matches(StoreInfo store) =>
-        Partitions == store.Partitions && (Replicas == store.Replicas || (Replicas is null && Partitions is not null));
+    /// <summary>Tells whether an existing store has this layout.</summary>
+    internal bool Matches(StoreInfo store) => Partitions == store.Partitions && WantedReplicas == store.Replicas;
 }

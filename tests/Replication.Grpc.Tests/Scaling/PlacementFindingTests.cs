@@ -71,12 +71,31 @@ public sealed class PlacementFindingTests
             (FindingKind.StuckMove, Still with { Moves = [stuck] }),
             (FindingKind.BlockedDrain, Still with { Nodes = draining, Blocked = [stuck] }),
             (FindingKind.MisplacedReplica, Still with { Pending = [Move with { Reason = MoveReason.Residency }] }),
-            (FindingKind.Imbalance, Still with { Pending = [Move] }),
+            (FindingKind.Imbalance, Still with { Pending = [Move, Move] }),
             (FindingKind.UnderReplicated, Still with { Groups = [Still.Groups[0] with { Replicas = 5 }] }),
         ];
 
         Assert.All(cases, each => Assert.Equal([each.Kind], KindsOf(SurveyOf(each.State), SurveyOf(each.State))));
         Assert.All(cases, each => Assert.Empty(KindsOf(SurveyOf(Still), SurveyOf(each.State))));
+    }
+
+    [Fact]
+    public void One_move_between_even_nodes_is_no_imbalance()
+    {
+        Survey survey = SurveyOf(Still with { Pending = [Move] });
+
+        Assert.Empty(KindsOf(survey, survey));
+    }
+
+    [Fact]
+    public void A_missing_replica_asks_for_the_node_that_is_down()
+    {
+        Survey survey = SurveyOf(Still with { Groups = [Still.Groups[0] with { Replicas = 4 }] }, 4);
+
+        Finding finding = Assert.Single(
+            PlacementRules.Check(survey, survey, [new GroupHealth(survey, survey, survey.Groups.Single())]));
+
+        Assert.StartsWith("Start node 4", finding.Remedy, StringComparison.Ordinal);
     }
 
     [Fact]

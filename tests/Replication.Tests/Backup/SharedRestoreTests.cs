@@ -49,6 +49,27 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         }
     }
 
+    // A letter is a member's region. A capital has priority 0.
+    [Theory]
+    [InlineData("aa", "12")]
+    [InlineData("aaaa", "123")]
+    [InlineData("aaA", "123")]
+    [InlineData("Baaaa", "234")]
+    [InlineData("aaabc", "145")]
+    [InlineData("aaabbc", "12456")]
+    public void Voters_are_chosen_by_count_priority_and_region(string members, string voters)
+    {
+        IEnumerable<ClusterMember> nodes = members.Select((letter, at) => Member(at + 1) with
+        {
+            Region = $"{char.ToLowerInvariant(letter)}",
+            Priority = char.IsUpper(letter) ? 0 : 1,
+        });
+
+        RestoreLayout layout = new(nodes, [], allows: null);
+
+        Assert.Equal(voters, string.Concat(layout.Members.Members.Where(node => node.Votes).Select(node => node.Id)));
+    }
+
     [Fact]
     public async Task Unplaced_groups_start_the_same_history_on_every_member()
     {

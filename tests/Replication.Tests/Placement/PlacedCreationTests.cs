@@ -58,13 +58,13 @@ public sealed class PlacedCreationTests
         await RefusedAsync(CatalogError.TooFewNodes, "needs 2", () => cluster.CreatePlacedAsync("a", 2));
         await RefusedAsync(CatalogError.TooFewNodes, "commit rule", () => cluster.CreatePlacedAsync("safe", 1));
         Assert.Null(host.CatalogGroup);
-        Assert.Equal(1, (await cluster.CreatePlacedAsync("a", null, 2)).Replicas);
+        Assert.Equal(1, (await cluster.CreatePlacedAsync("a", 1, 2)).Replicas);
         await CreateAsync(host, "wide");
         await host.CreateGroupAsync(new("own", GroupKind.KeyValueStore));
 
         const CatalogError Taken = CatalogError.NameConflict;
         await RefusedAsync(Taken, "partitions: 2", () => cluster.CreatePlacedAsync("a", 1, 3));
-        await RefusedAsync(Taken, "replicas: 1", () => cluster.CreatePlacedAsync("a", 3, 2));
+        await RefusedAsync(Taken, "replicas: 1", () => cluster.CreatePlacedAsync("a", null, 2));
         await RefusedAsync(Taken, "another layout", () => CreateAsync(host, "a"));
         await RefusedAsync(Taken, "as a KeyValue", () => cluster.CreatePlacedAsync("a", 1, 2, GroupKind.ReplicatedLog));
         await RefusedAsync(Taken, "replicas: all", () => cluster.CreatePlacedAsync("wide", 1));
@@ -74,6 +74,22 @@ public sealed class PlacedCreationTests
         await host.Placement.ProposeAsync(new SetDraining(host.NodeId, true), default);
         await RefusedAsync(CatalogError.TooFewNodes, "Node 1 is draining", () => cluster.CreatePlacedAsync("b", 1));
         Assert.Equal(["a#0/2", "a#1/2", "own", "wide"], host.Groups);
+    }
+
+    [Fact]
+    public async Task The_default_replicas_grow_to_three_with_the_cluster()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1);
+        ReplicaHost host = cluster.Node(1);
+        Assert.Equal(3, (await cluster.CreatePlacedAsync("a", null, 1)).Replicas);
+        await RetryAsync(() => host.OpenStore("a#0/1").PutAsync("k", "early"));
+        await RetryAsync(() => host.Cluster.RebalanceAsync());
+
+        await cluster.AddNodeAsync(2);
+        ReplicaHost last = await cluster.AddNodeAsync(3);
+
+        await UntilAsync(() => last.Placement.View.Placement.Groups.Any(group => group.Nodes.Count == 3));
+        Assert.Equal("early", await RetryAsync(() => last.OpenStore("a#0/1").GetStringAsync("k")));
     }
 
     [Fact]

@@ -1,5 +1,5 @@
 using Replication.Groups;
-using Replication.Hosting.Scaling;
+using Replication.Placement.Planning;
 using Replication.Raft.Members;
 using Replication.Raft.Quorums;
 

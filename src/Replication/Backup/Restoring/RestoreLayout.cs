@@ -3,6 +3,7 @@ using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Raft.Quorums;
 using Replication.Storage.Identity;
 
 namespace Replication.Backup.Restoring;
@@ -11,7 +12,7 @@ namespace Replication.Backup.Restoring;
 /// </summary>
 internal sealed class RestoreLayout
 {
-    private const int MaxVoters = 5;
+    private const int MinVoters = 3;
     private readonly Dictionary<string, Membership> _placed = new(StringComparer.Ordinal);
 
     public RestoreLayout(
@@ -23,15 +24,7 @@ internal sealed class RestoreLayout
             throw Invalid($"Member {witness.NodeId} is a witness. Restore without it, and add it afterwards.");
         }
 
-        // The regions take turns.
-        HashSet<ClusterMember> voters =
-        [
-            .. Nodes.OrderByDescending(node => node.Priority).GroupBy(node => node.Region)
-                .SelectMany(region => region.Index()).OrderBy(each => each.Index).Take(MaxVoters)
-                .Select(each => each.Item),
-        ];
-        Members = new(
-            Nodes.Select(node => node.InGroup(voters.Contains(node) ? MemberRole.Voter : MemberRole.Learner)));
+        Members = ChooseRoles(Nodes);
         Place(groups, allows ?? ((_, _) => true));
     }
 
@@ -43,6 +36,22 @@ internal sealed class RestoreLayout
     public Membership MembersOf(GroupState group) => _placed.GetValueOrDefault(group.Name, Members);
 
     private static BackupException Invalid(string message) => new(BackupError.Invalid, message);
+
+    // Both of two members vote: a sole voter that is restored again would serve without a peer to refuse it.
+    private static Membership ChooseRoles(ClusterMember[] nodes)
+    {
+        ClusterMember[] ranked = [.. nodes.OrderByDescending(node => node.Priority)];
+
+        // The regions take turns, and priority 0 comes last.
+        HashSet<ClusterMember> first =
+        [
+            .. ranked.GroupBy(node => node.Region).SelectMany(region => region.Index())
+                .OrderBy(each => (each.Item.Priority == 0, each.Index)).Take(MinVoters).Select(each => each.Item),
+        ];
+        VoterChoice choice = new([.. ranked.Select(node => node.NodeId)], CopyRule.Majority);
+        return new(choice.Grow(
+            [.. nodes.Select(node => node.InGroup(first.Contains(node) ? MemberRole.Voter : MemberRole.Learner))]));
+    }
 
     private void Place(IEnumerable<GroupState> groups, Func<string, ClusterMember, bool> allows)
     {

@@ -56,9 +56,9 @@ internal sealed record RestoredCluster(
         return plan == plan.For(id, cluster.Layout, cluster.Choice.Plans, cluster.Floors, options)
             ? cluster with { Plan = plan, Incarnation = plan.Incarnation }
             : throw Invalid(
-                $"This restore does not match plan {plan}. Use the plan's location, backup, groups, revision or time, "
-                + "epoch, cluster id, members, policy and release. If backups were deleted since, make a new plan and "
-                + "restore every member again.");
+                $"This restore does not match plan {options.PlanId}. Check the id for a typo, and use the plan's "
+                + "location, backup, groups, revision or time, epoch, cluster id, members, policy and release. If "
+                + "backups were deleted since, make a new plan and restore every member again.");
     }
 
     public RestorePlan[] ShareOf(NodeId node) =>

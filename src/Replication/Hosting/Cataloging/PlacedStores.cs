@@ -79,7 +79,7 @@ internal sealed class PlacedStores(
         NodeId[] candidates =
             [.. cluster.Members.Where(each => each.HoldsData).Select(each => each.Id).Except(placement.Draining)];
 
-        // The count is permanent, so a drain must not lower it.
+        // Only a small cluster lowers the first count; a drain or an outage does not. The coordinator adds the rest.
         int replicas = layout.Replicas
             ?? Math.Clamp(cluster.Members.Count(each => each.HoldsData), 1, StoreLayout.DefaultReplicas);
         Dictionary<NodeId, StoreReport> reports = await survey.RunAsync(
@@ -119,7 +119,7 @@ internal sealed class PlacedStores(
         [
             .. names.Zip(places, (group, nodes) => new CatalogChange(
                 store with { Id = CatalogContext.NewId(), Name = group, Founders = FoundersOf(name, cluster, nodes) },
-                host.Incarnation) { Replicas = replicas }),
+                host.Incarnation) { Replicas = layout.WantedReplicas!.Value }),
         ];
     }
 

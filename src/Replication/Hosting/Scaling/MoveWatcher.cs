@@ -25,7 +25,7 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
             progress?.Report(now);
             MoveInfo[] left =
             [
-                .. now.Moves.Concat(now.Pending).Concat(now.Blocked)
+                .. now.Moves.Concat(now.Pending).Concat(BlockedOf(now))
                     .Where(move => node.IsNone || move.From == node || move.To == node),
             ];
             if (node.IsNone ? left.Length == 0 && !now.IsRebalancing : IsDrained(now, node))
@@ -75,6 +75,15 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
         }
     }
 
+    // A group that is on every node of a small cluster is balanced, although it wants more replicas.
+    private static IEnumerable<MoveInfo> BlockedOf(ClusterPlacement placement)
+    {
+        NodeId[] nodes = [.. placement.Nodes.Where(node => !node.Member.IsWitness).Select(node => node.Id)];
+        HashSet<string> everywhere =
+            [.. placement.Groups.Where(group => nodes.All(group.Nodes.Contains)).Select(group => group.Group)];
+        return placement.Blocked.Where(move => !move.From.IsNone || !everywhere.Contains(move.Group));
+    }
+
     private static bool AreStuck(IReadOnlyList<MoveInfo> moves) =>
         moves.Count > 0 && moves.All(move => move.Obstacle is not null);
 
@@ -89,12 +98,13 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
 
     private static ClusterException Blocked(MoveInfo[] stuck, NodeId node)
     {
-        IEnumerable<string> causes = stuck.Where(move => move.Obstacle is not null)
+        IEnumerable<string> causes = stuck.Where(move => move.Obstacle is not null).DistinctBy(move => move.Group)
             .GroupBy(move => move.Obstacle, move => move.Group).Take(3)
             .Select(same => $"'{same.First()}'{(same.Count() > 1 ? $" and {same.Count() - 1} more" : "")}: {same.Key}")
             .DefaultIfEmpty("No move makes progress. Run 'replication doctor' to find the cause.");
         return new(ClusterError.Blocked, node.IsNone
             ? $"Some replicas cannot move. {string.Join(' ', causes)}"
+                + (stuck.Any(move => !move.To.IsNone) ? " The planned moves continue when they can." : "")
             : $"Node {node} cannot be drained now. {string.Join(' ', causes)} The drain continues when it can, unless "
                 + "you cancel it.");
     }

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Hosting.Cataloging;
+using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;

@@ -34,9 +34,9 @@ public sealed class CatalogCommandTests : ToolTestBase
     });
 
     [Fact]
-    public Task A_default_of_two_replicas_comes_with_a_warning() => WithDevAsync(["--nodes=2"], async () =>
+    public Task A_start_with_two_replicas_comes_with_a_warning() => WithDevAsync(["--nodes=2"], async () =>
         Assert.Contains(
-            "tolerates no failure", $"{await RunAsync("store", "create", "p", "--partitions=1", "--timeout=1min")}",
+            "2 of 3 replicas", $"{await RunAsync("store", "create", "p", "--partitions=1", "--timeout=1min")}",
             StringComparison.Ordinal));
 
     [Fact]
@@ -44,14 +44,32 @@ public sealed class CatalogCommandTests : ToolTestBase
     {
         JsonNode store = await JsonAsync("store", "create", "p", "--partitions", "2", "--epoch", "5");
 
-        Assert.Equal((1, 2), ((int)store["replicas"]!, (int)store["partitions"]!));
+        Assert.Equal((3, 2), ((int)store["replicas"]!, (int)store["partitions"]!));
         Assert.Equal(5, (int)(await JsonAsync("store", "raise-epoch", "p", "--epoch", "2"))["epoch"]!);
         await Task.WhenAll(
             FailAsync(2, "from 1 to 1024", "store", "create", "q", "--partitions", "0"),
+            FailAsync(2, ": 'p' is a group of another kind", "log", "read", "p"),
             FailAsync(9, "fewer replicas", "store", "create", "q", "--replicas", "3"),
             FailAsync(9, "cannot be deleted alone", "store", "delete", "p#0/2", "--yes"));
-        Assert.Matches($"p\\W+store\\W+{store["id"]}\\W+catalog\\W+1\\W+2", await SucceedAsync("store", "list"));
+        Assert.Matches($"p\\W+store\\W+{store["id"]}\\W+catalog\\W+3\\W+2", await SucceedAsync("store", "list"));
     });
+
+    [Fact]
+    public async Task A_restore_onto_one_node_obeys_residency()
+    {
+        await WithDevAsync(
+            ["--nodes=1"], () => SucceedAsync("backup", "create", "--timeout=1min", "--to", PathOf("b")));
+        await File.WriteAllTextAsync(
+            PathOf("p.yaml"), "version: 1\nrules: []\nresidency: [{stores: [kv], placement: [eu]}]");
+        Connection =
+        [
+            "--node-id=1", $"--cluster-id={Guid.NewGuid()}", "--data-directory", PathOf("new"),
+            "--policy", PathOf("p.yaml"),
+        ];
+
+        await FailAsync(2, "residency rules do not allow", "backup", "restore", PathOf("b"), "--member=1=127.0.0.1:1");
+        await SucceedAsync("backup", "restore", PathOf("b"), "--member=1=127.0.0.1:1,region=eu");
+    }
 
     [Fact]
     public Task Cursors_and_epochs_identify_a_history() => WithDevAsync(["--nodes=1", "--logs=a,b"], async () =>

@@ -33,8 +33,10 @@ public sealed class ScalingCommandTests : ToolTestBase
 
         added.Kill();
         await FailAsync(9, "replication node drain 4", "node", "remove", "4", "--timeout", "1min");
+        await UntilAsync("node drain 4", "node", "add", $"1={Connection[1]}");
         await UntilAsync("Node 4 is drained.", "node", "drain", "4");
         await UntilAsync("Node 4 is", "node", "remove", "4");
+        await UntilAsync("nothing was removed. Its nodes are 1, 2, 3.", "node", "remove", "44");
 
         string[] nodes = Lines(await SucceedAsync("node", "list", "--json", "--timeout", "1min"));
         Assert.Equal([2, 2, 2], nodes.Select(line => (int)JsonNode.Parse(line)!["replicas"]!));

@@ -3,7 +3,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
-namespace Replication.Hosting.Scaling;
+namespace Replication.Placement.Planning;
 
 /// <summary>Chooses the voters of a group that is on every node. Pure; applying it twice changes nothing.</summary>
 /// <param name="fit">The nodes that may gain a vote, the most preferred first. Others lose theirs first.</param>
