@@ -28,7 +28,7 @@ internal interface IHealingNode
     /// <inheritdoc cref="IPlacementPolicy.AllowsPlacement"/>
     bool AllowsPlacement(string group, NodeId peer);
 
-    /// <summary>Names a placed group that has no majority without a node; null if there is none.</summary>
+    /// <summary>Names a placed group that needs a node's address or region; null if there is none.</summary>
     string? GroupThatNeeds(NodeId peer);
 
     /// <summary>Posts a proposal to a group.</summary>

@@ -88,10 +88,10 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
             return $"new member {joining} is still receiving the data";
         }
 
-        // The other nodes would forget its address, and could not reach that group when it returns.
+        // The other nodes would forget its address and region.
         if (node.GroupThatNeeds(voter.Id) is { } placed)
         {
-            return $"placed group '{placed}' has no majority without it; start the node, or delete that store";
+            return $"its replica of '{placed}' must be replaced first; see 'replication rebalance --status'";
         }
 
         // A joint configuration commits only if the old members can, and it cannot be withdrawn.

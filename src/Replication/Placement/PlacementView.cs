@@ -30,9 +30,10 @@ internal sealed class PlacementView(
     /// <summary>Gets the input for placing new groups.</summary>
     public PlannerInput ToPlannerInput() => InputOf(PlannerNodes(replacesDead: true), [.. PlannerGroups()]);
 
-    /// <summary>Names a group that has no majority without a node; null if there is none.</summary>
-    public string? GroupThatNeeds(NodeId node) => state.Groups.FirstOrDefault(group =>
-        group.Nodes.Contains(node) && !HasMajority(group, other => other.Id != node && other.IsReachable))?.Name;
+    /// <summary>Names a group for which a node must stay in the catalog; null if there is none. One without a majority
+    /// needs the node's address. One that spans regions needs its region, to choose a replacement.</summary>
+    public string? GroupThatNeeds(NodeId node) => state.Groups.FirstOrDefault(group => group.Nodes.Contains(node)
+        && (!HasMajority(group, other => other.Id != node && other.IsReachable) || SpansRegions(group)))?.Name;
 
     /// <summary>Plans the moves that follow those in progress. A move from no node adds a missing replica.</summary>
     /// <param name="balance">True to plan a rebalance, which also replaces dead nodes. False to plan only for draining
@@ -123,6 +124,9 @@ internal sealed class PlacementView(
         : HealthOf(from).IsReachable && Unreachable(group).FirstOrDefault() is { IsNone: false } down
             ? $"Node {down} has another replica and is unreachable. Start that node, or drain it."
             : null;
+
+    private bool SpansRegions(PlacedGroup group) =>
+        group.Nodes.Select(id => members.Find(id)?.Region).OfType<string>().Distinct().Count() > 1;
 
     private bool HasMajority(PlacedGroup group, Func<NodeHealth, bool> counts) =>
         2 * group.Nodes.Select(HealthOf).Count(counts) > group.Nodes.Count;

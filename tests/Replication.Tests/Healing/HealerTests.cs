@@ -78,7 +78,7 @@ public sealed class HealerTests
     [InlineData("behind", "learner 4 is not caught up")]
     [InlineData("dead", "learner 4 has not been responding steadily")]
     [InlineData("excluded", "learner 4 is excluded by a residency rule")]
-    [InlineData("needed", "placed group 'single' has no majority without it")]
+    [InlineData("needed", "its replica of 'single' must be replaced first")]
     [InlineData("copies", "cannot commit the change: 3 data copies are required")]
     public void An_obstacle_is_logged_once_and_nothing_is_proposed(string obstacle, string text)
     {
