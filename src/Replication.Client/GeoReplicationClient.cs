@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc.Following;
 using Replication.Partitioning;
+using Replication.Primitives;
 
 namespace Replication.Grpc;
 
@@ -49,14 +50,16 @@ public sealed class GeoReplicationClient : IDisposable
     /// <exception cref="LinkException">The clusters have different numbers of partitions.</exception>
     public Task<PartitionedStore> OpenPartitionedStoreAsync(
         string name, CancellationToken cancellationToken = default) =>
-        PartitionedStore.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), KeyValueStore);
+        PartitionedStore.OpenAsync(
+            name, GetPartitionCountAsync(name, GroupKind.KeyValueStore, cancellationToken), KeyValueStore);
 
     /// <summary>Opens a partitioned log through either cluster. Each partition follows its own primary.</summary>
     /// <exception cref="ArgumentException">Neither cluster has a partitioned group of this name.</exception>
     /// <exception cref="LinkException">The clusters have different numbers of partitions.</exception>
     public Task<PartitionedLog> OpenPartitionedLogAsync(
         string name, CancellationToken cancellationToken = default) =>
-        PartitionedLog.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), ReplicatedLog);
+        PartitionedLog.OpenAsync(
+            name, GetPartitionCountAsync(name, GroupKind.ReplicatedLog, cancellationToken), ReplicatedLog);
 
     /// <summary>Gets the one of <see cref="Clusters"/> to which a group's calls go now.</summary>
     /// <exception cref="NotPrimaryException">No cluster is known to be the primary.</exception>
@@ -78,7 +81,7 @@ public sealed class GeoReplicationClient : IDisposable
         }
     }
 
-    private async Task<int?> GetPartitionCountAsync(string name, CancellationToken token)
+    private async Task<int?> GetPartitionCountAsync(string name, GroupKind kind, CancellationToken token)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         using CancellationTokenSource end = new(Timeout.InfiniteTimeSpan, _time);
@@ -104,7 +107,7 @@ public sealed class GeoReplicationClient : IDisposable
 
         async Task<int?> AskAsync(ReplicationClient cluster)
         {
-            int? count = await cluster.GetPartitionCountAsync(name, end.Token).ConfigureAwait(false);
+            int? count = await cluster.GetPartitionCountAsync(name, kind, end.Token).ConfigureAwait(false);
             if (count is not null)
             {
                 // The other cluster may be lost.

@@ -132,11 +132,13 @@ public sealed class ReplicationClient : IDisposable
     /// <inheritdoc cref="ReplicaHost.OpenPartitionedStoreAsync"/>
     public Task<PartitionedStore> OpenPartitionedStoreAsync(
         string name, CancellationToken cancellationToken = default) =>
-        PartitionedStore.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), KeyValueStore);
+        PartitionedStore.OpenAsync(
+            name, GetPartitionCountAsync(name, GroupKind.KeyValueStore, cancellationToken), KeyValueStore);
 
     /// <inheritdoc cref="ReplicaHost.OpenPartitionedLogAsync"/>
     public Task<PartitionedLog> OpenPartitionedLogAsync(string name, CancellationToken cancellationToken = default) =>
-        PartitionedLog.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), ReplicatedLog);
+        PartitionedLog.OpenAsync(
+            name, GetPartitionCountAsync(name, GroupKind.ReplicatedLog, cancellationToken), ReplicatedLog);
 
     /// <inheritdoc cref="ReplicaHost.OpenPartitionedLinksAsync"/>
     public Task<PartitionedLinks> OpenPartitionedLinksAsync(
@@ -152,7 +154,10 @@ public sealed class ReplicationClient : IDisposable
     internal RemoteBackupSource BackupSource => new(this, _endpoints);
 
     internal Task<int?> GetPartitionCountAsync(string name, CancellationToken token) =>
-        RemotePartitions.CountAsync(_caller, Routes, name, token);
+        GetPartitionCountAsync(name, kind: null, token);
+
+    internal Task<int?> GetPartitionCountAsync(string name, GroupKind? kind, CancellationToken token) =>
+        RemotePartitions.CountAsync(_caller, Routes, name, kind, token);
 
     /// <inheritdoc cref="ReplicaHost.ListStoresAsync"/>
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>

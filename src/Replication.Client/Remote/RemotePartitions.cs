@@ -1,5 +1,7 @@
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
+using Replication.Hosting.Routing;
+using GroupKind = Replication.Primitives.GroupKind;
 
 namespace Replication.Grpc.Remote;
 
@@ -11,7 +13,7 @@ internal static class RemotePartitions
 
     /// <summary>Learns their routes and returns their number. Gateways and older nodes have no partitions.</summary>
     public static async Task<int?> CountAsync(
-        RemoteCaller caller, RouteTable routes, string name, CancellationToken token)
+        RemoteCaller caller, RouteTable routes, string name, GroupKind? kind, CancellationToken token)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         var result = await caller.CallAsync(Locate, new LocateRequest { Group = name }, CallKind.LocalRead, token)
@@ -22,6 +24,8 @@ internal static class RemotePartitions
         }
 
         LocateResponse found = result.Response ?? throw RemoteOutcomes.OfFailedRead(result, name, token);
+        GroupRouter.RequireKind(
+            name, kind, !found.HasIsLog ? null : found.IsLog ? GroupKind.ReplicatedLog : GroupKind.KeyValueStore);
         foreach (GroupRoute route in found.Routes)
         {
             routes.Learn(route);

@@ -14,7 +14,7 @@ internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErro
         {
             Hosting.HostedGroups.CheckName(request.Group, nameof(request));
             int? count = await (peers.Router ?? throw errors.Starting(request.Group, WriteOutcome.Unspecified))
-                .GetPartitionCountAsync(request.Group, context.WorkToken())
+                .GetPartitionCountAsync(request.Group, kind: null, context.WorkToken())
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             if (!peers.Router!.Knows(request.Group))
             {
@@ -24,10 +24,16 @@ internal sealed class RoutingService(PeerGroups peers, GroupCalls calls, ApiErro
             }
 
             string[] groups = count is null ? [request.Group] : PartitionName.GroupsOf(request.Group, count.Value);
-            return new LocateResponse
+            LocateResponse response = new()
             {
                 Partitions = count ?? 0,
                 Routes = { groups.Select(peers.Locate).OfType<GroupRoute>() },
             };
+            if (peers.Router.KindOf(request.Group) is { } kind)
+            {
+                response.IsLog = kind == Primitives.GroupKind.ReplicatedLog;
+            }
+
+            return response;
         });
 }

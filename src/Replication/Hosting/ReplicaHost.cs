@@ -175,18 +175,20 @@ public sealed class ReplicaHost : IAsyncDisposable
     internal Routing.GroupRouter Router { get; }
 
     internal Task<int?> GetPartitionCountAsync(string name, CancellationToken token) =>
-        Router.GetPartitionCountAsync(name, token);
+        Router.GetPartitionCountAsync(name, kind: null, token);
 
     /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
     /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedStore> OpenPartitionedStoreAsync(
         string name, CancellationToken cancellationToken = default) =>
-        PartitionedStore.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), OpenStore);
+        PartitionedStore.OpenAsync(
+            name, Router.GetPartitionCountAsync(name, GroupKind.KeyValueStore, cancellationToken), OpenStore);
 
     /// <summary>Opens a log that was created with partitions. It follows their moves.</summary>
     /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
     public Task<PartitionedLog> OpenPartitionedLogAsync(string name, CancellationToken cancellationToken = default) =>
-        PartitionedLog.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), OpenLog);
+        PartitionedLog.OpenAsync(
+            name, Router.GetPartitionCountAsync(name, GroupKind.ReplicatedLog, cancellationToken), OpenLog);
 
     /// <summary>Gets the links of all partitions of a store or log.</summary>
     /// <exception cref="ArgumentException">There is no partitioned store or log of this name.</exception>

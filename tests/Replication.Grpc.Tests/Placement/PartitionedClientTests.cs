@@ -54,6 +54,9 @@ public sealed class PartitionedClientTests
         await cluster.CreateAsync("s", replicas: 1, partitions: 2);
         await cluster.CreateAsync("l", replicas: 1, partitions: 2, GroupKind.ReplicatedLog);
         await (await cluster.Connect().OpenPartitionedLogAsync("l")).AppendStringAsync("k", "v");
+        ArgumentException wrongKind =
+            await Assert.ThrowsAsync<ArgumentException>(() => cluster.Connect().OpenPartitionedStoreAsync("l"));
+        Assert.Contains("'l' is a log", wrongKind.Message);
         ReplicationClient client = cluster.Connect(
             options => options.CallTimeout = options.AttemptTimeout = options.ConnectTimeout = TimeSpan.FromSeconds(1));
         using CancellationTokenSource patience = new(4 * LoopbackCluster.Patience);

@@ -72,10 +72,23 @@ internal sealed class GroupRouter : IGroupAccess
         : _host.Groups.Where(group => group.StartsWith(name, StringComparison.Ordinal) && IsPlaced(group))
             .Max(group => PartitionName.TryParse(group, out var own) && own.Store == name ? own.Count : (int?)null);
 
-    public async Task<int?> GetPartitionCountAsync(string name, CancellationToken token)
+    public GroupKind? KindOf(string name) => View.FindStore(name)?.Info.Kind;
+
+    /// <summary>Refuses to open a store as a log, or a log as a store. Null stands for any kind.</summary>
+    public static void RequireKind(string name, GroupKind? wanted, GroupKind? actual)
+    {
+        if (wanted is not null && actual is not null && wanted != actual)
+        {
+            string kind = actual == GroupKind.ReplicatedLog ? "log" : "key-value store";
+            throw new ArgumentException($"'{name}' is a {kind}. Open it as one, or choose another name.", nameof(name));
+        }
+    }
+
+    public async Task<int?> GetPartitionCountAsync(string name, GroupKind? kind, CancellationToken token)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         await RefreshIfUnknownAsync(name, token).ConfigureAwait(false);
+        RequireKind(name, kind, KindOf(name));
         return PartitionCountOf(name);
     }
 
