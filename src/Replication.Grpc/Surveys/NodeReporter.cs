@@ -153,7 +153,10 @@ internal sealed class NodeReporter(
             IndexBytes = indexBytes,
             GrownBytes = grownBytes,
             Log = group.Client.IsWitness ? null : group.Log?.LocalInfo?.ToApi(),
+
+            // After a restart, the upgrade may be among the entries that are not yet replayed.
             UpgradeWaitsFor = group is { Engine: LsmEngine, Gate: { Format: < GroupFormat.Upgraded } gate }
+                && status.AppliedId.Term == status.Raft.CurrentTerm
                 ? gate.NameMissing(status.Raft.Leader)
                 : "",
         };
