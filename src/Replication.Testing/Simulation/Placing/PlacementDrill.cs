@@ -37,7 +37,9 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
             .Any(peer => peer is { IsReachable: true, IsDiskFull: true }) == true) ? "a node counts as full" : null);
         Await(FindUnfinished);
         Rebalance();
-        Await(FindImbalance);
+
+        // A group whose lost replica has nowhere to go must not give up a working one for the sake of balance.
+        Await(() => State.Groups.Any(group => group.Nodes.Any(id => cluster.Node(id).IsLost)) ? null : FindImbalance());
         PlacementState balanced = State;
         Rebalance();
         cluster.RunUntil(cluster.Now + (2 * Config.MoveLeaderAfterMilliseconds * Millisecond));
