@@ -90,13 +90,12 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
             where value is not null
             select new Measurement<long>(value.Value, Instruments.Group(hosted.Name)));
 
+    // Leaves out the target of a move, which is expected to be behind.
     private void PerPeer(string name, string? unit, string description, Func<GroupStatus, PeerStatus, long> read) =>
         metrics.Observe(name, unit, description, () =>
             from hosted in groups()
             let status = hosted.Client.Status
             from peer in status.Peers
-
-            // The target of a move is expected to be behind.
             where !status.IsPlaced || status.Raft.Membership.IsVoter(peer.Peer)
             select new Measurement<long>(
                 read(status, peer), Instruments.Group(hosted.Name), new(MetricNames.PeerId, peer.Peer.Value)));
