@@ -182,6 +182,9 @@ internal static class SurveyView
         MoveInfo? move = placement.Moves.FirstOrDefault(each => each.Group == view.Name);
         GroupPlacement? placed = byName[view.Name].FirstOrDefault();
         bool isUnreported = group.Kind == GroupReport.Types.Kind.Unspecified;
+
+        // A group that is on every node of a small cluster is as healthy as an unplaced one.
+        int possible = Math.Min(placed?.Replicas ?? 0, placement.Nodes.Count(node => !node.Member.IsWitness));
         (Condition health, string status) =
             isUnreported && view.Status == "No leader"
                 && view.Replicas.Any(replica => survey.Find(replica.Node)?.State == NodeState.Denied)
@@ -189,7 +192,7 @@ internal static class SurveyView
             : view.Replicas.Count == 0 ? (Condition.Critical, "No replica")
             : view.Health != Condition.Ok ? (view.Health, view.Status)
             : move?.Obstacle is not null ? (Condition.Warning, "Move stuck")
-            : placed?.Nodes.Count < placed?.Replicas ? (Condition.Warning, "Under-replicated")
+            : placed?.Nodes.Count < possible ? (Condition.Warning, "Under-replicated")
             : (Condition.Ok, move is null ? view.Status : "Moving");
         string store = Survey.StoreOf(group);
         return view with { Health = health, Status = status, Store = store == view.Name ? null : store };

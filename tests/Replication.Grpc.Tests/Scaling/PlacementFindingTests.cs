@@ -79,6 +79,17 @@ public sealed class PlacementFindingTests
         Assert.All(cases, each => Assert.Empty(KindsOf(SurveyOf(Still), SurveyOf(each.State))));
     }
 
+    [Theory]
+    [InlineData(3, false)]
+    [InlineData(4, true)]
+    public void The_dashboard_warns_of_a_missing_replica_only_if_a_node_could_hold_it(int nodes, bool warns)
+    {
+        Survey survey = SurveyOf(
+            new() { Nodes = [.. Still.Nodes.Take(nodes)], Groups = [Still.Groups[0] with { Replicas = 5 }] });
+
+        Assert.Equal(warns ? Condition.Warning : Condition.Ok, Assert.Single(SurveyView.Of(survey, 1).Groups).Health);
+    }
+
     [Fact]
     public void One_move_between_even_nodes_is_no_imbalance()
     {
