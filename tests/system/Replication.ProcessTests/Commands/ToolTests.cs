@@ -63,7 +63,7 @@ public sealed class ToolTests : ToolTestBase
         Assert.Equal((2, "read"), ((int)record["position"]!, (string?)record["value"]));
         await FailAsync(11, "Use --from 2", "log", "read", "events", "--from", "1");
         await FailAsync(2, "no link 'dr'", "log", "append", "events", "a", "--durability", "geo:dr");
-        await FailAsync(2, "no replicated log 'kv'", "log", "append", "kv", "a");
+        await FailAsync(2, "'kv' is a group of another kind", "log", "append", "kv", "a");
     });
 
     [Fact]
