@@ -86,7 +86,8 @@ internal static class ConfigRules
         string? obstacle = membership.Members.Count == 0 ? null : rule.Obstacle(membership.Members);
         Demand(
             obstacle is null, nameof(RaftConfig.CommitRule), rule,
-            $"must be satisfiable by the members {membership} ({obstacle})");
+            $"must be satisfiable by the members {membership} ({obstacle})",
+            " After a restore, start without the rule, and set it once the group has the replicas that it needs.");
     }
 
     private static void CheckFounders(RaftConfig config)
@@ -104,11 +105,11 @@ internal static class ConfigRules
     private static void DemandPositive(long value, string setting) =>
         Demand(value >= 1, setting, value, "must be at least 1");
 
-    private static void Demand<T>(bool condition, string setting, T value, string rule)
+    private static void Demand<T>(bool condition, string setting, T value, string rule, string advice = "")
     {
         if (!condition)
         {
-            throw new ArgumentException($"{setting} {rule}, but it is {value}.", setting);
+            throw new ArgumentException($"{setting} {rule}, but it is {value}.{advice}", setting);
         }
     }
 }
