@@ -15,9 +15,10 @@ internal sealed class PeerMessageRouter(
     HostClock clock, ILogger logger) : ITransportHandler
 {
     private const int UnknownMax = 1024;
+    private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(3);
 
-    // Groups that this node does not have and has already logged.
-    private readonly ConcurrentDictionary<GroupId, NodeId> _unknown = [];
+    // When the first message arrived for each group that this node does not have; null once that is logged.
+    private readonly ConcurrentDictionary<GroupId, long?> _unknown = [];
 
     /// <summary>Gets or sets the receiver of the replicated catalog's messages.</summary>
     public Action<NodeId, CatalogMessage>? CatalogReceived { get; set; }
@@ -102,11 +103,18 @@ internal sealed class PeerMessageRouter(
         }
     }
 
-    // Other members keep sending messages for the group, so it is logged only once.
+    // A joining node hears of groups just before it creates them. Otherwise the messages go on, and are logged once.
     private void ReportUnknown(NodeId from, GroupId group)
     {
-        if (!_unknown.ContainsKey(group) && _unknown.Count < UnknownMax && !IsPlaced(group)
-            && _unknown.TryAdd(group, from))
+        if (!_unknown.TryGetValue(group, out long? first))
+        {
+            if (_unknown.Count < UnknownMax && !IsPlaced(group))
+            {
+                _unknown.TryAdd(group, parts.TimeProvider.GetTimestamp());
+            }
+        }
+        else if (first is { } since && parts.TimeProvider.GetElapsedTime(since) >= WarnAfter
+            && _unknown.TryUpdate(group, null, first) && !IsPlaced(group))
         {
             logger.UnknownGroup(from.Value, group.ToString());
         }
