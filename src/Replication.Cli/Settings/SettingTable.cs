@@ -77,7 +77,7 @@ internal static class SettingTable
             (s, t) => s.Host.Timing = Name<TimingPreset>(t)),
         new("HeartbeatInterval", "DURATION", "time between heartbeats (50ms)", (s, t) => s.Host.HeartbeatInterval =
             Duration(t)),
-        new("IdleHeartbeatInterval", "DURATION", "heartbeat interval of idle groups; 0 for the normal one (0ms)",
+        new("IdleHeartbeatInterval", "DURATION", "heartbeat interval of idle groups; 0 for automatic (0ms)",
             (s, t) => s.Host.IdleHeartbeatInterval = Duration(t)),
         new("ThriftyDelay", "DURATION", "accepted for compatibility; has no effect",
             (s, t) => s.Host.ThriftyDelay = Duration(t)),

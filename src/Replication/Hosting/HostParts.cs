@@ -73,7 +73,7 @@ internal sealed class HostParts
         Founders = FoundersOf(group),
         Seed = Mix(Mix(Mix(seed, (ulong)group.Id.Value), (ulong)NodeId.Value), (ulong)bootId),
         HeartbeatInterval = Options.HeartbeatInterval,
-        IdleHeartbeatInterval = Options.IdleHeartbeatInterval,
+        IdleHeartbeatInterval = Options.IdleHeartbeatIntervalOf(group.Partition.Count),
         ElectionTimeoutMin = Options.ElectionTimeoutMin,
         ElectionTimeoutMax = Options.ElectionTimeoutMax,
         LeaseDuration = Options.LeaseDuration,

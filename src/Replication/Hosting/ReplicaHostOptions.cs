@@ -49,10 +49,20 @@ public sealed class ReplicaHostOptions
 
     /// <summary>Gets or sets the time between two heartbeats of a leader whose group has been idle for twenty
     /// heartbeats: for nodes with hundreds of groups.</summary>
-    /// <value>The default value is zero: as <see cref="HeartbeatInterval"/>. Up to 1 h; 30 s are sensible.</value>
+    /// <value>The default value is zero: as <see cref="HeartbeatInterval"/>, but longer in proportion for a store or
+    /// log with more than 32 partitions. Up to 1 h; 30 s are sensible.</value>
     /// <remarks>A lost connection to the leader's node ends the wait for it at once; a machine that vanishes without
     /// one is noticed by its idle groups when the transport notices it.</remarks>
     public TimeSpan IdleHeartbeatInterval { get; set; }
+
+    // However many partitions an idle store has, it sends no more heartbeats than one with 32.
+    internal TimeSpan IdleHeartbeatIntervalOf(int partitions)
+    {
+        const int MaxAtFullRate = 32;
+        return IdleHeartbeatInterval == TimeSpan.Zero && partitions > MaxAtFullRate
+            ? HeartbeatInterval * Math.Ceiling((double)partitions / MaxAtFullRate)
+            : IdleHeartbeatInterval;
+    }
 
     /// <summary>Gets or sets a value that has no effect. It is accepted for compatibility with release 0.1.</summary>
     public TimeSpan ThriftyDelay { get; set; }
