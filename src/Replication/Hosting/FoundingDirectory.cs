@@ -36,7 +36,7 @@ internal sealed class FoundingDirectory : IDisposable
         (Guid cluster, NodeId node, Guid directoryId) = identity;
         if (!DataDirectory.IsInitialized(files))
         {
-            DataDirectory.CheckEmpty(files);
+            DirectoryInitializer.CheckEmpty(files);
             InMemoryFileSystem memory = new();
             DataDirectory.Initialize(memory, cluster, node, members, directoryId);
             return new(files, DataDirectory.Open(memory, cluster, node), files.Lock(DirectoryLayout.Lock));
@@ -61,7 +61,7 @@ internal sealed class FoundingDirectory : IDisposable
             ObjectDisposedException.ThrowIf(_isDisposed, this);
             if (!_isPrepared)
             {
-                DataDirectory.CheckEmpty(_files);
+                DirectoryInitializer.CheckEmpty(_files);
                 IdentityFile.Write(_files, IdentityFile.Read(Planned.Files));
                 _isPrepared = true;
             }

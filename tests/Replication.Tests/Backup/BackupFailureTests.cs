@@ -33,7 +33,7 @@ public sealed class BackupFailureTests : BackupTestBase
             await File.WriteAllBytesAsync(path, new byte[intact.Length]);
             int number = name.StartsWith("backup-000001", StringComparison.Ordinal) ? 1 : 2;
             await FailsAsync(BackupError.Damaged, name, RestoreToAsync(disk, new() { Backup = number }));
-            DataDirectory.CheckEmpty(disk);
+            DirectoryInitializer.CheckEmpty(disk);
 
             File.Delete(path);
             await FailsAsync(BackupError.Damaged, name, BackupArchive.VerifyAsync(Location));
@@ -148,7 +148,7 @@ public sealed class BackupFailureTests : BackupTestBase
             }
 
             Assert.IsType<StorageFailedException>(error);
-            Assert.Throws<DataDirectoryException>(() => DataDirectory.CheckEmpty(disk));
+            Assert.Throws<DataDirectoryException>(() => DirectoryInitializer.CheckEmpty(disk));
         }
     }
 
