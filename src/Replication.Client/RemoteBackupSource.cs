@@ -8,7 +8,7 @@ using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Remote;
-using Replication.Hosting;
+using Replication.Hosting.Cataloging;
 
 namespace Replication.Grpc;
 
@@ -21,13 +21,14 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
         client.GetGroupsAsync(cancellationToken);
 
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken) =>
-        GroupsOf(await client.ListStoresAsync(cancellationToken).ConfigureAwait(false));
+        StoreListing.GroupsOf(await client.ListStoresAsync(cancellationToken).ConfigureAwait(false));
 
-    public async Task<IReadOnlyList<ListedGroup>> GetWholeCatalogAsync(CancellationToken cancellationToken) => GroupsOf(
-        await client.StoreCatalog.TryListAllAsync(cancellationToken).ConfigureAwait(false)
-        ?? throw new AccessDeniedException(
-            "The policy hides some of the catalog's stores or logs from this caller, so a default backup would lack "
-            + "them. Name the groups to back up, or grant admin and read on all stores."));
+    public async Task<IReadOnlyList<ListedGroup>> GetWholeCatalogAsync(CancellationToken cancellationToken) =>
+        StoreListing.GroupsOf(
+            await client.StoreCatalog.TryListAllAsync(cancellationToken).ConfigureAwait(false)
+            ?? throw new AccessDeniedException(
+                "The policy hides some of the catalog's stores or logs from this caller, so a default backup would "
+                + "lack them. Name the groups to back up, or grant admin and read on all stores."));
 
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>
         client.KeyValueStore(store).HoldHistoryAsync(holdId, 0, TimeSpan.Zero, cancellationToken);
@@ -107,12 +108,6 @@ internal sealed class RemoteBackupSource(ReplicationClient client, EndpointSet e
             isUnknown ? BackupError.Invalid : BackupError.Unavailable,
             $"Cannot back up '{request.Group}'. {string.Join(" ", reasons)}");
     }
-
-    private static ListedGroup[] GroupsOf(IEnumerable<StoreInfo> stores) =>
-    [
-        .. stores.Where(store => store.IsInCatalog)
-            .SelectMany(store => ListedGroup.Of(store.Name, store.Replicas, store.Partitions)),
-    ];
 
     private static string Describe(Status status) => status.StatusCode == StatusCode.Unimplemented
         ? "This release has no backups. Upgrade the node."

@@ -19,9 +19,19 @@ public static class TransferExtensions
     {
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(output);
-        return options?.FromPosition is null
-            ? Export.RunAsync(store, output, options ?? new(), cancellationToken)
-            : throw new ArgumentException("FromPosition applies only to a log. Use Range.", nameof(options));
+        return Export.RunAsync(store, output, ForStore(options), cancellationToken);
+    }
+
+    /// <summary>Writes the keys of all partitions in order, with their expiry. Each partition is read at one revision
+    /// of its own.</summary>
+    /// <inheritdoc cref="ExportAsync(IKeyValueStore, Stream, ExportOptions, CancellationToken)" path="/exception"/>
+    public static Task<ExportResult> ExportAsync(
+        this PartitionedStore store, Stream output, ExportOptions? options = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(store);
+        ArgumentNullException.ThrowIfNull(output);
+        return Export.RunAsync(store, output, ForStore(options), cancellationToken);
     }
 
     /// <summary>Writes the records and their headers, up to the end that the log has now.</summary>
@@ -35,6 +45,21 @@ public static class TransferExtensions
         return options is null or { Range: { From.IsEmpty: true, To.IsEmpty: true } }
             ? Export.RunAsync(log, output, options ?? new(), cancellationToken)
             : throw new ArgumentException("Range applies only to a store. Use FromPosition.", nameof(options));
+    }
+
+    /// <summary>Writes the records of one partition after another, with their partition keys.</summary>
+    /// <exception cref="LogTrimmedException">A record was trimmed before the export reached it.</exception>
+    public static Task<ExportResult> ExportAsync(
+        this PartitionedLog log, Stream output, ExportOptions? options = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(log);
+        ArgumentNullException.ThrowIfNull(output);
+        return options is null or { FromPosition: null, Range: { From.IsEmpty: true, To.IsEmpty: true } }
+            ? Export.RunAsync(log, output, options ?? new(), cancellationToken)
+            : throw new ArgumentException(
+                $"Log '{log.Name}' is partitioned, and is exported whole. To start at a position, export one "
+                + "partition.", nameof(options));
     }
 
     /// <summary>Sets the keys of the input, and leaves all others unchanged.</summary>
@@ -52,35 +77,6 @@ public static class TransferExtensions
         this IReplicatedLog log, Stream input, ImportOptions? options = null,
         CancellationToken cancellationToken = default) =>
         RunAsync(new LogImport(log, options ?? new()), input, cancellationToken);
-
-    /// <summary>Writes the keys of all partitions in order, with their expiry. Each partition is read at one revision
-    /// of its own.</summary>
-    /// <inheritdoc cref="ExportAsync(IKeyValueStore, Stream, ExportOptions, CancellationToken)" path="/exception"/>
-    public static Task<ExportResult> ExportAsync(
-        this PartitionedStore store, Stream output, ExportOptions? options = null,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(store);
-        ArgumentNullException.ThrowIfNull(output);
-        return options?.FromPosition is null
-            ? Export.RunAsync(store, output, options ?? new(), cancellationToken)
-            : throw new ArgumentException("FromPosition applies only to a log. Use Range.", nameof(options));
-    }
-
-    /// <summary>Writes the records of one partition after another, with their partition keys.</summary>
-    /// <exception cref="LogTrimmedException">A record was trimmed before the export reached it.</exception>
-    public static Task<ExportResult> ExportAsync(
-        this PartitionedLog log, Stream output, ExportOptions? options = null,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(log);
-        ArgumentNullException.ThrowIfNull(output);
-        return options is null or { FromPosition: null, Range: { From.IsEmpty: true, To.IsEmpty: true } }
-            ? Export.RunAsync(log, output, options ?? new(), cancellationToken)
-            : throw new ArgumentException(
-                $"Log '{log.Name}' is partitioned, and is exported whole. To start at a position, export one "
-                + "partition.", nameof(options));
-    }
 
     /// <summary>Sets the keys of the input in their partitions. The source may have any number of them.</summary>
     /// <inheritdoc cref="ImportAsync(IKeyValueStore, Stream, ImportOptions, CancellationToken)" path="/exception"/>
@@ -102,6 +98,10 @@ public static class TransferExtensions
         ArgumentNullException.ThrowIfNull(log);
         return RunAsync(new PartitionedLogImport(log, options ?? new()), input, cancellationToken);
     }
+
+    private static ExportOptions ForStore(ExportOptions? options) => options?.FromPosition is null
+        ? options ?? new()
+        : throw new ArgumentException("FromPosition applies only to a log. Use Range.", nameof(options));
 
     private static async Task<ImportResult> RunAsync(Import import, Stream input, CancellationToken stop)
     {

@@ -64,8 +64,7 @@ internal static class LinkCommands
         ClientContext.Define(command.With(Log, Partition), async context =>
         {
             string name = StoreOf(context);
-            bool isGroup = (await context.GetGroupsAsync()).Contains(name);
-            int? count = isGroup ? null : await context.Client.GetPartitionCountAsync(name, default);
+            int? count = await context.CountPartitionsAsync(name);
             try
             {
                 await ((count, context.Arguments.GetValue(Partition)) switch

@@ -54,12 +54,7 @@ internal sealed class HostBackupSource(
     public async Task<IReadOnlyList<ListedGroup>> GetCatalogAsync(CancellationToken cancellationToken)
     {
         // A node that has not heard of a catalog asks the others.
-        IReadOnlyList<StoreInfo> stores = await catalog.ListAsync(cancellationToken).ConfigureAwait(false);
-        return
-        [
-            .. stores.Where(store => store.IsInCatalog)
-                .SelectMany(store => ListedGroup.Of(store.Name, store.Replicas, store.Partitions)),
-        ];
+        return StoreListing.GroupsOf(await catalog.ListAsync(cancellationToken).ConfigureAwait(false));
     }
 
     public ValueTask ReleaseAsync(string store, long holdId, CancellationToken cancellationToken) =>

@@ -151,14 +151,14 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <returns>The store.</returns>
     /// <exception cref="ArgumentException">There is no such store on this host.</exception>
     public KeyValueStore KeyValueStore(string group) =>
-        _groups.Find(group)?.Store ?? throw Missing("key-value store", group);
+        _groups.Find(group)?.Store ?? throw Router.Missing("key-value store", group);
 
     /// <summary>Gets a replicated log.</summary>
     /// <param name="group">The name it was defined with.</param>
     /// <returns>The log.</returns>
     /// <exception cref="ArgumentException">There is no such log on this host.</exception>
     public ReplicatedLog ReplicatedLog(string group) =>
-        _groups.Find(group)?.Log ?? throw Missing("replicated log", group);
+        _groups.Find(group)?.Log ?? throw Router.Missing("replicated log", group);
 
     /// <summary>Gets the links of a store or log to other clusters.</summary>
     /// <exception cref="ArgumentException">There is no such store or log with the built-in engine.</exception>
@@ -173,9 +173,6 @@ public sealed class ReplicaHost : IAsyncDisposable
     public IReplicatedLog OpenLog(string group) => Router.OpenLog(group);
 
     internal Routing.GroupRouter Router { get; }
-
-    internal Task<int?> GetPartitionCountAsync(string name, CancellationToken token) =>
-        Router.GetPartitionCountAsync(name, kind: null, token);
 
     /// <summary>Opens a store that was created with partitions. It follows their moves.</summary>
     /// <exception cref="ArgumentException">Nothing of this name is partitioned.</exception>
@@ -194,7 +191,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <exception cref="ArgumentException">There is no partitioned store or log of this name.</exception>
     public Task<PartitionedLinks> OpenPartitionedLinksAsync(
         string name, CancellationToken cancellationToken = default) =>
-        PartitionedLinks.OpenAsync(name, GetPartitionCountAsync(name, cancellationToken), Links);
+        PartitionedLinks.OpenAsync(name, Router.GetPartitionCountAsync(name, kind: null, cancellationToken), Links);
 
     internal LinkedGroup? FindLinks(string group) => _groups.Find(group)?.Links;
 
@@ -210,7 +207,7 @@ public sealed class ReplicaHost : IAsyncDisposable
             {
                 Requests = found.Requests,
             }
-            : throw Missing(typeof(TMachine).Name, group);
+            : throw Router.Missing(typeof(TMachine).Name, group);
 
     /// <summary>Lists the groups: those that the host was defined with, and those that were created while it
     /// ran.</summary>
@@ -460,8 +457,6 @@ public sealed class ReplicaHost : IAsyncDisposable
     private HostedGroup Find(string group)
     {
         ArgumentNullException.ThrowIfNull(group);
-        return _groups.Find(group) ?? throw Missing("group", group);
+        return _groups.Find(group) ?? throw Router.Missing("group", group);
     }
-
-    private ArgumentException Missing(string kind, string group) => Router.Missing(kind, group);
 }

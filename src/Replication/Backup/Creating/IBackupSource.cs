@@ -1,5 +1,4 @@
 using Replication.Backup.Format;
-using Replication.Primitives;
 
 namespace Replication.Backup.Creating;
 
@@ -26,12 +25,7 @@ internal interface IBackupSource
 }
 
 /// <summary>A group in the catalog. Each partition is one.</summary>
-internal sealed record ListedGroup(string Name, bool IsPlaced)
-{
-    public static IEnumerable<ListedGroup> Of(string store, int? replicas, int? partitions) =>
-        (partitions is int count ? PartitionName.GroupsOf(store, count) : [store])
-            .Select(name => new ListedGroup(name, replicas is not null));
-}
+internal sealed record ListedGroup(string Name, bool IsPlaced);
 
 /// <summary>Asks for the changes after a revision, or for the whole state if the history id is 0.</summary>
 internal sealed record ExportRequest(string Group, long HoldId, TimeSpan Hold, long HistoryId, long AfterRevision)

@@ -1,3 +1,4 @@
+using Replication.Backup.Creating;
 using Replication.Catalog;
 using Replication.Errors;
 using Replication.Primitives;
@@ -10,6 +11,14 @@ internal static class StoreListing
     public static IEnumerable<StoreInfo> Of(CatalogState state) => state.Groups.Values
         .Where(change => !PartitionName.TryParse(change.Group.Name, out PartitionName name) || name.Index == 0)
         .Select(InfoOf);
+
+    /// <summary>Lists the groups of those stores and logs that are in the catalog.</summary>
+    public static ListedGroup[] GroupsOf(IEnumerable<StoreInfo> stores) =>
+    [
+        .. stores.Where(store => store.IsInCatalog).SelectMany(
+            store => store.Partitions is int count ? PartitionName.GroupsOf(store.Name, count) : [store.Name],
+            (store, group) => new ListedGroup(group, IsPlaced: store.Replicas is not null)),
+    ];
 
     /// <summary>Describes a store by the creation of its first group.</summary>
     public static StoreInfo InfoOf(CatalogChange first) =>
