@@ -1,5 +1,6 @@
 using System.CommandLine;
 using Replication.Geo;
+using Replication.Partitioning;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 
@@ -60,13 +61,10 @@ internal static class EpochOption
     private static async Task<int> RaiseStoreAsync(ClientContext context, string name, int epoch)
     {
         int? partitions = await context.Client.GetPartitionCountAsync(name, CancellationToken.None);
-        int lowest = int.MaxValue;
-        foreach (string group in partitions is int count ? PartitionName.GroupsOf(name, count) : [name])
-        {
-            lowest = Math.Min(lowest, await RaiseAsync(context.Client.Links(group), epoch));
-        }
-
-        return lowest;
+        int[] epochs = await PartitionCalls.EachAsync<string, int>(
+            partitions is int count ? PartitionName.GroupsOf(name, count) : [name],
+            (group, _) => new(RaiseAsync(context.Client.Links(group), epoch)), CancellationToken.None);
+        return epochs.Min();
     }
 
     private static async Task<int> RaiseAsync(GroupLinks links, int epoch)
