@@ -2,13 +2,17 @@ using Replication.Backup;
 using Replication.Backup.Restoring;
 using Replication.Errors;
 using Replication.Hosting;
+using Replication.Log;
 using Replication.Partitioning;
 using Replication.Primitives;
+using Replication.Raft.Quorums;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
+using Replication.Tests.Encrypting;
 using Replication.Tests.Hosting;
+using Replication.Tests.Log;
 using Replication.Tests.Placement;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
@@ -19,6 +23,8 @@ namespace Replication.Tests.Backup;
 public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClassFixture<SharedRestoreTests.Source>
 {
     private static readonly string[] Partitions = PartitionName.GroupsOf("items", 6);
+
+    private readonly MemoryStorage _storage = new();
 
     [Theory]
     [InlineData(3)]
@@ -47,6 +53,89 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
             Assert.Equal(30, await CountAsync(host));
             Assert.Equal("new", await GetAsync(host, "plain"));
         }
+    }
+
+    [Fact]
+    public async Task A_partitioned_log_keeps_its_records_and_consumers()
+    {
+        List<string[]> expected = [];
+        await using (HostCluster old = await StartSourceAsync(GroupKind.ReplicatedLog))
+        {
+            PartitionedLog log = await old.Node(1).OpenPartitionedLogAsync("data");
+            foreach (IReplicatedLog partition in log.Partitions)
+            {
+                await partition.AppendBatchAsync(LogStreams.Batch(expected.Count + 1, header: "consumed"));
+                await partition.ConsumeAllAsync();
+                await old.Node(1).BackupAsync(_storage, new() { Incremental = true });
+                await partition.AppendBatchAsync(LogStreams.Batch(2, header: "waiting"));
+                expected.Add(await partition.DescribeAsync());
+            }
+
+            await old.Node(1).BackupAsync(_storage, new() { Incremental = true });
+        }
+
+        await using HostCluster cluster = NewCluster();
+        await StartAndSpreadAsync(cluster, await RestoreAllAsync(new() { Members = [Member(1), Member(2)] }));
+
+        // Each node has restored one partition, and has copied the other.
+        foreach ((int at, string group) in PartitionName.GroupsOf("data", 2).Index())
+        {
+            foreach (ReplicatedLog replica in cluster.Hosts.Select(host => host.ReplicatedLog(group)))
+            {
+                await RetryAsync(() => replica.GetInfoAsync().AsTask());
+                Assert.Equal(expected[at], await replica.DescribeAsync());
+            }
+
+            Assert.True(await RetryAsync(() => cluster.Node(1).OpenLog(group).AppendStringAsync("new")) > at + 3);
+        }
+    }
+
+    [Fact]
+    public async Task An_encrypted_backup_leaves_no_plain_text_on_any_member()
+    {
+        TestKeys keys = new();
+        await BackUpStoreAsync(keys);
+        RestoreOptions options = new() { Members = [Member(1), Member(2)], KeyWrapper = keys };
+        InMemoryFileSystem[] disks = await RestoreAllAsync(options);
+        Assert.Empty(disks.SelectMany(Marker.Find));
+
+        await using (HostCluster cluster = NewCluster(node => node.KeyWrapper = keys))
+        {
+            await StartAndSpreadAsync(cluster, disks);
+            await AssertReplicasAsync(cluster);
+        }
+
+        Assert.Empty(disks.SelectMany(Marker.Find));
+        InMemoryFileSystem refused = new();
+        options.KeyWrapper = new TestKeys();
+        await Assert.ThrowsAsync<EncryptionKeyException>(
+            () => BackupArchive.RestoreAsync(_storage, refused, ClusterId, Member(1), options));
+        Assert.Empty(refused.List("").Except([DirectoryLayout.Lock]));
+    }
+
+    [Fact]
+    public async Task A_commit_rule_is_refused_until_the_replicas_have_grown_back()
+    {
+        await BackUpStoreAsync();
+        InMemoryFileSystem[] disks = await RestoreAllAsync(
+            new() { Members = [Member(1) with { Region = "east" }, Member(2) with { Region = "west" }] });
+        CopyRule rule = CopyRule.Parse("copies=2, regions=2");
+        await using HostCluster strict = NewCluster(node => node.CommitRule = rule);
+
+        ArgumentException error = await Assert.ThrowsAsync<ArgumentException>(() => strict.StartNodeAsync(1, disks[0]));
+
+        Assert.Contains("start without the rule", error.Message, StringComparison.Ordinal);
+        await using (HostCluster relaxed = NewCluster())
+        {
+            await StartAndSpreadAsync(relaxed, disks);
+        }
+
+        // A third replica joins under the rule, although its group's log begins with one member.
+        await StartAndSpreadAsync(strict, disks);
+        await strict.AddNodeAsync(3);
+        await UntilSpreadAsync(strict);
+        await AssertReplicasAsync(strict);
+        Assert.All(strict.Hosts, host => Assert.Equal(rule, host.Status("data#0/2").CommitRule));
     }
 
     // A letter is a member's region. A capital has priority 0.
@@ -217,8 +306,43 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         int Next() => random.Next(1, int.MaxValue);
     }
 
-    private static HostCluster NewCluster() =>
-        new() { Configure = CatalogCluster.Configure, Define = PlacedCluster.DefineNothing };
+    private static HostCluster NewCluster(Action<ReplicaHostOptions>? configure = null) =>
+        new() { Configure = CatalogCluster.Configure + configure, Define = PlacedCluster.DefineNothing };
+
+    // One node has no elections. The two partitions of "data" grow to three replicas in a larger cluster.
+    private static async Task<HostCluster> StartSourceAsync(GroupKind kind)
+    {
+        HostCluster cluster =
+            await PlacedCluster.StartAsync(1, node => node.ReadTimeout = node.WriteTimeout = Patience);
+        await cluster.CreatePlacedAsync("data", replicas: null, partitions: 2, kind);
+        await UntilUpgradedAsync(cluster.Hosts);
+        return cluster;
+    }
+
+    private static async Task StartAndSpreadAsync(HostCluster cluster, InMemoryFileSystem[] disks)
+    {
+        foreach ((int at, InMemoryFileSystem disk) in disks.Index())
+        {
+            await cluster.StartNodeAsync(at + 1, disk);
+        }
+
+        await UntilSpreadAsync(cluster);
+    }
+
+    private static Task UntilSpreadAsync(HostCluster cluster) => UntilAsync(() => cluster.Hosts.All(host =>
+        host.Placement.View.Placement.Groups.Count(group => group.Nodes.Count == cluster.Hosts.Count
+            && host.FindGroup(group.Name) is { Client.Presence.IsServingVoter: true }) == 2));
+
+    private static async Task AssertReplicasAsync(HostCluster cluster)
+    {
+        foreach (ReplicaHost host in cluster.Hosts)
+        {
+            PartitionedStore store = await host.OpenPartitionedStoreAsync("data");
+            Assert.Equal(10, await RetryAsync(
+                () => store.EnumerateAsync("").CountAsync(item => Marker.IsIn(item.Value.Span)).AsTask()));
+            await RetryAsync(() => store.PartitionFor("k0").PutAsync("k0", Marker.Text));
+        }
+    }
 
     private static string[] ShareOn(InMemoryFileSystem disk) =>
         Array.FindAll(Partitions, group => disk.List(DirectoryLayout.StateOf(GroupId.FromName(group))).Count > 0);
@@ -237,6 +361,29 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         InMemoryFileSystem disk = new();
         await BackupArchive.RestoreAsync(source.Storage, disk, ClusterId, Member(node), options);
         return disk;
+    }
+
+    private async Task BackUpStoreAsync(TestKeys? keys = null)
+    {
+        await using HostCluster old = await StartSourceAsync(GroupKind.KeyValueStore);
+        PartitionedStore store = await old.Node(1).OpenPartitionedStoreAsync("data");
+        for (int i = 0; i < 10; i++)
+        {
+            await store.PartitionFor($"k{i}").PutAsync(Bytes($"k{i}"), Marker.Value(100, seed: i));
+        }
+
+        await old.Node(1).BackupAsync(_storage, new() { KeyWrapper = keys });
+    }
+
+    private async Task<InMemoryFileSystem[]> RestoreAllAsync(RestoreOptions options)
+    {
+        options.PlanId = (await BackupArchive.PlanRestoreAsync(_storage, ClusterId, options)).Id;
+        return await Task.WhenAll(options.Members.Select(async member =>
+        {
+            InMemoryFileSystem disk = new();
+            await BackupArchive.RestoreAsync(_storage, disk, ClusterId, member, options);
+            return disk;
+        }));
     }
 
     /// <summary>Three backups: a full one, another in a later epoch, and an increment with the data.</summary>

@@ -1,0 +1,90 @@
+using Replication.Errors;
+using Replication.Grpc.Tests.Peers;
+using Replication.Storage.Identity;
+using static Replication.Grpc.Tests.LoopbackCluster;
+using static Replication.Grpc.Tests.Scaling.GrowingCluster;
+
+namespace Replication.Grpc.Tests.Scaling;
+
+/// <summary>Node changes that meet an obstacle. Node 1 is the only voter, so the leader never changes.</summary>
+public sealed class UnfinishedNodeChangeTests
+{
+    private readonly ClusterMember[] _members = TestNode.Members(3);
+
+    [Fact]
+    public async Task A_canceled_addition_leaves_no_learner()
+    {
+        await using LoopbackCluster cluster = new(_members)
+        {
+            Founders = 1,
+            Define = node => node.Options.ReadTimeout = node.Options.WriteTimeout = Patience,
+        };
+        await cluster.StartAsync(1, 2);
+        using CancellationTokenSource interrupt = new();
+        Task adding = cluster[1].Cluster.AddNodeAsync(_members[1] with { NodeId = new(7) }, interrupt.Token);
+        await UntilAsync(() => Task.FromResult(adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"));
+
+        await interrupt.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => adding);
+        Assert.Equal("(1)", MembersOf(cluster));
+    }
+
+    [Fact]
+    public async Task A_learner_that_cannot_catch_up_is_named_and_can_be_removed()
+    {
+        SkippingClock clock = new();
+        await using LoopbackCluster cluster = new(_members)
+        {
+            Founders = 1,
+            HostTimeOf = _ => clock,
+            Define = node => node.KeyValueStores[0] = node.Options.NodeId.Value == 3 ? "misspelled" : Store,
+        };
+        await cluster.StartAsync(1, 2, 3);
+        await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = _members[1..] }));
+        await UntilAsync(() => Task.FromResult(
+            _members.Skip(1).All(node => cluster.Transports[1].IsConnectedTo(node.NodeId))));
+
+        // With three nodes, both learners are to vote.
+        Task refused = RefusedAsync(
+            ClusterError.Refused, "3 is to vote in 'kv'", () => cluster[1].Cluster.AddNodeAsync(_members[2]));
+        while (await Task.WhenAny(refused, Task.Delay(250)) != refused)
+        {
+            clock.Skip(TimeSpan.FromMinutes(3));
+        }
+
+        await refused;
+        await RepeatAsync(() => cluster[1].Cluster.RemoveNodeAsync(new(3)));
+        Assert.Equal("(1 2:Learner)", MembersOf(cluster));
+    }
+
+    [Fact]
+    public async Task A_cluster_that_holds_its_upgrade_can_drain_and_remove_a_node()
+    {
+        await using LoopbackCluster cluster =
+            new(_members) { Founders = 1, Define = node => node.Options.HoldUpgrade = true };
+        await cluster.StartAsync(1, 2);
+        await RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(_members[1]));
+
+        await RepeatAsync(() => cluster[1].Cluster.DrainNodeAsync(new(2)));
+        await RepeatAsync(() => cluster[1].Cluster.RemoveNodeAsync(new(2)));
+
+        Assert.Equal("(1)", MembersOf(cluster));
+        Assert.Null(cluster[1].CatalogGroup);
+    }
+
+    private static string MembersOf(LoopbackCluster cluster) => cluster[1].Status(Store).Raft.Membership.ToString();
+
+    private sealed class SkippingClock : TimeProvider
+    {
+        private long _ticks;
+
+        private TimeSpan Skipped => new(Interlocked.Read(ref _ticks));
+
+        public void Skip(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
+
+        public override long GetTimestamp() => base.GetTimestamp() + (long)(Skipped.TotalSeconds * TimestampFrequency);
+
+        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + Skipped;
+    }
+}
