@@ -132,9 +132,10 @@ internal sealed class RemoteCaller(
                         return result with { Endpoint = endpoint };
                     }
 
-                    // Each replica is asked once without a pause.
+                    // Each replica is asked once without a pause, but not each node of a large cluster.
                     bool isBusy = error?.Reason is RejectReason.Overloaded or RejectReason.CredentialsExpired;
-                    bool isRepeat = isBusy || route.Tried.Contains(endpoint);
+                    bool isRepeat = isBusy || route.Tried.Contains(endpoint)
+                        || route.Tried.Length > placed.Hint.Replicas.Count;
                     Leave(isBusy && !verdict.IsUnreachable ? null : placed, endpoint, error);
                     route = route with { Tried = isRepeat ? [] : [.. route.Tried, endpoint] };
                     if (isRepeat)

@@ -38,7 +38,7 @@ public sealed class PlacedRouteTests
         RunAsync(async (endpoints, caller) =>
         {
             ReplicaRoute route = endpoints.Routes.Of("s#0/64")!;
-            await Task.WhenAll(route.Replicas.Select(node => node.Health.CheckAsync()));
+            await Task.WhenAll(endpoints.All.Select(node => node.Health.CheckAsync()));
             ReplicationError error = isOverloaded
                 ? new() { Reason = RejectReason.Overloaded, Leader = route.Hint.Replicas[0] }
                 : new() { Reason = RejectReason.NotLeader };
@@ -50,6 +50,7 @@ public sealed class PlacedRouteTests
             double[] pauses = [.. method.Attempts.Zip(method.Attempts.Skip(1), (a, b) => (b - a).TotalMilliseconds)];
             Assert.InRange(pauses.First(pause => pause > 0), 1, 5);
             Assert.InRange(pauses.Last(pause => pause > 0), 100, 200);
+            Assert.InRange(method.Attempts.CountBy(time => time).Max(round => round.Value), 1, 5);
         });
 
     private async Task RunAsync(Func<EndpointSet, RemoteCaller, Task> test)
