@@ -58,10 +58,11 @@ internal sealed class TurnContext
     public bool IsStopping { get; set; }
 
     /// <summary>Gets the network.</summary>
-    public required ITransport Transport { get; init; }
+    public required ITransport Transport { get; init => (field, Messages) = (value, new TurnMessages(value)); }
 
     /// <summary>Gets what this turn sends to other nodes.</summary>
-    public TurnMessages Messages => field ??= new TurnMessages(Transport);
+    /// <remarks>It must exist before the first turn, because a new group reads it on another thread.</remarks>
+    public TurnMessages Messages { get; private init; } = null!;
 
     /// <summary>Gets who is told the members of a group at its start and whenever they change.</summary>
     public required Action<GroupId, Membership> MembersChanged { get; init; }
