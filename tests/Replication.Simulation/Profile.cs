@@ -49,6 +49,9 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     /// <summary>Gets the variant of <see cref="Geo"/> in etcd mode. The default mix does not draw it.</summary>
     public static Profile Etcd { get; } = new("etcd", seed => GeoProfile.WithEtcd(GeoProfile.Draw(seed)));
 
+    /// <summary>Gets the settings that the swarm draws for every 64th seed: slow disks whose flushes overlap.</summary>
+    public static Profile Flushes { get; } = new("flushes", seed => Swarm.Draw((64 * seed) + 16) with { Seed = seed });
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
@@ -77,7 +80,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     public static string Names => string.Join(", ", All.Select(profile => profile.Name))
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
-    private static IEnumerable<Profile> All => Mix.Select(part => part.Profile).Prepend(Default).Append(Etcd);
+    private static IEnumerable<Profile> All => [Default, .. Mix.Select(part => part.Profile), Etcd, Flushes];
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm
