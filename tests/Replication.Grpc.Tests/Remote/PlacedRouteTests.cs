@@ -37,14 +37,14 @@ public sealed class PlacedRouteTests
     public Task The_backoff_reaches_its_limit_however_many_nodes_are_known(bool isOverloaded, int count) =>
         RunAsync(async (endpoints, caller) =>
         {
-            ReplicaRoute route = endpoints.Routes.Of("s#0/64")!;
+            ReplicaRoute route = endpoints.Routes.Of("s#20/64")!;
             await Task.WhenAll(endpoints.All.Select(node => node.Health.CheckAsync()));
             ReplicationError error = isOverloaded
                 ? new() { Reason = RejectReason.Overloaded, Leader = route.Hint.Replicas[0] }
                 : new() { Reason = RejectReason.NotLeader };
             Refusals method = new(count, error, _clock);
 
-            var result = await caller.CallAsync(method, new() { Group = "s#0/64" }, CallKind.Read, default);
+            var result = await caller.CallAsync(method, new() { Group = "s#20/64" }, CallKind.Read, default);
 
             Assert.NotNull(result.Response);
             double[] pauses = [.. method.Attempts.Zip(method.Attempts.Skip(1), (a, b) => (b - a).TotalMilliseconds)];
