@@ -77,6 +77,7 @@ internal sealed class SnapshotNemesis(IClusterDriver driver, IOutage outage, Fun
     // A moment that was missed is no reason to spare the nodes: the hit is counted as what it was.
     private async Task<bool> HitTwiceAsync(SplitMix64 random)
     {
+        int damage = _traces.CountDamage(_receiver);
         await _moment.ConfigureAwait(false);
         if (Objection is not null
             || !await HitAsync(OfTransfer[random.Next(0, OfTransfer.Length)]).ConfigureAwait(false)
@@ -87,8 +88,16 @@ internal sealed class SnapshotNemesis(IClusterDriver driver, IOutage outage, Fun
 
         await Task.Delay(random.Next(0, 2) * random.Next(0, InstallationMillisecondsMax), CancellationToken.None)
             .ConfigureAwait(false);
-        return await HitAsync(OfInstallation[random.Next(0, OfInstallation.Length)]).ConfigureAwait(false)
+        bool hasRecovered = await HitAsync(OfInstallation[random.Next(0, OfInstallation.Length)]).ConfigureAwait(false)
             && await CatchesUpAsync(CancellationToken.None).ConfigureAwait(false);
+
+        // The repair from a peer hides a missing flush from the clients.
+        if (_traces.CountDamage(_receiver) > damage)
+        {
+            Objection = $"Node {_receiver} had a damaged replica after its snapshot was interrupted.";
+        }
+
+        return hasRecovered;
     }
 
     private async Task<bool> HitAsync(string victims)

@@ -23,6 +23,9 @@ internal sealed partial class SnapshotTraces(IClusterDriver driver)
     public int CountInstalled() =>
         driver.Nodes.Sum(node => Installed().Matches(PrintedBy(node)).DistinctBy(line => line.Value).Count());
 
+    /// <summary>Counts how often a node has found one of its replicas damaged.</summary>
+    public int CountDamage(int node) => PrintedBy(node).AsSpan().Count("Replication[3680]");
+
     private long LengthOf(int node, string name)
     {
         DirectoryInfo groups = new(Path.Combine(driver.DataOf(node), "snapshots"));
