@@ -11,8 +11,12 @@ try
 {
     await using Cluster eu = await Cluster.StartAsync(Path.Combine(root.FullName, "eu"));
     await using Cluster us = await Cluster.StartAsync(Path.Combine(root.FullName, "us"));
-    using ReplicationClient client =
-        new(new() { Endpoints = { us.Address }, AttemptTimeout = TimeSpan.FromSeconds(10) });
+    using ReplicationClient client = new(new()
+    {
+        Endpoints = { us.Address },
+        AttemptTimeout = TimeSpan.FromSeconds(10),
+        CallTimeout = TimeSpan.FromSeconds(30),
+    });
     IKeyValueStore embedded = eu.Host.KeyValueStore("orders"), remote = client.KeyValueStore("orders");
     await embedded.PutStringAsync("1", "2 tea");
     await remote.PutStringAsync("1", "1 coffee");
