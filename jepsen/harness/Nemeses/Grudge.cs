@@ -33,7 +33,7 @@ internal sealed record Grudge(string Kind, IReadOnlyList<(int From, int To)> Cut
         {
             "isolate-one" => new Grudge($"isolate-one {shuffled[0]}", Apart([shuffled[0]], Others(nodes, shuffled[0]))),
             "isolate-leader" => new Grudge($"isolate-leader {victim}", Apart([victim], Others(nodes, victim))),
-            "halves" => Halves(shuffled),
+            "halves" => Halves([victim, .. Others(shuffled, victim)]),
             "majority-ring" => new Grudge($"majority-ring {string.Join(' ', shuffled)}", Ring(shuffled)),
             "bridge" => Bridge(shuffled),
             "deaf-leader" => new Grudge(
@@ -71,6 +71,7 @@ internal sealed record Grudge(string Kind, IReadOnlyList<(int From, int To)> Cut
         _ => 2,
     };
 
+    // The first node is the leader: it keeps some followers, but no majority.
     private static Grudge Halves(int[] shuffled)
     {
         int minority = (shuffled.Length - 1) / 2;

@@ -71,6 +71,11 @@ public sealed class GrudgeTests
     }
 
     [Fact]
+    public void Halves_leave_the_leader_one_of_four_followers() => Assert.All(
+        Enumerable.Range(1, 20),
+        seed => Assert.Equal(3, Draw("halves", 5, (ulong)seed).Cuts.Count(cut => cut.From == Leader)));
+
+    [Fact]
     public void A_deaf_leader_sends_and_a_mute_one_receives()
     {
         Assert.All(Draw("deaf-leader", 5, seed: 5).Cuts, cut => Assert.Equal(Leader, cut.To));
