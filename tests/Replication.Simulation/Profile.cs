@@ -3,6 +3,7 @@ using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Faults;
 using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Links;
+using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Repair;
@@ -52,6 +53,25 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     /// <summary>Gets the settings that the swarm draws for every 64th seed: slow disks whose flushes overlap.</summary>
     public static Profile Flushes { get; } = new("flushes", seed => Swarm.Draw((64 * seed) + 16) with { Seed = seed });
 
+    /// <summary>Gets leadership transfers under leases. Writes are rare, so a node that gets the request late can
+    /// still win.</summary>
+    public static Profile Transfers { get; } = new("transfers", seed => Leases.Draw(seed) with
+    {
+        Faults = FaultClasses.Transfers | FaultClasses.Partitions,
+        Network = NetworkMode.Connections,
+        OperationsPerSecond = 5,
+    });
+
+    /// <summary>Gets membership changes of two voters and a witness, while a voter is slow or cut off.</summary>
+    public static Profile Removals { get; } = new("removals", seed => Members.Draw(seed) with
+    {
+        Nodes = 3,
+        Regions = 1,
+        Witnesses = 1,
+        Faults = FaultClasses.Members | FaultClasses.Pauses | FaultClasses.DiskTrouble,
+        FaultIntervalMilliseconds = 500,
+    });
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
@@ -80,7 +100,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
     public static string Names => string.Join(", ", All.Select(profile => profile.Name))
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
-    private static IEnumerable<Profile> All => [Default, .. Mix.Select(part => part.Profile), Etcd, Flushes];
+    private static IEnumerable<Profile> All =>
+        [Default, .. Mix.Select(part => part.Profile), Etcd, Flushes, Transfers, Removals];
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm
