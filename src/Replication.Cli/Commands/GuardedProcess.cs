@@ -7,48 +7,25 @@ namespace Replication.Cli.Commands;
 /// <summary>Runs a program that must not outlast a lock. It shares this process's standard streams.</summary>
 internal static class GuardedProcess
 {
-    private const int SigHup = 1;
     private const int SigKill = 9;
     private const int SigPipe = 13;
-    private const int SigTerm = 15;
     private const int SignaledExitBase = 128;
 
     private static readonly TimeSpan ReapInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan OrphanInterval = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan KillInterval = TimeSpan.FromMilliseconds(10);
 
-    private static readonly (PosixSignal Signal, int Number)[] Forwarded =
-        [(PosixSignal.SIGHUP, 1), (PosixSignal.SIGINT, 2), (PosixSignal.SIGQUIT, 3), (PosixSignal.SIGTERM, 15)];
-
     /// <summary>Returns the program's exit code, once its orphans have ended too. Kills it and its descendants when
     /// the lock is lost.</summary>
     public static async Task<int> RunAsync(
         ProcessStartInfo start, Orphans? orphans, CancellationToken signaled, CancellationToken lost)
     {
-        using Process process = Start(start);
-        int stops = 0;
-        PosixSignalRegistration[] signals = Array.ConvertAll(Forwarded, each =>
-            PosixSignalRegistration.Create(each.Signal, context =>
-            {
-                // This process must keep renewing the lock for as long as the program runs.
-                context.Cancel = true;
-
-                // A program that survives SIGHUP has only reloaded its settings.
-                Interlocked.Add(ref stops, each.Number != SigHup || process.HasExited ? 1 : 0);
-                if (!OperatingSystem.IsWindows() && !process.HasExited)
-                {
-                    _ = SendSignal(process.Id, each.Number);
-                }
-            }));
+        using Process process = new() { StartInfo = start };
+        using SignalForwarder signals = new(signaled);
+        Start(process);
+        signals.Attach(process);
         try
         {
-            // A signal that came while the program was starting has not been forwarded.
-            if (signaled.IsCancellationRequested && Interlocked.Increment(ref stops) == 1
-                && !OperatingSystem.IsWindows() && !process.HasExited)
-            {
-                _ = SendSignal(process.Id, SigTerm);
-            }
-
             Task exit = process.WaitForExitAsync(lost);
             while (await Task.WhenAny(exit, Task.Delay(ReapInterval, CancellationToken.None)) != exit)
             {
@@ -56,17 +33,13 @@ internal static class GuardedProcess
             }
 
             await exit;
-            bool hungUp = process.ExitCode == SignaledExitBase + SigHup;
-            await WaitForOrphansAsync(orphans, () => hungUp || Volatile.Read(ref stops) > 0, lost);
+            bool hungUp = process.ExitCode == SignaledExitBase + SignalForwarder.SigHup;
+            await WaitForOrphansAsync(orphans, () => hungUp || signals.IsStopping, lost);
         }
         catch (OperationCanceledException)
         {
             // There is no grace period: the next holder may start at any moment.
             await KillAsync(process, orphans);
-        }
-        finally
-        {
-            Array.ForEach(signals, signal => signal.Dispose());
         }
 
         return process.ExitCode;
@@ -82,7 +55,7 @@ internal static class GuardedProcess
             signaled.IntersectWith(running);
             foreach (int id in running.Where(id => isStopping() && signaled.Add(id)))
             {
-                _ = SendSignal(id, SigTerm);
+                _ = SignalForwarder.Send(id, SignalForwarder.SigTerm);
             }
 
             if (round == QuietRounds)
@@ -98,18 +71,18 @@ internal static class GuardedProcess
 
     private static async Task KillAsync(Process process, Orphans? orphans)
     {
-        orphans?.Collect(process.Id).ForEach(id => _ = SendSignal(id, SigKill));
+        orphans?.Collect(process.Id).ForEach(id => _ = SignalForwarder.Send(id, SigKill));
         process.Kill(entireProcessTree: true);
         await process.WaitForExitAsync();
 
         // Each round makes orphans of the next generation. Another user's processes cannot be killed.
-        while (orphans?.Collect(program: null).FindAll(id => SendSignal(id, SigKill) == 0) is [_, ..])
+        while (orphans?.Collect(program: null).FindAll(id => SignalForwarder.Send(id, SigKill) == 0) is [_, ..])
         {
             await Task.Delay(KillInterval);
         }
     }
 
-    private static Process Start(ProcessStartInfo start)
+    private static void Start(Process process)
     {
         if (!OperatingSystem.IsWindows())
         {
@@ -118,13 +91,13 @@ internal static class GuardedProcess
             SetHandler(SigPipe, NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "getpid"));
 
             // .NET would search the current directory before the PATH.
-            start.ArgumentList.Insert(0, start.FileName);
-            start.FileName = "/usr/bin/env";
+            process.StartInfo.ArgumentList.Insert(0, process.StartInfo.FileName);
+            process.StartInfo.FileName = "/usr/bin/env";
         }
 
         try
         {
-            return Process.Start(start)!;
+            process.Start();
         }
         catch (Exception e) when (e is Win32Exception or InvalidOperationException)
         {
@@ -132,10 +105,6 @@ internal static class GuardedProcess
                 $"{e.Message.TrimEnd('.')}. Give a program and its arguments after --.", e);
         }
     }
-
-    [DllImport("libc", EntryPoint = "kill")]
-    [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
-    private static extern int SendSignal(int processId, int signal);
 
     [DllImport("libc", EntryPoint = "signal")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]

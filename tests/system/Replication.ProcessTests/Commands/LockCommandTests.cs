@@ -44,6 +44,17 @@ public sealed class LockCommandTests : ToolTestBase
         Assert.Equal(143, await GuardedProcess.RunAsync(new("sleep", ["30"]), null, new(canceled: true), default));
 
     [Fact]
+    public async Task An_early_signal_that_is_handled_after_the_start_reaches_the_program()
+    {
+        using CancellationTokenSource signaled = new();
+        Task<int> run = GuardedProcess.RunAsync(new("sleep", ["30"]), null, signaled.Token, default);
+
+        await signaled.CancelAsync();
+
+        Assert.Equal(143, await run);
+    }
+
+    [Fact]
     public async Task Keep_alive_retries_past_the_time_to_live_until_the_lease_is_gone()
     {
         using ReplicationClient unused = new(new() { Endpoints = { new("http://127.0.0.1:1") } });
