@@ -103,6 +103,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task Five_rounds_of_the_kill_test_lose_nothing_and_leave_equal_replicas()
     {
         using KvProcesses.Processes.TemporaryDirectory directory = new("replication-kill-test");

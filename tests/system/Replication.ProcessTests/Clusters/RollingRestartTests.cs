@@ -37,6 +37,7 @@ public sealed class RollingRestartTests : IDisposable
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task At_default_timeouts_writes_fail_in_a_stall_but_not_in_a_restart()
     {
         await using TestCluster cluster = await TestCluster.StartAsync();

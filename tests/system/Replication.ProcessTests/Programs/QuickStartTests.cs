@@ -36,9 +36,13 @@ public sealed class QuickStartTests
         Assert.True(Row(output, "scans") > 0 && Row(output, "compare-and-sets") > 0, output);
     }
 
+    [Fact]
+    [Trait("Size", "Full")]
+    public Task One_rolled_back_key_makes_the_run_fail() =>
+        One_sabotaged_key_makes_the_run_fail("rollback", "RolledBack");
+
     [Theory]
     [InlineData("delete", "Missing")]
-    [InlineData("rollback", "RolledBack")]
     public async Task One_sabotaged_key_makes_the_run_fail(string way, string verdict)
     {
         (int code, string output) =

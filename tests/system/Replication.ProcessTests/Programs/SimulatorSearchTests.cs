@@ -11,8 +11,11 @@ public sealed class SimulatorSearchTests(SimulatorSearchTests.Copy copy) : IClas
 {
     private static readonly string Repository = SourceCopy.FindRepository(AppContext.BaseDirectory);
 
+    [Fact]
+    public void A_wrong_acknowledgement_is_found() => A_planted_bug_is_found("follower-acknowledges-its-whole-log");
+
     [Theory]
-    [InlineData("follower-acknowledges-its-whole-log")]
+    [Trait("Size", "Full")]
     [InlineData("commit-past-the-verified-prefix")]
     [InlineData("unconfirmed-read-answered")]
     public void A_planted_bug_is_found(string name)

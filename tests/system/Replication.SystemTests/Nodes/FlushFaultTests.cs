@@ -29,9 +29,15 @@ public sealed class FlushFaultTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("log", 10)]
+    [InlineData("tables", 1)]
+    public Task A_failed_sync_stops_only_its_node(string files, int from) =>
+        A_node_with_a_failed_durable_call_stops_says_why_and_the_cluster_goes_on("fdatasync", "EIO", files, from);
+
+    [Theory]
+    [Trait("Size", "Full")]
     [InlineData("pwrite64", "EIO", "log", 10)]
     [InlineData("pwrite64", "ENOSPC", "log", 10)]
-    [InlineData("fdatasync", "EIO", "log", 10)]
     [InlineData("fdatasync", "ENOSPC", "log", 10)]
     [InlineData("pwrite64", "EIO", "log state", 1)]
     [InlineData("fdatasync", "ENOSPC", "log state", 1)]
@@ -42,7 +48,6 @@ public sealed class FlushFaultTests : IAsyncLifetime
     [InlineData("fsync", "EIO", "state directory", 1)]
     [InlineData("fsync", "ENOSPC", "state directory", 2)] // The first one is part of the start.
     [InlineData("pwrite64", "ENOSPC", "tables", 1)]
-    [InlineData("fdatasync", "EIO", "tables", 1)]
     public async Task A_node_with_a_failed_durable_call_stops_says_why_and_the_cluster_goes_on(
         string call, string error, string files, int from)
     {
