@@ -62,7 +62,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         OperationsPerSecond = 5,
     });
 
-    /// <summary>Gets membership changes of two voters and a witness, while a voter is slow or cut off.</summary>
+    /// <summary>Gets membership changes of two voters and a witness, while a voter is slow or paused.</summary>
     public static Profile Removals { get; } = new("removals", seed => Members.Draw(seed) with
     {
         Nodes = 3,
@@ -93,7 +93,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("placement", PlacementProfile.Draw), 0),
     ];
 
-    /// <summary>Gets the mix of all profiles.</summary>
+    /// <summary>Gets the default mix.</summary>
     public static Profile Default { get; } = new("default", seed => Pick(seed).Draw(seed));
 
     /// <summary>Gets the names of all profiles.</summary>

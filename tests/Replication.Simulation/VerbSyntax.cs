@@ -15,7 +15,7 @@ internal static class VerbSyntax
         Symbols.Number("--seeds", "Seeds to run.", 1, long.MaxValue, 100),
         Count("--minutes", "Time limit.", 24 * 60),
         From(),
-        ProfileOption("default, a mix of all others"),
+        ProfileOption("default, a mix of most others"),
         Workers(),
         Symbols.Text("--ledger", "file", "Append the totals to this file."),
         Symbols.Text("--failures", "directory", "Receives the plans and pages of failures."),
@@ -39,7 +39,7 @@ internal static class VerbSyntax
     {
         Symbols.Number<long>("--seeds", "Seeds to run.", 1, int.MaxValue, 100),
         From(),
-        ProfileOption("default, a mix of all others"),
+        ProfileOption("default, a mix of most others"),
         Workers(),
         Symbols.Flag("--once", "Run each seed once. Needs --write or --compare."),
         Symbols.Text("--write", "file", "Receives the hashes."),
