@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Replication.Faster.Tests.Compatibility;
+using Replication.FixtureWriter;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
@@ -13,6 +14,10 @@ if (args is not [string live, string output])
     Console.Error.WriteLine("Run write-fixture COMMIT instead of this program.");
     return 2;
 }
+
+#if CLUSTER
+await new ClusterFixtureWriter($"{live}-cluster", $"{output}-cluster").WriteAsync();
+#endif
 
 FixtureCluster cluster = new(live, day: 0);
 ClusterMember[] members = [.. Nodes.Select(node => new ClusterMember(node, new Uri($"http://127.0.0.1:700{node}")))];
@@ -121,15 +126,4 @@ void RememberPeers()
     }
 }
 
-void Copy(string node)
-{
-    foreach (string path in Directory.GetFileSystemEntries(Path.Combine(live, node), "*", SearchOption.AllDirectories))
-    {
-        string target = Path.Combine(output, Path.GetRelativePath(live, path));
-        Directory.CreateDirectory(Directory.Exists(path) ? target : Path.GetDirectoryName(target)!);
-        if (File.Exists(path) && Path.GetFileName(path) != "lock")
-        {
-            File.Copy(path, target);
-        }
-    }
-}
+void Copy(string node) => NodeFiles.Copy(Path.Combine(live, node), Path.Combine(output, node));

@@ -1,0 +1,120 @@
+using System.Collections.Concurrent;
+using System.Net;
+using KvProcesses.Processes;
+using Replication.Etcd;
+using Replication.Faster;
+using Replication.Grpc;
+using Replication.Hosting;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+
+namespace Replication.Compatibility.Tests.Support;
+
+/// <summary>Up to four nodes in this process, with real directories, gRPC on loopback and the etcd API.</summary>
+/// <param name="root">The folder that holds the data directories.</param>
+/// <param name="minute">The start time, counted from a fixed date so that nothing in a fixture expires.</param>
+internal sealed class FixtureNodes(string root, int minute) : IAsyncDisposable
+{
+    public static readonly Guid ClusterId = new("5b0e8c1e-74d2-4c3a-9f61-2a7d3e9b0c03");
+    public static readonly DateTimeOffset Date = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
+    public static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    private readonly FixedDate _time = new(Date.AddMinutes(minute));
+    private readonly IReadOnlyList<int> _ports = FreePorts.Take(4);
+    private readonly ConcurrentDictionary<int, ReplicaHost> _hosts = [];
+    private readonly ConcurrentDictionary<int, EtcdServer> _servers = [];
+
+    /// <summary>Gets the key file of node 1. The other nodes are not encrypted.</summary>
+    public string? KeyPath { get; init; }
+
+    public long CheckpointLogBytes { get; init; } = 64 << 20;
+
+    public ICollection<ReplicaHost> Hosts => _hosts.Values;
+
+    public ReplicaHost this[int node] => _hosts[node];
+
+    public static async Task UntilAsync(Func<bool> condition)
+    {
+        using CancellationTokenSource limit = new(Patience);
+        while (!condition())
+        {
+            await Task.Delay(10, limit.Token);
+        }
+    }
+
+    public ClusterMember Member(int node) => new(new(node), new Uri($"http://127.0.0.1:{_ports[node - 1]}"));
+
+    public PhysicalFileSystem FilesOf(int node) => new(Path.Combine(root, $"node{node}"));
+
+    public Task StartAsync(params int[] nodes) => Task.WhenAll(nodes.Select(StartNodeAsync));
+
+    /// <summary>Opens a node's etcd port. That turns etcd mode on, so it would hide a lost mode.</summary>
+    public async Task<EtcdGateway> ServeEtcdAsync(int node)
+    {
+        if (!_servers.TryGetValue(node, out EtcdServer? server))
+        {
+            server = await EtcdServer.StartAsync(this[node], new() { Listen = new(IPAddress.Loopback, 0) });
+            _servers[node] = server;
+        }
+
+        EtcdGateway gateway = new(server.Address);
+        await gateway.WaitForHealthAsync();
+        return gateway;
+    }
+
+    public async Task StopAsync(int node)
+    {
+        if (_servers.TryRemove(node, out EtcdServer? server))
+        {
+            await server.DisposeAsync();
+        }
+
+        if (_hosts.TryRemove(node, out ReplicaHost? host))
+        {
+            await host.DisposeAsync();
+        }
+    }
+
+    public async ValueTask DisposeAsync() => await Task.WhenAll(_hosts.Keys.Select(StopAsync));
+
+    private async Task StartNodeAsync(int node)
+    {
+        // The directories hold the ports of the run that wrote them.
+        GrpcTransportOptions network = new() { Listen = new(IPAddress.Loopback, _ports[node - 1]) };
+        foreach (ClusterMember member in Enumerable.Range(1, _ports.Count).Select(Member))
+        {
+            network.PeerAddresses[member.NodeId] = network.AdvertisedAddresses[member.NodeId] = member.Address;
+        }
+
+        DataDirectory directory = DataDirectory.Open(FilesOf(node), ClusterId, new(node));
+        GrpcTransport transport = new(network, directory, time: _time);
+        _hosts[node] = await ReplicaHost.StartAsync(new()
+        {
+            Options = new()
+            {
+                ClusterId = ClusterId,
+                NodeId = new(node),
+                EncryptionKey = node == 1 ? KeyPath : null,
+                CheckpointLogBytes = CheckpointLogBytes,
+                ElectionTimeoutMin = TimeSpan.FromSeconds(1),
+                ElectionTimeoutMax = TimeSpan.FromSeconds(2),
+                ReadTimeout = TimeSpan.FromMinutes(1),
+                WriteTimeout = TimeSpan.FromMinutes(1),
+            },
+            Directory = directory,
+            Records = new FasterRecordLogFactory(),
+            Transport = transport,
+            TimeProvider = _time,
+            KeyValueStores = { "kv" },
+            ReplicatedLogs = { "log" },
+        });
+        transport.Serve(this[node]);
+    }
+
+    private sealed class FixedDate(DateTimeOffset start) : TimeProvider
+    {
+        private readonly long _started = System.GetTimestamp();
+
+        public override DateTimeOffset GetUtcNow() => start + GetElapsedTime(_started);
+    }
+}
