@@ -7,6 +7,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
 using Replication.Etcd.Calls;
+using Replication.Grpc.Serving;
 
 namespace Replication.Etcd.Json;
 
@@ -104,7 +105,11 @@ internal static class JsonGateway
         if (!http.Response.HasStarted)
         {
             (http.Response.StatusCode, http.Response.ContentType) = (status, ContentType);
-            http.Response.ContentLength = isStream ? null : body.WrittenCount;
+
+            // ResponseDrain cannot protect a response that states its length.
+            bool needsDrain =
+                body.WrittenCount >= ResponseDrain.MinBytes && HttpProtocol.IsHttp2(http.Request.Protocol);
+            http.Response.ContentLength = isStream || needsDrain ? null : body.WrittenCount;
         }
 
         // One write is one chunk, and some clients parse each chunk as a whole message.

@@ -10,7 +10,6 @@ using Replication.Etcd.Leases;
 using Replication.Etcd.Members;
 using Replication.Etcd.Protocol;
 using Replication.Etcd.Watching;
-using Replication.Kv.Duties;
 
 namespace Replication.Etcd.Serving;
 
@@ -69,8 +68,7 @@ internal sealed class EtcdRoutes
             "Cluster/MemberList", ["cluster/member/list"], members.ListAsync, authenticator.AcceptsPasswords);
         foreach ((string path, RequestDelegate handler) in _grpc.Build())
         {
-            bool mayBeLarge = path is $"/{Package}KV/Range" or $"/{Package}KV/Txn";
-            _posts.Add(path, mayBeLarge ? http => ServeAndDrainAsync(handler, http) : handler);
+            _posts.Add(path, handler);
         }
     }
 
@@ -78,23 +76,6 @@ internal sealed class EtcdRoutes
         HttpMethods.IsPost(http.Request.Method) && _posts.TryGetValue(http.Request.Path.Value ?? "", out var handler)
             ? handler(http)
             : ServeOtherAsync(http, http.Request.Path.Value ?? "");
-
-    // A unary call would end, and release its share of memory, while the whole response is still buffered.
-    private static async Task ServeAndDrainAsync(RequestDelegate handler, HttpContext http)
-    {
-        await handler(http).ConfigureAwait(false);
-        if (http.Response.BodyWriter.UnflushedBytes > ResponseBudget.SmallBytes)
-        {
-            try
-            {
-                await http.Response.BodyWriter.FlushAsync(http.RequestAborted).ConfigureAwait(false);
-            }
-            catch (Exception e) when (e is OperationCanceledException or InvalidOperationException)
-            {
-                // The client has left, or the deadline has ended the response.
-            }
-        }
-    }
 
     private Task ServeOtherAsync(HttpContext http, string path)
     {

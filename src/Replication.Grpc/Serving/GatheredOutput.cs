@@ -19,11 +19,17 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
         _socket = transport.Output;
         Ended = ended;
         _answers = new Pipe(new PipeOptions(memory, readerScheduler: this, useSynchronizationContext: false));
-        (Input, Output, MemoryPool) = (transport.Input, _answers.Writer, memory);
+        (Received, Output, MemoryPool) = (new(transport.Input), _answers.Writer, memory);
     }
 
     /// <inheritdoc/>
-    public PipeReader Input { get; }
+    public PipeReader Input => Received;
+
+    /// <summary>Gets the input, which tells when it has been processed.</summary>
+    public ObservedInput Received { get; }
+
+    /// <summary>Gets how much each HTTP/2 stream has sent.</summary>
+    public SentDataCounter SentData { get; } = new();
 
     /// <inheritdoc/>
     public MemoryPool<byte> MemoryPool { get; }
@@ -100,6 +106,7 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
                 foreach (ReadOnlyMemory<byte> part in ready.Buffer)
                 {
                     _socket.Write(part.Span);
+                    SentData.Observe(part.Span);
                 }
 
                 HasSent |= !ready.Buffer.IsEmpty;

@@ -8,24 +8,18 @@ namespace Replication.Grpc.Serving;
 /// <summary>Runs a request pipeline directly on Kestrel. Starting a host instead would handle the process's signals,
 /// and add a service scope, an activity and log messages to every call.</summary>
 internal sealed class GrpcApplication(RequestDelegate pipeline, IServiceProvider services)
-    : IHttpApplication<DefaultHttpContext>
+    : IHttpApplication<ServedRequest>
 {
-    public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
+    public ServedRequest CreateContext(IFeatureCollection contextFeatures)
     {
-        DefaultHttpContext context = contextFeatures is IHostContextContainer<DefaultHttpContext> pooled
-            ? pooled.HostContext ??= new DefaultHttpContext(contextFeatures)
-            : new DefaultHttpContext(contextFeatures);
-        context.Initialize(contextFeatures);
-        context.RequestServices = services;
-        contextFeatures.GetRequiredFeature<GatheredOutput>().CallBegins();
-        return context;
+        ServedRequest request = contextFeatures is IHostContextContainer<ServedRequest> pooled
+            ? pooled.HostContext ??= new(contextFeatures, services)
+            : new(contextFeatures, services);
+        request.Begin(contextFeatures);
+        return request;
     }
 
-    public Task ProcessRequestAsync(DefaultHttpContext context) => pipeline(context);
+    public Task ProcessRequestAsync(ServedRequest context) => context.RunAsync(pipeline);
 
-    public void DisposeContext(DefaultHttpContext context, Exception? exception)
-    {
-        context.Features.GetRequiredFeature<GatheredOutput>().CallEnds();
-        context.Uninitialize();
-    }
+    public void DisposeContext(ServedRequest context, Exception? exception) => context.End();
 }

@@ -20,14 +20,7 @@ public sealed class NodeApi(int nodeId, Uri address, string group) : IDisposable
     private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
     {
         // Given an HttpClient, the channel has no reconnect backoff, so the next call reaches a restarted node.
-        HttpClient = new HttpClient(new SocketsHttpHandler
-        {
-            ConnectTimeout = CallTimeout,
-            UseProxy = false,
-
-            // Kestrel can lose the response after one that spans several windows (dotnet/aspnetcore#53736).
-            InitialHttp2StreamWindowSize = 16 << 20,
-        }),
+        HttpClient = new HttpClient(new SocketsHttpHandler { ConnectTimeout = CallTimeout, UseProxy = false }),
         DisposeHttpClient = true,
         MaxReceiveMessageSize = null,
     });
