@@ -43,9 +43,9 @@ internal sealed class BugSearch(string repository, int runsMax, string directory
             string sound = "";
             if (check is not null)
             {
-                (string? objection, _) = await RunOneAsync(options, $"{sought.Bug.Name}-sound", interrupted)
-                    .ConfigureAwait(false);
-                sound = objection is null ? "not invalid" : "invalid";
+                (string? objection, string verdict) =
+                    await RunOneAsync(options, $"{sought.Bug.Name}-sound", interrupted).ConfigureAwait(false);
+                sound = objection is null ? verdict : "invalid";
             }
 
             return new BugRow(sought.Bug.Name, run, check, reason, options.Command, sound, commit);

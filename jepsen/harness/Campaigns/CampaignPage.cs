@@ -16,13 +16,14 @@ internal static class CampaignPage
     /// <param name="plan">The file of the plan.</param>
     /// <param name="date">The day.</param>
     /// <param name="path">Where.</param>
-    public static void Write(IReadOnlyList<CampaignRow> rows, string plan, string date, string path)
+    /// <param name="part">The part of the plan; null for all of it.</param>
+    public static void Write(IReadOnlyList<CampaignRow> rows, string plan, string date, string path, string? part)
     {
         StringBuilder text = new();
         text.Append(CultureInfo.InvariantCulture, $"# Campaign {Path.GetFileNameWithoutExtension(plan)}, {date}\n\n")
             .Append(CultureInfo.InvariantCulture, $"{CampaignSummary.Line(rows)}\n\n")
             .Append("- Command: `dotnet run -c Release --project jepsen/harness -- campaign ")
-            .Append(CultureInfo.InvariantCulture, $"{plan}`\n- Commit: ")
+            .Append(CultureInfo.InvariantCulture, $"{plan}{(part is null ? "" : " --part ")}{part}`\n- Commit: ")
             .AppendJoin(", ", rows.Select(row => row.Commit).Distinct()).Append('\n')
             .Append(CultureInfo.InvariantCulture, $"- Machine: {Environment.ProcessorCount} cores, {Memory()} GiB, ")
             .Append(CultureInfo.InvariantCulture, $"{RuntimeInformation.OSDescription}\n")

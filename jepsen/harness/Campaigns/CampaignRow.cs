@@ -77,7 +77,7 @@ internal sealed record CampaignRow
             LongestRecoveryMilliseconds = result.Availability.Any(met => met.Recovery is null) ? null
                 : result.Availability.Select(met => Math.Round(met.Recovery!.Value.TotalMilliseconds))
                     .DefaultIfEmpty(0).Max(),
-            IsExpected = run.Expect == "valid" ? result.Verdict.Validity == Validity.Valid : result.IsFoundOut,
+            IsExpected = run.Accepts(result),
         };
 
     /// <summary>Takes an error: a run that could not be made is unknown.</summary>

@@ -15,13 +15,13 @@ internal static class CampaignSummary
     };
 
     /// <summary>Writes all.</summary>
-    public static void Write(IReadOnlyList<CampaignRow> rows, string plan, string directory)
+    public static void Write(IReadOnlyList<CampaignRow> rows, string plan, string directory, string? part = null)
     {
         File.WriteAllText(Path.Combine(directory, "summary.json"), JsonSerializer.Serialize(rows, Form));
         File.WriteAllText(Path.Combine(directory, "index.html"), Page(rows));
         CampaignPage.Write(
             rows, plan, TimeProvider.System.GetUtcNow().ToString("yyyy-MM-dd", CultureInfo.InvariantCulture),
-            Path.Combine(directory, "summary.md"));
+            Path.Combine(directory, "summary.md"), part);
     }
 
     /// <summary>Reads what is known of the runs before one.</summary>

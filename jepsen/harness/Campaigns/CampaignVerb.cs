@@ -23,6 +23,7 @@ internal static class CampaignVerb
             A run without "expect" must be valid.
             """),
         Symbols.Text("--output", "directory", "Receives the reports (default: a temporary directory)."),
+        Symbols.Text("--part", "K/N", "Executes only run K and every Nth after it (default: all runs)."),
         Symbols.Text("--from", "number", "Resume with this run, counted from 1. Needs --output."),
     };
 
@@ -42,6 +43,8 @@ internal static class CampaignVerb
         }
 
         IReadOnlyList<PlannedRun> runs = CampaignPlan.Read(plan);
+        string? part = line.GetValue<string>("--part");
+        runs = part is null ? runs : CampaignPlan.Part(runs, part);
         string directory = output is not null ? Directory.CreateDirectory(output).FullName
             : Directory.CreateTempSubdirectory("replication-campaign-").FullName;
         List<CampaignRow> rows = first is not null ? CampaignSummary.ReadBefore(directory, first) : [];
@@ -52,10 +55,10 @@ internal static class CampaignVerb
             string name = string.Create(CultureInfo.InvariantCulture, $"{rows.Count + 1:d3}-{run.Options.Workload}");
             rows.Add(await RunOneAsync(run, directory, name, commit, interrupted).ConfigureAwait(false));
             Console.WriteLine($"{rows[^1].Verdict}, {rows[^1].Expect} expected: {rows[^1].Directory}");
-            CampaignSummary.Write(rows, plan, directory);
+            CampaignSummary.Write(rows, plan, directory, part);
         }
 
-        CampaignSummary.Write(rows, plan, directory);
+        CampaignSummary.Write(rows, plan, directory, part);
         Console.WriteLine($"{CampaignSummary.Line(rows)} {Path.Combine(directory, "index.html")}");
         return rows.TrueForAll(row => row.IsExpected) ? 0
             : rows.Exists(row => !row.IsExpected && row.Verdict != "unknown") ? 1 : 2;

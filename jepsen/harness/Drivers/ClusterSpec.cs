@@ -21,6 +21,9 @@ internal sealed record ClusterSpec(int Nodes, string Directory, NodeProgram Prog
     /// <summary>Gets whether each node has a file system of its own, which can lose power or be full.</summary>
     public bool HasOwnDisks { get; init; }
 
+    /// <summary>Gets whether writes and flushes are made to fail.</summary>
+    public bool HasDiskErrors { get; init; }
+
     /// <summary>Gets whether logs are so short that members need snapshots, and those so slow that they can be
     /// hit.</summary>
     public bool HasSnapshots { get; init; }

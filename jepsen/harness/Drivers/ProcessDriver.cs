@@ -109,6 +109,9 @@ internal sealed class ProcessDriver : IClusterDriver
         // Our power loss doesn't empty the disk's own cache, so a direct write may outlive it without a flush: every
         // other node goes through the page cache, where a missing flush shows.
         options.AddRange(Disks is not null && node % 2 == 1 ? ["--direct-log-writes", "false"] : []);
+
+        // strace slows flushes so much that nodes overlap them. Every other node keeps to the code for fast disks.
+        options.AddRange(_spec.HasDiskErrors && node % 2 == 1 ? ["--log-flushes-max", "1"] : []);
         foreach (int peer in Nodes.Where(peer => peer != node))
         {
             string address = Text(_placement.PeerAddressOf(node, peer));

@@ -25,6 +25,9 @@ internal sealed class GeoWorkload(LinkedPair pair, bool forcesFailover) : IWorkl
 
     public string Model => forcesFailover ? "geo-forced-failover" : "geo";
 
+    // The checker requires all final reads to be equal.
+    public bool CanResume => false;
+
     public Task PrepareAsync(WorkloadClient client, CancellationToken cancellationToken) =>
         pair.CreateAsync(cancellationToken);
 

@@ -36,6 +36,9 @@ internal sealed class MoveWorkload : IWorkload, IAsyncDisposable
 
     public string Model => "moves";
 
+    // The last reads stop the operator.
+    public bool CanResume => false;
+
     public async Task PrepareAsync(WorkloadClient client, CancellationToken cancellationToken)
     {
         await Retry.RunAsync("create the store", async token =>

@@ -8,6 +8,9 @@ namespace Harness.Nemeses;
 
 /// <summary>Makes writes and flushes to the disk of one node, the leader or a minority slow, or all of them fail, or
 /// the flushes alone.</summary>
+/// <remarks>The first failure and every second one after it hit only the flushes of the log's segments. No thread may
+/// flush them again. The exit code does not show this: a node that ignores an error still stops at a later one, on
+/// another code path.</remarks>
 /// <param name="driver">Has the nodes, as processes of this machine.</param>
 /// <param name="fails">Whether they fail, with an error of the disk or a full one: such a node must stop by
 /// itself.</param>
@@ -18,6 +21,8 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(10);
     private readonly List<Tracer> _tracers = [];
     private readonly List<string> _objections = [];
+    private int _faults;
+    private bool _isLogOnly;
 
     /// <inheritdoc/>
     public string Name => fails ? "disk-error" : "slow-disk";
@@ -36,15 +41,18 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
         string change = fails ? random.Next(0, 2) == 0 ? "error=EIO" : "error=ENOSPC"
             : string.Create(CultureInfo.InvariantCulture,
                 $"delay_exit={random.Next(DelayMillisecondsMin, DelayMillisecondsMax) * 1000}");
-        string calls = fails && random.Next(0, 2) == 0 ? Tracer.Flushes : Tracer.WritesAndFlushes;
+        _isLogOnly = fails && _faults % 2 == 0;
+        _faults++;
+        string calls = _isLogOnly || (fails && random.Next(0, 2) == 0) ? Tracer.Flushes : Tracer.WritesAndFlushes;
         _objections.Clear();
         foreach (int node in victims.Where(driver.IsRunning))
         {
             driver.MayFail(node, fails);
-            _tracers.Add(Tracer.Attach(node, driver.ProcessIdOf(node), driver.LogOf(node), calls, change));
+            string[] files = _isLogOnly ? Directory.GetFiles(Path.Combine(driver.DataOf(node), "wal"), "log.*") : [];
+            _tracers.Add(Tracer.Attach(node, driver.ProcessIdOf(node), driver.LogOf(node), calls, change, files));
         }
 
-        return $"{Name} {calls} {change} {string.Join(' ', victims)}";
+        return $"{Name} {calls}{(_isLogOnly ? " of the log" : "")} {change} {string.Join(' ', victims)}";
     }
 
     /// <inheritdoc/>
@@ -60,6 +68,11 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
 
             await tracer.DetachAsync().ConfigureAwait(false);
             bool wasHit = tracer.Hits > 0;
+            if (_isLogOnly && tracer.MaxHitsPerThread > 1)
+            {
+                _objections.Add($"Node {tracer.Node} flushed its log again after a flush had failed.");
+            }
+
             tracer.Dispose();
             hadEffect &= wasHit && (!fails || await HasStoppedAsync(tracer.Node).ConfigureAwait(false));
             await Revival.OfAsync(driver, tracer.Node).ConfigureAwait(false);

@@ -10,6 +10,7 @@ internal sealed class FullDiskNemesis(IClusterDriver driver) : INemesis
 {
     private const long BelowReserveBytes = 64 << 20;
     private const string Said = "less than the reserve";
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
     private readonly List<(int Node, long LogLength)> _full = [];
 
     /// <inheritdoc/>
@@ -37,6 +38,13 @@ internal sealed class FullDiskNemesis(IClusterDriver driver) : INemesis
         bool hadEffect = _full.Count > 0;
         foreach ((int node, long logLength) in _full)
         {
+            // A node that is short of CPU time may not have looked at its disk yet.
+            using CancellationTokenSource limit = new(Patience);
+            while (driver.IsRunning(node) && !HasSaid(node, logLength) && !limit.IsCancellationRequested)
+            {
+                await Task.Delay(100, CancellationToken.None).ConfigureAwait(false);
+            }
+
             driver.Disks!.Free(node);
             int? code = await Revival.OfAsync(driver, node).ConfigureAwait(false);
             hadEffect &= code == (int)ExitCode.StorageFailed || HasSaid(node, logLength);

@@ -13,10 +13,15 @@ internal sealed record Grudge(string Kind, IReadOnlyList<(int From, int To)> Cut
         ["isolate-one", "isolate-leader", "halves", "majority-ring", "bridge", "deaf-leader", "mute-leader",
             "one-way", "region-cut"];
 
-    /// <summary>Draws a partition of any kind that cuts something among so many nodes.</summary>
-    public static Grudge Draw(IReadOnlyList<int> nodes, int leader, SplitMix64 random)
+    /// <summary>Gets the kinds under which a majority elects a new leader, and the old one cannot learn it.</summary>
+    public static IReadOnlyList<string> DeposingKinds { get; } = ["isolate-leader", "halves"];
+
+    /// <summary>Draws a partition that cuts something among so many nodes.</summary>
+    /// <param name="among">The kinds to draw from; null for all.</param>
+    public static Grudge Draw(
+        IReadOnlyList<int> nodes, int leader, SplitMix64 random, IEnumerable<string>? among = null)
     {
-        string[] kinds = [.. Kinds.Where(kind => nodes.Count >= NodesMinOf(kind))];
+        string[] kinds = [.. (among ?? Kinds).Where(kind => nodes.Count >= NodesMinOf(kind))];
         return Draw(kinds[random.Next(0, kinds.Length)], nodes, leader, random);
     }
 

@@ -18,6 +18,8 @@ internal sealed class NemesisLoop(IReadOnlyList<INemesis> nemeses, Recorder reco
     private readonly List<Strike> _open = [];
     private readonly List<FaultRecord> _faults = [];
     private readonly List<string> _objections = [];
+    private int? _first;
+    private int _strikes;
 
     /// <summary>Gets the faults that were healed.</summary>
     public IReadOnlyList<FaultRecord> Faults => _faults;
@@ -64,19 +66,20 @@ internal sealed class NemesisLoop(IReadOnlyList<INemesis> nemeses, Recorder reco
 
     private async Task BreakAsync(CancellationToken stop, CancellationToken interrupted)
     {
-        int first = random.Next(0, Math.Max(1, nemeses.Count));
-        for (int strikes = 0; nemeses.Count > 0; strikes++)
+        // A further round continues the rotation.
+        _first ??= random.Next(0, Math.Max(1, nemeses.Count));
+        for (; nemeses.Count > 0; _strikes++)
         {
             int milliseconds = random.Next(HealthyMillisecondsMin, HealthyMillisecondsMax);
             bool isDue = await PausedAsync(milliseconds, stop).ConfigureAwait(false)
-                || (strikes < nemeses.Count
+                || (_strikes < nemeses.Count
                     && await PausedAsync(HealthyMillisecondsMin, interrupted).ConfigureAwait(false));
             if (!isDue)
             {
                 return;
             }
 
-            INemesis nemesis = nemeses[(first + strikes) % nemeses.Count];
+            INemesis nemesis = nemeses[(_first.Value + _strikes) % nemeses.Count];
             INemesis[] others = [.. nemeses.Where(other => other.IsOfNetwork != nemesis.IsOfNetwork)];
             await (others.Length > 0 && random.Next(0, 3) > 0
                 ? StrikeTogetherAsync(nemesis, others[random.Next(0, others.Length)], stop)

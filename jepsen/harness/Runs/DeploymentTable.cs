@@ -42,6 +42,14 @@ internal static class DeploymentTable
     /// <summary>Gets the default size of a cluster for one of <see cref="Workloads"/>.</summary>
     public static int NodesOf(string workload) => Entries[workload].Nodes;
 
+    /// <summary>Gets the extra time of a run, within the limits of its workload.</summary>
+    public static int ExtraSecondsOf(TestOptions options) => Math.Min(options.ExtraSeconds, options.Workload switch
+    {
+        "geo" => Math.Min(MaxSeconds, MaxOperations / options.Rate) - options.Seconds,
+        "streams" => MaxSeconds - options.Seconds,
+        _ => int.MaxValue,
+    });
+
     public static IDeployment Make(TestOptions options, string directory) =>
         Entries.GetValueOrDefault(options.Workload)?.Make(options, directory) ?? new SingleCluster(options, directory);
 

@@ -30,6 +30,13 @@ internal sealed class Judgement(TestOptions options, IWorkload workload)
         new("last reads", aftermath.LastReads),
         new("nodes", aftermath.Nodes),
         new("answers", aftermath.Answers),
+        .. Guards(history, faults, snapshots),
+    ];
+
+    /// <summary>Checks only whether enough has happened.</summary>
+    public IReadOnlyList<NamedVerdict> Guards(
+        History history, IReadOnlyList<FaultRecord> faults, SnapshotCount? snapshots) =>
+    [
         new("functions", VacuityChecker.Check(
             history, new VacuityOptions { OkShareMin = OkShareMin, OverlappedReadsMin = 0 })),
         new("faults", EffectGuard.Check(options.Nemeses, faults)),

@@ -11,15 +11,16 @@ internal sealed class Load : IDisposable
 {
     // No process number of other clients, however many operations of unknown outcome they have.
     private const int ReaderRounds = 1_000_000;
+    private const int StepsPerBeat = 8;
 
     // A dead cluster answers at once that nobody knows: without a pause it would fill the history with that.
     private static readonly TimeSpan PauseAfterUnknown = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan AfterTheLastFault = TimeSpan.FromSeconds(3);
     private readonly TestOptions _options;
     private readonly IDeployment _deployment;
-    private readonly IWorkload _workload;
     private readonly Recorder _recorder;
-    private readonly List<WorkloadClient> _clients;
+    private readonly int _count;
+    private readonly List<Worker> _workers;
     private volatile string? _misunderstood;
 
     /// <summary>Creates clients; nothing is dialled yet.</summary>
@@ -31,13 +32,26 @@ internal sealed class Load : IDisposable
     {
         _options = options;
         _deployment = deployment;
-        _workload = deployment.Workload;
         _recorder = recorder;
-        _clients = [.. Enumerable.Range(0, options.Clients).Select(i => Client(i, random))];
+        IWorkload workload = deployment.Workload;
         IClusterDriver driver = deployment.LoadedClusters[0];
+        int[] probed = [.. driver.Nodes.Where(node => !driver.IsWitness(node))];
+        _count = options.Clients + (workload.Probes.Count * probed.Length);
+        _workers =
+        [
+            .. Enumerable.Range(0, options.Clients).Select(i => new Worker(Client(i, random), workload.StepAsync)),
+        ];
+        foreach (Func<WorkloadClient, CancellationToken, Task> probe in workload.Probes)
+        {
+            foreach (int node in probed)
+            {
+                WorkloadClient client = new(_workers.Count, _count, new([node], driver), recorder, new(random.Next()));
+                _workers.Add(new Worker(client, probe));
+            }
+        }
+
         Reader = new WorkloadClient(
-            options.Clients * ReaderRounds, options.Clients, new ClientTargets(driver.Nodes, driver), recorder,
-            new(random.Next()));
+            _count * ReaderRounds, _count, new ClientTargets(driver.Nodes, driver), recorder, new(random.Next()));
     }
 
     /// <summary>Gets a client outside the load, for the initial data and the last reads.</summary>
@@ -50,16 +64,17 @@ internal sealed class Load : IDisposable
     /// <summary>Works until the time is over, the last fault is healed, and a little longer: it has a recovery as
     /// well.</summary>
     /// <param name="nemesis">Breaks and heals the cluster in that time.</param>
+    /// <param name="time">For how long faults begin.</param>
     /// <param name="interrupted">Ends it early.</param>
-    public async Task RunAsync(NemesisLoop nemesis, CancellationToken interrupted)
+    public async Task RunAsync(NemesisLoop nemesis, TimeSpan time, CancellationToken interrupted)
     {
         using CancellationTokenSource timeIsUp = CancellationTokenSource.CreateLinkedTokenSource(interrupted);
-        timeIsUp.CancelAfter(TimeSpan.FromSeconds(_options.Seconds));
+        timeIsUp.CancelAfter(time);
         using CancellationTokenSource stop = new();
         Task[] working =
         [
             new NodeWatch(_deployment.Clusters, _recorder).RunAsync(stop.Token),
-            .. _clients.Select(client => WorkAsync(client, timeIsUp, stop.Token, interrupted)),
+            .. _workers.Select(worker => WorkAsync(worker, timeIsUp, stop.Token, interrupted)),
         ];
         await nemesis.RunAsync(timeIsUp.Token, interrupted).ConfigureAwait(false);
         await UntilAsync(Timeout.InfiniteTimeSpan, timeIsUp.Token).ConfigureAwait(false);
@@ -74,7 +89,7 @@ internal sealed class Load : IDisposable
 
     public void Dispose()
     {
-        _clients.ForEach(client => client.Dispose());
+        _workers.ForEach(worker => worker.Client.Dispose());
         Reader.Dispose();
     }
 
@@ -86,15 +101,15 @@ internal sealed class Load : IDisposable
         int own = local / 2 % driver.Nodes.Count;
         ClientTargets targets =
             local % 2 == 0 ? new(driver.Nodes, driver) { Nearest = own } : new([driver.Nodes[own]], driver);
-        return new WorkloadClient(number, _options.Clients, targets, _recorder, new(random.Next()));
+        return new WorkloadClient(number, _count, targets, _recorder, new(random.Next()));
     }
 
     private async Task WorkAsync(
-        WorkloadClient client, CancellationTokenSource timeIsUp, CancellationToken stop, CancellationToken interrupted)
+        Worker worker, CancellationTokenSource timeIsUp, CancellationToken stop, CancellationToken interrupted)
     {
         try
         {
-            await WorkAsync(client, stop, interrupted).ConfigureAwait(false);
+            await WorkAsync(worker, stop, interrupted).ConfigureAwait(false);
         }
         catch (Exception e) when (!interrupted.IsCancellationRequested)
         {
@@ -109,19 +124,34 @@ internal sealed class Load : IDisposable
     }
 
     // An operation that is under way in the end ends by itself, by its own time-out, or by an interruption.
-    private async Task WorkAsync(WorkloadClient client, CancellationToken stop, CancellationToken interrupted)
+    private async Task WorkAsync(Worker worker, CancellationToken stop, CancellationToken interrupted)
     {
-        double pauseMean = _options.Clients * 1000.0 / _options.Rate;
+        WorkloadClient client = worker.Client;
         while (!stop.IsCancellationRequested)
         {
             long process = client.Process;
-            await _workload.StepAsync(client, interrupted).ConfigureAwait(false);
-            TimeSpan pause = client.Process != process ? PauseAfterUnknown
-                : TimeSpan.FromMilliseconds(-Math.Log(1 - client.Random.NextDouble()) * pauseMean);
+            await worker.StepAsync(client, interrupted).ConfigureAwait(false);
+            TimeSpan pause = client.Process != process ? PauseAfterUnknown : DrawPause(client.Random);
             await Task.Delay(pause, CancellationToken.None).ConfigureAwait(false);
         }
     }
 
+    // Half of the pauses end on a beat that all clients share, so that operations overlap on a fast machine too.
+    private TimeSpan DrawPause(SplitMix64 random)
+    {
+        double seconds = -Math.Log(1 - random.NextDouble()) * _count / _options.Rate;
+        if (random.Next(0, 2) == 0)
+        {
+            double now = _recorder.Now / 1e9;
+            double beat = (double)StepsPerBeat / _options.Rate;
+            seconds = Math.Max(0, (Math.Round((now + seconds) / beat) * beat) - now);
+        }
+
+        return TimeSpan.FromSeconds(seconds);
+    }
+
     private static Task UntilAsync(TimeSpan time, CancellationToken token) => Task.Delay(time, token).ContinueWith(
         _ => { }, CancellationToken.None, TaskContinuationOptions.None, TaskScheduler.Default);
+
+    private sealed record Worker(WorkloadClient Client, Func<WorkloadClient, CancellationToken, Task> StepAsync);
 }

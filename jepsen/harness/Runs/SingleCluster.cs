@@ -20,6 +20,12 @@ internal sealed class SingleCluster : IDeployment
             program = program with { Options = [.. program.Options, .. BulkData.NodeOptions] };
         }
 
+        // By default a deposed leader steps down within milliseconds of the next election, which hides stale reads.
+        if (Workload.Probes.Count > 0 && options.Nemeses.Contains("partition") && options.Seed % 2 == 1)
+        {
+            program = program with { Options = [.. program.Options, "--election-timeout-max", "1500ms"] };
+        }
+
         _spec = new ClusterSpec(options.Nodes, directory, program)
         {
             Witnesses = options.Witnesses,
@@ -27,6 +33,7 @@ internal sealed class SingleCluster : IDeployment
             HasFakeClocks = options.Nemeses.Any(NemesisTable.SetsClocks),
             HasLeases = options.Level == ReadLevels.ByLease,
             HasOwnDisks = options.Nemeses.Any(NemesisTable.NeedsDisks),
+            HasDiskErrors = options.Nemeses.Contains("disk-error"),
             HasSnapshots = options.HasSnapshots,
         };
         _driver = DriverTable.Make(options.Driver, _spec);

@@ -37,6 +37,12 @@ internal sealed record TestOptions
 
     public int Seconds { get; init; } = 60;
 
+    /// <summary>Gets for how long further rounds may begin if the run has shown too little.</summary>
+    public int ExtraSeconds { get; init; } = 120;
+
+    /// <summary>Gets whether the run has shown too little until a check fails.</summary>
+    public bool UntilInvalid { get; init; }
+
     public ulong Seed { get; init; } = (ulong)Random.Shared.NextInt64(1, int.MaxValue);
 
     public int Clients { get; init; } = 24;
@@ -58,6 +64,8 @@ internal sealed record TestOptions
         + $" --workload {Workload}{(HasArbiter ? " --arbiter" : "")}"
         + $" --level {Level} --client {Client} --nemesis {NemesisText}"
         + $" --time {Seconds} --seed {Seed} --clients {Clients} --rate {Rate}"
+        + $"{(ExtraSeconds == Defaults.ExtraSeconds ? "" : $" --extra-time {ExtraSeconds}")}"
+        + $"{(UntilInvalid ? " --until-invalid" : "")}"
         + $"{(BulkMebibytes is null ? "" : " --bulk ")}{BulkMebibytes}"
         + $"{(OkMinimum is null ? "" : " --ok-minimum ")}{OkMinimum}{(Program is null ? "" : " --program ")}{Program}");
 
@@ -90,6 +98,9 @@ internal sealed record TestOptions
             Defaults.NemesisText),
         Symbols.Number("--time", "Seconds during which faults begin. Then each nemesis that has not acted does so "
             + "once. The load lasts until the last fault is healed.", 5, 3600, Defaults.Seconds),
+        Symbols.Number("--extra-time", "Seconds for which load and faults may go on while too little has happened "
+            + "for a verdict.", 0, 3600, Defaults.ExtraSeconds),
+        Symbols.Flag("--until-invalid", "For controls: also uses --extra-time while the verdict is valid."),
         Symbols.OptionalNumber("--seed", "Seed of operations and faults (default: random, printed).", 0, int.MaxValue),
         Symbols.Number("--clients", "Clients, each with one operation in flight.", 1, 256, Defaults.Clients),
         Symbols.Number("--rate", "Maximum operations per second over all clients.", 1, 100_000, Defaults.Rate),
@@ -125,6 +136,8 @@ internal sealed record TestOptions
             Nemeses = own is not null && IsOmitted("--nemesis") ? own
                 : ParseNemeses(line.GetRequiredValue<string>("--nemesis"), own ?? NemesisTable.Names),
             Seconds = line.GetValue<int>("--time"),
+            ExtraSeconds = line.GetValue<int>("--extra-time"),
+            UntilInvalid = line.GetValue<bool>("--until-invalid"),
             Clients = line.GetValue<int>("--clients"),
             Rate = line.GetValue<int>("--rate"),
             BulkMebibytes = line.GetValue<int?>("--bulk"),

@@ -13,6 +13,13 @@ internal interface IWorkload
     /// <summary>Gets what the nodes must run.</summary>
     NodeProgram Program => NodeProgram.KeyValue;
 
+    /// <summary>Gets whether the load can go on after <see cref="ReadAllAsync"/>. If not, <see cref="Coverage"/> must
+    /// not depend on those reads.</summary>
+    bool CanResume => true;
+
+    /// <summary>Gets the steps of further clients. Each node gets one pinned client for each step.</summary>
+    IReadOnlyList<Func<WorkloadClient, CancellationToken, Task>> Probes => [];
+
     /// <summary>Writes the initial data, before load and faults begin.</summary>
     /// <exception cref="TimeoutException">The cluster did not accept the data.</exception>
     Task PrepareAsync(WorkloadClient client, CancellationToken cancellationToken) => Task.CompletedTask;

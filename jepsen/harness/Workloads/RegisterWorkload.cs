@@ -1,5 +1,6 @@
 using System.Globalization;
 using Harness.Drivers;
+using Replication.Primitives;
 using Replication.Testing.Histories;
 
 namespace Harness.Workloads;
@@ -11,8 +12,10 @@ internal sealed class RegisterWorkload(IRegisters registers) : IWorkload
 {
     private const int Places = 8;
     private const int OperationsPerKey = 300;
+    private static readonly TimeSpan MaxWaitForWrite = TimeSpan.FromSeconds(1);
     private readonly long[] _operations = new long[Places];
     private long _lastValue;
+    private TaskCompletionSource<string> _nextWrite = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <inheritdoc/>
     public string Model => "cas-register";
@@ -21,11 +24,19 @@ internal sealed class RegisterWorkload(IRegisters registers) : IWorkload
     public NodeProgram Program => registers is EtcdRegisters ? NodeProgram.Etcd : NodeProgram.KeyValue;
 
     /// <inheritdoc/>
+    /// <remarks>A partition soon blocks every ordinary client in a write to the old leader, for longer than that leader
+    /// outlasts the election of the next. The first probe waits in a read instead, so it writes as soon as there is a
+    /// new leader. The second waits for that write, and at once asks its node for the key.</remarks>
+    public IReadOnlyList<Func<WorkloadClient, CancellationToken, Task>> Probes =>
+    [
+        (client, token) => CompareAndSetAsync(client, DrawKey(client), Interlocked.Increment(ref _lastValue), token),
+        ReadNextWriteAsync,
+    ];
+
+    /// <inheritdoc/>
     public Task StepAsync(WorkloadClient client, CancellationToken cancellationToken)
     {
-        int place = client.Random.Next(0, Places);
-        long epoch = Interlocked.Increment(ref _operations[place]) / OperationsPerKey;
-        string key = KeyOf(place, epoch);
+        string key = DrawKey(client);
         int kind = client.Random.Next(0, 100);
         if (kind < 40)
         {
@@ -57,7 +68,7 @@ internal sealed class RegisterWorkload(IRegisters registers) : IWorkload
     private Task WriteAsync(WorkloadClient client, string key, long value, CancellationToken cancellationToken) =>
         client.WriteAsync(
             "write", HistoryValue.FromText(key), value,
-            () => registers.WriteAsync(client, key, value, cancellationToken));
+            () => NoteAsync(key, registers.WriteAsync(client, key, value, cancellationToken)));
 
     // What it demands is what the client reads just before: it holds often, and often not.
     private async Task CompareAndSetAsync(
@@ -74,9 +85,36 @@ internal sealed class RegisterWorkload(IRegisters registers) : IWorkload
         {
             await client.WriteAsync(
                 "cas", HistoryValue.FromText(key), HistoryValue.FromList(expected, value),
-                () => registers.CompareAndSetAsync(client, key, expected, value, cancellationToken))
+                () => NoteAsync(key, registers.CompareAndSetAsync(client, key, expected, value, cancellationToken)))
                 .ConfigureAwait(false);
         }
+    }
+
+    private async Task ReadNextWriteAsync(WorkloadClient client, CancellationToken cancellationToken)
+    {
+        Task<string> written = Volatile.Read(ref _nextWrite).Task;
+        if (await Task.WhenAny(written, Task.Delay(MaxWaitForWrite, cancellationToken)) == written)
+        {
+            await ReadAsync(client, await written, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<Receipt> NoteAsync(string key, Task<Receipt> write)
+    {
+        Receipt receipt = await write.ConfigureAwait(false);
+        if (receipt.Outcome == WriteOutcome.Committed)
+        {
+            Interlocked.Exchange(ref _nextWrite, new(TaskCreationOptions.RunContinuationsAsynchronously))
+                .SetResult(key);
+        }
+
+        return receipt;
+    }
+
+    private string DrawKey(WorkloadClient client)
+    {
+        int place = client.Random.Next(0, Places);
+        return KeyOf(place, Interlocked.Increment(ref _operations[place]) / OperationsPerKey);
     }
 
     private static string KeyOf(int place, long epoch) =>

@@ -29,10 +29,11 @@ public sealed class Tracer : IDisposable
     public int Node { get; }
 
     /// <summary>Gets how many calls were changed; known when it is detached.</summary>
-    public int Hits => File.Exists(_trace)
-        ? File.ReadLines(_trace).Count(line => line.Contains("(INJECTED)", StringComparison.Ordinal)
-            || line.Contains("(DELAYED)", StringComparison.Ordinal))
-        : 0;
+    public int Hits => ChangedCalls().Count();
+
+    /// <summary>Gets the most calls of one thread that were changed; known when it is detached.</summary>
+    public int MaxHitsPerThread =>
+        ChangedCalls().CountBy(line => line.Split(' ')[0]).Select(thread => thread.Value).DefaultIfEmpty().Max();
 
     /// <summary>Gets whether it holds every thread of the node, which must run.</summary>
     public bool IsAttached => Directory.GetDirectories($"/proc/{_processId}/task").All(IsTraced);
@@ -89,6 +90,12 @@ public sealed class Tracer : IDisposable
 
     /// <inheritdoc/>
     public void Dispose() => _strace.Dispose();
+
+    // Each line starts with the id of its thread.
+    private IEnumerable<string> ChangedCalls() => File.Exists(_trace)
+        ? File.ReadLines(_trace).Where(line => line.Contains("(INJECTED)", StringComparison.Ordinal)
+            || line.Contains("(DELAYED)", StringComparison.Ordinal))
+        : [];
 
     private static bool IsTraced(string thread)
     {

@@ -7,30 +7,31 @@ using KvProcesses.Processes;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Primitives;
+using Xunit.Abstractions;
 
 namespace Replication.HarnessTests;
 
 /// <summary>Short runs on containers, on a machine that was made ready by the one command that the README
 /// names.</summary>
 [Collection("Clusters")]
-public sealed class ContainerTests : IClassFixture<ContainerTests.PreparedMachine>
+public sealed class ContainerTests(ITestOutputHelper output) : IClassFixture<ContainerTests.PreparedMachine>
 {
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
     private static readonly byte[] Key = [7];
     private static readonly IReadOnlyList<PlannedRun> Plan = ShortRun.PlanOf("containers.json");
 
-    public static TheoryData<int, string> Runs(bool firstOfKind) => ShortRun.NamesOf(Plan, firstOfKind);
+    public static TheoryData<int, string> Runs(bool inCi) => ShortRun.NamesOf(Plan, inCi);
 
     [Theory]
     [MemberData(nameof(Runs), true)]
     public Task A_run_on_containers_ends_with_the_verdict_that_it_must_have(int number, string what) =>
-        ShortRun.AssertVerdictAsync(Plan[number], what);
+        ShortRun.AssertVerdictAsync(Plan[number], what, output);
 
     [Theory]
     [Trait("Size", "Full")]
     [MemberData(nameof(Runs), false)]
     public Task Each_further_run_ends_with_its_verdict(int number, string what) =>
-        ShortRun.AssertVerdictAsync(Plan[number], what);
+        ShortRun.AssertVerdictAsync(Plan[number], what, output);
 
     [Fact]
     public async Task A_partitioned_leader_cannot_commit_and_adopts_the_majority_value_after_healing()

@@ -21,6 +21,9 @@ internal sealed class LeaseWorkload : StoreWorkload
 
     public override string Model => "leases-and-locks";
 
+    // The checker times expiry from the first "healed" operation.
+    public override bool CanResume => false;
+
     public override Task StepAsync(WorkloadClient client, CancellationToken cancellationToken)
     {
         if (client.Number % 3 == 0)

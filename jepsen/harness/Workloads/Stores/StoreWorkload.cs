@@ -20,6 +20,8 @@ internal abstract class StoreWorkload : IWorkload
 
     public abstract string Model { get; }
 
+    public virtual bool CanResume => true;
+
     /// <summary>Gets the range of all checked keys.</summary>
     protected static KeyRange AllKeys { get; } = KeyRange.Prefix("s/");
 

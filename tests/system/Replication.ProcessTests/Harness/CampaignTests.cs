@@ -14,11 +14,24 @@ public sealed class CampaignTests
     {
         IReadOnlyList<PlannedRun> runs = CampaignPlan.Parse("""
             {"common": "--nodes 3 --time 20", "runs": [
-              {"options": "--workload set --seed 1"},
+              {"options": "--workload set --seed 1", "ci": true},
               {"options": "--workload set --level consistent-prefix --seed 2", "expect": "invalid"}]}
             """);
         Assert.Equal(["valid", "invalid"], runs.Select(run => run.Expect));
+        Assert.Equal([true, false], runs.Select(run => run.InCi));
+        Assert.Equal([false, true], runs.Select(run => run.Options.UntilInvalid));
         Assert.All(runs, run => Assert.Equal((3, 20), (run.Options.Nodes, run.Options.Seconds)));
+    }
+
+    [Fact]
+    public void The_parts_of_a_plan_hold_each_run_once_and_none_is_empty()
+    {
+        IReadOnlyList<PlannedRun> runs = CampaignPlan.Parse(
+            """{"runs": [{"options": "--seed 1"}, {"options": "--seed 2"}, {"options": "--seed 3"}]}""");
+        Assert.Equal([runs[0], runs[2]], CampaignPlan.Part(runs, "1/2"));
+        Assert.Equal([runs[1]], CampaignPlan.Part(runs, "2/2"));
+        Assert.All((string[])["0/2", "3/2", "4/4", "1/0", "1", "a/b"], part =>
+            Assert.Throws<FormatException>(() => CampaignPlan.Part(runs, part)));
     }
 
     [Fact]

@@ -95,6 +95,24 @@ public sealed class NemesisTests
     }
 
     [Fact]
+    public async Task Every_second_partition_deposes_the_leader_and_all_kinds_occur()
+    {
+        await using FakeCluster cluster = new();
+        PartitionNemesis nemesis = new(cluster);
+        SplitMix64 random = new(1);
+        HashSet<string> kinds = [];
+        for (int i = 0; i < 100; i++)
+        {
+            string kind = (await nemesis.BeginAsync(random)).Split(' ')[0];
+            await nemesis.EndAsync();
+            Assert.Equal(i % 2 == 0, kind is "isolate-leader" or "halves");
+            kinds.Add(kind);
+        }
+
+        Assert.Empty(Grudge.Kinds.Except(kinds));
+    }
+
+    [Fact]
     public async Task A_node_that_lags_has_not_caught_up()
     {
         await using FakeCluster cluster = new();

@@ -10,6 +10,7 @@ public sealed class TestOptionsTests
     [InlineData("--driver docker --level consistent-prefix --time 61 --clients 5 --rate 77 --ok-minimum 123")]
     [InlineData("--driver processes --program /a/b.dll")]
     [InlineData("--workload geo --arbiter")]
+    [InlineData("--extra-time 0 --until-invalid")]
     public void The_command_of_a_run_makes_the_same_run(string line)
     {
         TestOptions options = Parse(line);
