@@ -47,6 +47,8 @@ internal sealed class ModelCluster : ILogger
 
     public int Sent { get; private set; }
 
+    public IEnumerable<(NodeId From, NodeId To, PlacementMessage Message)> InFlight => _network;
+
     /// <summary>Gets whether nothing moves, and the catalog, the groups and the running nodes' disks agree.</summary>
     public bool IsSettled => !State.Moving.Any() && !State.IsRebalancing && State.Unspread.IsEmpty
         && State.Groups.All(group => this[group.Id].Members.Members.Select(each => each.Id).SequenceEqual(group.Nodes))
