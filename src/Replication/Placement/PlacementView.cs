@@ -1,4 +1,5 @@
 using Replication.Placement.Planning;
+using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -45,27 +46,21 @@ internal sealed class PlacementView(
         StandIns standIns = new(PlannerNodes(replacesDead), Allows);
         PlannerGroup[] groups =
             [.. PlannerGroups().Select(group => standIns.Complete(group, state.Find(group.Id)!.Replicas))];
-        PlacementPlan plan = PlacementPlanner.Plan(InputOf(standIns.Nodes, groups), balance);
+        PlacementPlan plan = PlanFor(standIns, groups, balance);
 
-        // To the planner, a running node that has left the catalog is dead too. Its replicas can go only afterwards.
-        int dead = plan.Moves.TakeWhile(move => move.Cause == MoveCause.DeadNode).Count();
-        PlannedMove[] moves =
+        // That plan may count on moves that a lost replica blocks. Plan the other groups again without those moves.
+        HashSet<GroupId> pinned =
         [
-            .. plan.Moves.Select(move => move with { From = standIns.OriginalOf(move.From) })
-                .Select((move, at) => (Move: move, IsFirst: at < dead && !HealthOf(move.From).IsReachable))
-                .OrderByDescending(each => each.IsFirst).Select(each => each.Move),
+            .. plan.Blocked.Select(move => move.Group).Except(plan.Moves.Select(move => move.Group))
+                .Where(group => state.Find(group)!.ExpectedNodes.Any(node => HealthOf(node).IsGone)),
         ];
-        var obstacles = moves.DistinctBy(move => move.Group).ToDictionary(move => move.Group, LastingObstacleOf);
-        string full = string.Concat(
-            nodes.Where(node => node.IsDiskFull).Select(node => $" Node {node.Id} lacks disk space."));
-        return new PlacementPlan(
-            [.. moves.Where(move => obstacles[move.Group] is null)],
-            [
-                .. plan.Blocked.Select(move =>
-                    move with { From = standIns.OriginalOf(move.From), Obstacle = move.Obstacle + full }),
-                .. moves.Where(move => obstacles[move.Group] is not null)
-                    .Select(move => new BlockedMove(move.Group, move.From, move.Cause, obstacles[move.Group]!)),
-            ]);
+        if (pinned.Count == 0)
+        {
+            return plan;
+        }
+
+        groups = Array.ConvertAll(groups, group => group with { IsPinned = pinned.Contains(group.Id) });
+        return plan with { Moves = PlanFor(standIns, groups, balance).Moves };
     }
 
     /// <summary>Tells why a planned move cannot start now; null if it only waits for its turn.</summary>
@@ -89,6 +84,31 @@ internal sealed class PlacementView(
             : PlannerNodeState.Frozen,
             IsRetired: node.IsDraining && node.IsDead)),
     ];
+
+    private PlacementPlan PlanFor(StandIns standIns, PlannerGroup[] groups, bool balance)
+    {
+        PlacementPlan plan = PlacementPlanner.Plan(InputOf(standIns.Nodes, groups), balance);
+
+        // To the planner, a running node that has left the catalog is dead too. Its replicas can go only afterwards.
+        int dead = plan.Moves.TakeWhile(move => move.Cause == MoveCause.DeadNode).Count();
+        PlannedMove[] moves =
+        [
+            .. plan.Moves.Select(move => move with { From = standIns.OriginalOf(move.From) })
+                .Select((move, at) => (Move: move, IsFirst: at < dead && !HealthOf(move.From).IsReachable))
+                .OrderByDescending(each => each.IsFirst).Select(each => each.Move),
+        ];
+        var obstacles = moves.DistinctBy(move => move.Group).ToDictionary(move => move.Group, LastingObstacleOf);
+        string full = string.Concat(
+            nodes.Where(node => node.IsDiskFull).Select(node => $" Node {node.Id} lacks disk space."));
+        return new PlacementPlan(
+            [.. moves.Where(move => obstacles[move.Group] is null)],
+            [
+                .. plan.Blocked.Select(move =>
+                    move with { From = standIns.OriginalOf(move.From), Obstacle = move.Obstacle + full }),
+                .. moves.Where(move => obstacles[move.Group] is not null)
+                    .Select(move => new BlockedMove(move.Group, move.From, move.Cause, obstacles[move.Group]!)),
+            ]);
+    }
 
     private PlannerInput InputOf(IReadOnlyList<PlannerNode> planned, PlannerGroup[] groups) =>
         new(planned, groups, Allows) { CommitRuleOf = commitRuleOf };

@@ -23,6 +23,7 @@ internal sealed class Draft
         foreach (PlannerGroup group in input.Groups.OrderBy(group => group.Id.Value))
         {
             Group added = AddGroup(group.Id, StoreOf(group.Store));
+            added.IsPinned = group.IsPinned;
             foreach (NodeId id in group.Nodes.Order())
             {
                 added.Add(nodes[id]);
@@ -62,7 +63,7 @@ internal sealed class Draft
 
     /// <summary>Tells whether a move obeys the residency and commit rules, whatever it does to the spread.</summary>
     public bool CanReplace(Group group, Node from, Node to) =>
-        !group.Nodes.Contains(to) && group.KeepsRule(from, to) && Allows(group.Store, to);
+        !group.IsPinned && !group.Nodes.Contains(to) && group.KeepsRule(from, to) && Allows(group.Store, to);
 
     /// <summary>Tells whether a replica is there only in this plan, so that moving it on costs no further move.
     /// </summary>
@@ -122,6 +123,8 @@ internal sealed class Draft
         public Store Store => store;
 
         public List<Node> Nodes { get; } = [];
+
+        public bool IsPinned { get; set; }
 
         public int? LastMove { get; set; }
 

@@ -33,7 +33,8 @@ internal sealed record PlannerNode(
 /// <param name="Id">The group.</param>
 /// <param name="Store">The name of its store or log, which all partitions share.</param>
 /// <param name="Nodes">The nodes of its replicas, as they will be after a move in progress.</param>
-internal sealed record PlannerGroup(GroupId Id, string Store, IReadOnlyList<NodeId> Nodes);
+/// <param name="IsPinned">Whether none of its replicas can move. They still count toward their nodes' load.</param>
+internal sealed record PlannerGroup(GroupId Id, string Store, IReadOnlyList<NodeId> Nodes, bool IsPinned = false);
 
 /// <summary>The cluster as the planner sees it. The order of the lists does not matter.</summary>
 /// <param name="Nodes">The nodes. One that is missing but holds a replica counts as dead.</param>

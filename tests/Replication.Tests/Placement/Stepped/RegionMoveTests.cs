@@ -72,6 +72,31 @@ public sealed class RegionMoveTests
         AssertBlocked(cluster, "commit rule");
     }
 
+    [Theory]
+    [InlineData(1, 2, 3)] // Region c has no spare.
+    [InlineData(1, 3)] // The majority is lost.
+    public void Healthy_groups_are_balanced_around_those_that_cannot_replace_a_lost_replica(params int[] degraded)
+    {
+        ModelCluster cluster = Start("abca");
+        cluster[4].IsUp = false;
+        cluster.Add("degraded-1", degraded.Length, degraded);
+        cluster.Add("degraded-2", degraded.Length, degraded);
+        cluster.Add("healthy-1", 2, 1, 2);
+        cluster.Add("healthy-2", 2, 1, 2);
+        cluster.Run(3);
+        cluster[3].IsUp = false;
+        cluster.Run(30);
+
+        cluster[4].Restart();
+        cluster.Run(30);
+
+        Assert.All(cluster.Groups[..2], group => Assert.Equal(degraded, group.Voters.Select(node => node.Value)));
+        Assert.All(cluster.Groups[2..], group => Assert.Equal("(2 4)", group.Members.ToString()));
+        PlacementPlan rest = cluster[1].Agent.View().Plan();
+        Assert.Empty(rest.Moves);
+        Assert.Equal([3, 3], rest.Blocked.Select(move => move.From.Value));
+    }
+
     // Each letter is the region of one node.
     private static ModelCluster Start(string regions, string rule = "")
     {
