@@ -87,7 +87,7 @@ public sealed class ImportParserTests
             await Assert.ThrowsAsync<ImportFormatException>(() => ReadAsync(part, isCsv: false));
         }
 
-        for (int seed = 0; seed < 1500; seed++)
+        for (int seed = 0; seed < 3000; seed++)
         {
             Random random = new(seed);
             bool isCsv = seed % 3 == 0;
