@@ -211,6 +211,7 @@ public sealed class ReleasedDataTests : IDisposable
     [Theory]
     [InlineData("c712f432.tar.gz")]
     [InlineData("9b31b873.tar.gz")]
+    [InlineData("4b21e51e.tar.gz")]
     public async Task Every_replica_keeps_its_history_leases_and_holds(string fixture)
     {
         FixtureManifest manifest = Extract(fixture);
