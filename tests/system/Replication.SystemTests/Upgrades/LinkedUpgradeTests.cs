@@ -8,7 +8,8 @@ using Xunit.Abstractions;
 namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Upgrades a cluster of release 0.2 that has a standby, leases, a log, a catalog and backups.</summary>
-[Collection(Tool.ReleaseBuilds)]
+[Collection(nameof(UpgradeTestBase))]
+[Trait("Size", "Full")]
 public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, Commit, "--logs", Log)
 {
     private const string Commit = "9b31b873";
@@ -22,12 +23,9 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
 
     private readonly List<string> _rounds = [];
 
-    private string Backups => Path.Combine(Folder, "backups");
-
     [Fact]
     public async Task Nothing_is_lost_and_release_0_2_can_replace_a_node_until_the_gate_opens()
     {
-        await ReleasedProgramChecks.RunAsync(Commit, Released);
         await using NodeCluster standby = await NodeCluster.InitializeAsync(new NodeClusterOptions
         {
             Directory = Path.Combine(Folder, "standby"),
@@ -73,11 +71,6 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
         await UseEverythingAsync("both", copy, tool: null);
         await AssertReleaseCannotJoinAsync();
     }
-
-    private static void AssertSuccess(ProgramResult result) => Assert.True(result.ExitCode == 0, $"{result}");
-
-    private static Task<ProgramResult> RunToolAsync(string build, string[] arguments) => KvNodeProgram.RunAsync(
-        arguments, LoadedCluster.Patience, Path.Combine(Path.GetDirectoryName(build)!, "Replication.Cli.dll"));
 
     // Returns the node of the release that has replaced node 3. The others end on this build.
     private async Task<int> UpgradeAndRollBackAsync(ReplicationClient copy)
@@ -139,9 +132,6 @@ public sealed class LinkedUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
             }
         }
     }
-
-    private Task<ProgramResult> RunAsync(string build, string[] arguments) =>
-        RunToolAsync(build, [.. arguments, "--timeout", "50s", "--endpoints", Cluster.Nodes.Addresses[1].Authority]);
 
     private Task<ProgramResult> RestoreAsync(string build, string name) => RunToolAsync(build,
     [

@@ -9,7 +9,8 @@ using Xunit.Abstractions;
 namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Upgrades three processes from release 0.1 to this build while clients read and write.</summary>
-[Collection(Tool.ReleaseBuilds)]
+[Collection(nameof(UpgradeTestBase))]
+[Trait("Size", "Full")]
 public sealed class RollingUpgradeTests(ITestOutputHelper output) : UpgradeTestBase(output, "ec0e7bde")
 {
     private static readonly RangeQuery Everything = new(KeyRange.All) { Limit = 200_000 };

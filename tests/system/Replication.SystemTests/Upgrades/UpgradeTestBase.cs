@@ -14,14 +14,16 @@ namespace Replication.SystemTests.Upgrades;
 public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, params string[] nodeOptions)
     : IAsyncLifetime, IDisposable
 {
-    private readonly TemporaryDirectory _build = new("replication-release");
+    private readonly TemporaryDirectory _folder = new("replication-upgrade");
     private readonly CancellationTokenSource _stop = new();
 
     protected static string Current => KvNodeProgram.Assembly;
 
     protected ITestOutputHelper Output => output;
 
-    protected string Folder => _build.Path;
+    protected string Folder => _folder.Path;
+
+    protected string Backups => Path.Combine(Folder, "backups");
 
     protected string Released { get; private set; } = null!;
 
@@ -29,7 +31,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
 
     public async Task InitializeAsync()
     {
-        Released = await ReleasedNode.BuildAsync(commit, _build.Path);
+        Released = await ReleasedNode.BuildAsync(commit);
 
         // A short log makes a stopped node need a snapshot soon.
         Cluster = await LoadedCluster.InitializeWithAsync(
@@ -48,8 +50,19 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     public void Dispose()
     {
         _stop.Dispose();
-        _build.Dispose();
+        _folder.Dispose();
     }
+
+    protected static void AssertSuccess(ProgramResult result) => Assert.True(result.ExitCode == 0, $"{result}");
+
+    protected static Task<ProgramResult> RunToolAsync(string build, string[] arguments) => KvNodeProgram.RunAsync(
+        arguments, LoadedCluster.Patience, Path.Combine(Path.GetDirectoryName(build)!, "Replication.Cli.dll"));
+
+    protected Task<ProgramResult> RunAsync(string build, string[] arguments) =>
+        RunToolAsync(build, [.. arguments, "--timeout", "50s", "--endpoints", Cluster.Nodes.Addresses[1].Authority]);
+
+    /// <summary>Returns the options that <see cref="StartAsync"/> adds for one node.</summary>
+    protected virtual string[] OptionsOf(int node) => [];
 
     /// <summary>Stops the load, compares the replicas, and returns the inserted keys.</summary>
     protected async Task<List<string>> AssertNothingLostAsync(Task<List<string>> inserts, int node)
@@ -207,6 +220,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
 
     protected async Task StartAsync(int node, string assembly, params string[] options)
     {
+        options = [.. OptionsOf(node), .. options];
         await Cluster.Nodes.StartAsync(
             node, launch => launch with { Assembly = assembly, Options = [.. launch.Options, .. options] });
         await CatchUpAsync(node);

@@ -3,13 +3,19 @@ using KvProcesses.Processes;
 namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Compiles a program against a release, replaces the libraries with this build's, and runs it.</summary>
-internal static class ReleasedProgramChecks
+public sealed class ReleasedProgramTests
 {
-    /// <summary>Runs the checks with the libraries beside the KvNode that was built from a commit.</summary>
-    public static async Task RunAsync(string commit, string releasedNode)
+    [Fact]
+    [Trait("Size", "Full")]
+    public Task A_program_of_release_0_2_runs_on_these_libraries() => RunAsync("9b31b873", hasStreams: false);
+
+    [Fact]
+    public Task A_program_of_release_0_3_runs_on_these_libraries() => RunAsync("4b21e51e", hasStreams: true);
+
+    private static async Task RunAsync(string commit, bool hasStreams)
     {
         using TemporaryDirectory root = new("released-program");
-        string program = await CompileAsync(root.Path, commit, Path.GetDirectoryName(releasedNode)!);
+        string program = await CompileAsync(Path.Combine(root.Path, "Shop"), commit, hasStreams);
         string folder = Path.GetDirectoryName(program)!;
         string[] list =
         [
@@ -19,7 +25,7 @@ internal static class ReleasedProgramChecks
         string[] released = await ScratchProject.DotnetAsync(list);
         Assert.Contains(released, member => member.Contains("AddReplicationClient"));
 
-        // The old dependency list would hide Replication.Client.dll. The shared framework has Microsoft.Extensions.
+        // The old dependency list would hide new libraries. The shared framework has Microsoft.Extensions.
         File.Delete(Path.ChangeExtension(program, "deps.json"));
         foreach (FileInfo library in new DirectoryInfo(AppContext.BaseDirectory).GetFiles("*.dll")
             .Where(file => !file.Name.StartsWith("Microsoft.Extensions.", StringComparison.Ordinal)))
@@ -33,27 +39,20 @@ internal static class ReleasedProgramChecks
         string[] lines = await ScratchProject.DotnetAsync(
             program, "--environment=Development", $"--contentRoot={folder}", "--Logging:LogLevel:Default=None",
             $"--Node:Transport:Listen={address}", $"--Client:Endpoints={address}");
-        Assert.Equal(["tea with milk", "subject:ann", "Replication.Client"], lines);
+        string[] streams = hasStreams ? ["Ada", "paid", "shipped"] : [];
+        string[] expected = ["tea with milk", "subject:ann", "Replication.Client", .. streams];
+        Assert.Equal(expected, lines);
     }
 
-    private static async Task<string> CompileAsync(string root, string commit, string libraries)
+    private static async Task<string> CompileAsync(string project, string commit, bool hasStreams)
     {
-        const string Hosting = "src/Replication.AspNetCore";
+        string libraries = Path.GetDirectoryName(await ReleasedNode.BuildAsync(commit))!;
         string references = $"""
             <FrameworkReference Include="Microsoft.AspNetCore.App" />
             <Reference Include="{libraries}/*.dll" Exclude="{libraries}/KvNode.dll;{libraries}/Replication.Cli.dll" />
             """;
-
-        // KvNode does not use this package, so it is compiled here.
-        string archive = Path.Combine(root, "source.tar");
-        (await Tool.RunAsync("git", ["-C", Tool.RepositoryRoot, "archive", "-o", archive, commit, Hosting]))
-            .AssertSuccess();
-        (await Tool.RunAsync("tar", ["-xf", archive, "-C", root])).AssertSuccess();
-        ScratchProject.Write(Path.Combine(root, Hosting), references, "<Version>0.2.0</Version>");
-
-        string project = Path.Combine(root, "Shop");
-        references += $"""<ProjectReference Include="../{Hosting}/Replication.AspNetCore.csproj" />""";
-        ScratchProject.WriteProgram(project, "Upgrades/ReleasedProgram.cs.txt", references);
+        string constants = hasStreams ? "<DefineConstants>STREAMS</DefineConstants>" : "";
+        ScratchProject.WriteProgram(project, "Upgrades/ReleasedProgram.cs.txt", references, constants);
         return await ScratchProject.BuildAsync(project);
     }
 }
