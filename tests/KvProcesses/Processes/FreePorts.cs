@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
 
@@ -13,30 +14,52 @@ public static class FreePorts
 {
     private const int Lowest = 15_000;
     private const int Highest = 32_000;
-    private static readonly HashSet<int> HandedOut = [];
 
-    /// <summary>Takes ports that nobody listens on and that this process didn't take before.</summary>
+    // A UDP socket reserves the TCP port of the same number, also against other test processes, until this one ends.
+    private static readonly ConcurrentBag<Socket> Reservations = [];
+
+    /// <summary>Takes ports that nobody listens on and that no running process took before.</summary>
     /// <param name="count">How many.</param>
     /// <returns>The ports.</returns>
-    public static IReadOnlyList<int> Take(int count)
+    public static IReadOnlyList<int> Take(int count) => [.. Enumerable.Range(0, count).Select(_ => TakeRange(1))];
+
+    /// <summary>Takes consecutive ports.</summary>
+    /// <param name="count">How many.</param>
+    /// <returns>The first port.</returns>
+    public static int TakeRange(int count)
     {
-        List<int> ports = [];
-        lock (HandedOut)
+        for (int attempt = 0; attempt < 10_000; attempt++)
         {
-            for (int attempt = 0; ports.Count < count && attempt < 10_000; attempt++)
+            int first = Random.Shared.Next(Lowest, Highest - count);
+            int taken = 0;
+            while (taken < count && TryReserve(first + taken) && IsFree(first + taken))
             {
-                int port = Random.Shared.Next(Lowest, Highest);
-                if (!HandedOut.Contains(port) && IsFree(port))
-                {
-                    HandedOut.Add(port);
-                    ports.Add(port);
-                }
+                taken++;
+            }
+
+            if (taken == count)
+            {
+                return first;
             }
         }
 
-        return ports.Count == count
-            ? ports
-            : throw new InvalidOperationException($"No {count} free ports between {Lowest} and {Highest}.");
+        throw new InvalidOperationException($"No {count} free ports between {Lowest} and {Highest}.");
+    }
+
+    private static bool TryReserve(int port)
+    {
+        Socket socket = new(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+        try
+        {
+            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
+            Reservations.Add(socket);
+            return true;
+        }
+        catch (SocketException)
+        {
+            socket.Dispose();
+            return false;
+        }
     }
 
     private static bool IsFree(int port)

@@ -1,2 +1,2 @@
-// Tests start processes that share few cores: one after the other, and beside them those of MostlyWaiting.
-[assembly: CollectionBehavior(CollectionBehavior.CollectionPerAssembly)]
+// These tests mostly wait for other processes, so three classes run at once, even on two cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 3)]

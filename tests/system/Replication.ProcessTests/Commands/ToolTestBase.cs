@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Net.NetworkInformation;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
 using Replication.Grpc;
@@ -51,18 +50,12 @@ public abstract class ToolTestBase : IDisposable
 
     protected static string[] Lines(string text) => text.Split('\n', StringSplitOptions.RemoveEmptyEntries);
 
-    private static int ThreeFreePorts()
-    {
-        int[] used = [.. IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Select(e => e.Port)];
-        return FreePorts.Take(10).First(port => !used.Contains(port + 1) && !used.Contains(port + 2));
-    }
-
     protected string PathOf(string name) => Path.Combine(_directory.Path, name);
 
     // Returns the data directory.
     protected async Task<string> WithDevAsync(string[] options, Func<Task> test)
     {
-        int port = ThreeFreePorts();
+        int port = FreePorts.TakeRange(3);
         using Process process = Process.Start(
             KvNodeProgram.Prepare(["dev", "--json", "--port", $"{port}", .. options], assembly: Assembly))!;
         try

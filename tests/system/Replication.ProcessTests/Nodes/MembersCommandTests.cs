@@ -7,7 +7,6 @@ using Replication.Storage.Identity;
 namespace Replication.ProcessTests.Nodes;
 
 /// <summary>What the command <c>members</c> refuses, with which exit code and words.</summary>
-[Collection(MostlyWaiting.Name)]
 public sealed class MembersCommandTests
 {
     [Fact]

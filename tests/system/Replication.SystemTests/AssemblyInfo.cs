@@ -1,0 +1,2 @@
+// These tests mostly wait for other processes, so three classes run at once, even on two cores.
+[assembly: CollectionBehavior(MaxParallelThreads = 3)]
