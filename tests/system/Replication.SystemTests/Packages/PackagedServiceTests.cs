@@ -9,7 +9,7 @@ using KvProcesses.Processes;
 
 namespace Replication.SystemTests.Packages;
 
-/// <summary>Follows docs/start/getting-started.md with packages built from the last commit.</summary>
+/// <summary>Follows docs/start/getting-started.md with packages of the current build.</summary>
 [Collection(Tool.ReleaseBuilds)]
 public sealed class PackagedServiceTests : IDisposable
 {
@@ -24,12 +24,13 @@ public sealed class PackagedServiceTests : IDisposable
     [Fact]
     public async Task A_service_built_from_the_packages_survives_the_loss_of_its_leader()
     {
-        await RunAsync("git", "clone", "--depth=1", new Uri(Tool.RepositoryRoot).AbsoluteUri, At("clone"));
+        // This project references all of src, so it is built.
         await RunAsync(
-            "dotnet", "pack", At("clone/Replication.sln"), "-o", At("feed"), $"-p:Version={_version}",
-            "-p:RunAnalyzers=false");
-        Array.ForEach(Directory.GetDirectories(At("clone/src")), project => CheckPackage(Path.GetFileName(project)));
-        Directory.Delete(At("clone"), recursive: true);
+            "dotnet", "pack", Path.Combine(Tool.RepositoryRoot, "Replication.sln"), "--no-build",
+            "-c", RepositoryBuild.Configuration, "-o", At("feed"), $"-p:PackageVersion={_version}");
+        Array.ForEach(
+            Directory.GetDirectories(Path.Combine(Tool.RepositoryRoot, "src")),
+            project => CheckPackage(Path.GetFileName(project)));
         await InstallAsync();
 
         string[] members = Addresses(), urls = Addresses();

@@ -45,7 +45,7 @@ public sealed partial class MultiRegionComposeTests(ITestOutputHelper output)
             "DASHBOARD_PORTS=",
             "BASE_IMAGE=replication-jepsen-base",
             $"BASE_IMAGE_DOTNET_ROOT={Path.GetFullPath("../../..", RuntimeEnvironment.GetRuntimeDirectory())}",
-            $"CONFIGURATION={new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name}",
+            $"CONFIGURATION={RepositoryBuild.Configuration}",
             "docker-compose", "--project-name", _project,
             "--file", Path.Combine(Sample, "compose.yaml"), "--file", Path.Combine(Sample, "compose.prebuilt.yaml"),
             .. arguments,
