@@ -18,8 +18,9 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
 {
     private const int DelayMillisecondsMin = 20;
     private const int DelayMillisecondsMax = 200;
+    private const string NodeFaultedEvent = "Replication[1006]";
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(10);
-    private readonly List<Tracer> _tracers = [];
+    private readonly List<(Tracer Tracer, TaskCompletionSource End, Task Detached)> _tracers = [];
     private readonly List<string> _objections = [];
     private int _faults;
     private bool _isLogOnly;
@@ -49,7 +50,10 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
         {
             driver.MayFail(node, fails);
             string[] files = _isLogOnly ? Directory.GetFiles(Path.Combine(driver.DataOf(node), "wal"), "log.*") : [];
-            _tracers.Add(Tracer.Attach(node, driver.ProcessIdOf(node), driver.LogOf(node), calls, change, files));
+            LogTail log = new(driver.LogOf(node));
+            Tracer tracer = Tracer.Attach(node, driver.ProcessIdOf(node), driver.LogOf(node), calls, change, files);
+            TaskCompletionSource end = new();
+            _tracers.Add((tracer, end, DetachAsync(tracer, log, end.Task)));
         }
 
         return $"{Name} {calls}{(_isLogOnly ? " of the log" : "")} {change} {string.Join(' ', victims)}";
@@ -59,14 +63,15 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
     public async Task<bool> EndAsync()
     {
         bool hadEffect = _tracers.Count > 0;
-        foreach (Tracer tracer in _tracers)
+        foreach ((Tracer tracer, TaskCompletionSource end, Task detached) in _tracers)
         {
             if (fails)
             {
                 await driver.ExitCodeAsync(tracer.Node, StopPatience).ConfigureAwait(false);
             }
 
-            await tracer.DetachAsync().ConfigureAwait(false);
+            end.SetResult();
+            await detached.ConfigureAwait(false);
             bool wasHit = tracer.Hits > 0;
             if (_isLogOnly && tracer.MaxHitsPerThread > 1)
             {
@@ -80,6 +85,17 @@ internal sealed class DiskNemesis(IClusterDriver driver, bool fails) : INemesis
 
         _tracers.Clear();
         return hadEffect;
+    }
+
+    // strace stops a node at every system call. On a busy machine, that makes it miss its deadline for shutting down.
+    private static async Task DetachAsync(Tracer tracer, LogTail log, Task end)
+    {
+        while (!end.IsCompleted && !log.Contains(NodeFaultedEvent))
+        {
+            await Task.Delay(100).ConfigureAwait(false);
+        }
+
+        await tracer.DetachAsync().ConfigureAwait(false);
     }
 
     private async Task<bool> HasStoppedAsync(int node)

@@ -11,7 +11,7 @@ internal sealed class FullDiskNemesis(IClusterDriver driver) : INemesis
     private const long BelowReserveBytes = 64 << 20;
     private const string Said = "less than the reserve";
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-    private readonly List<(int Node, long LogLength)> _full = [];
+    private readonly List<(int Node, LogTail Log)> _full = [];
 
     /// <inheritdoc/>
     public string Name => "disk-full";
@@ -23,7 +23,7 @@ internal sealed class FullDiskNemesis(IClusterDriver driver) : INemesis
         long freeBytes = random.Next(0, 2) * BelowReserveBytes;
         foreach (int node in victims.Where(driver.IsRunning))
         {
-            _full.Add((node, new FileInfo(driver.LogOf(node)).Length));
+            _full.Add((node, new LogTail(driver.LogOf(node))));
             driver.MayFail(node, true);
             driver.Disks!.Fill(node, freeBytes);
         }
@@ -36,29 +36,21 @@ internal sealed class FullDiskNemesis(IClusterDriver driver) : INemesis
     public async Task<bool> EndAsync()
     {
         bool hadEffect = _full.Count > 0;
-        foreach ((int node, long logLength) in _full)
+        foreach ((int node, LogTail log) in _full)
         {
             // A node that is short of CPU time may not have looked at its disk yet.
             using CancellationTokenSource limit = new(Patience);
-            while (driver.IsRunning(node) && !HasSaid(node, logLength) && !limit.IsCancellationRequested)
+            while (driver.IsRunning(node) && !log.Contains(Said) && !limit.IsCancellationRequested)
             {
                 await Task.Delay(100, CancellationToken.None).ConfigureAwait(false);
             }
 
             driver.Disks!.Free(node);
             int? code = await Revival.OfAsync(driver, node).ConfigureAwait(false);
-            hadEffect &= code == (int)ExitCode.StorageFailed || HasSaid(node, logLength);
+            hadEffect &= code == (int)ExitCode.StorageFailed || log.Contains(Said);
         }
 
         _full.Clear();
         return hadEffect;
-    }
-
-    private bool HasSaid(int node, long since)
-    {
-        using FileStream log = new(driver.LogOf(node), FileMode.Open, FileAccess.Read, FileShare.ReadWrite);
-        log.Position = since;
-        using StreamReader reader = new(log);
-        return reader.ReadToEnd().Contains(Said, StringComparison.Ordinal);
     }
 }
