@@ -3,17 +3,20 @@ using Replication.Hosting;
 using Replication.Kv;
 using Replication.Kv.Machine;
 using Replication.Storage.Engine;
+using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Subjects;
+using Xunit.Abstractions;
 
 namespace Replication.Simulation.Tests;
 
 /// <summary>A default <c>run --seeds 2000</c> covers every option, setting, profile, fault and probe. Adding one that
 /// it does not reach fails a test here.</summary>
-public sealed class DefaultMixTests
+public sealed class DefaultMixTests(ITestOutputHelper log)
 {
     private static readonly SimulationConfig[] Configs =
         [.. Enumerable.Range(1, 2000).Select(seed => Profile.Default.Draw((ulong)seed))];
@@ -53,9 +56,6 @@ public sealed class DefaultMixTests
 
         // BackupMonthTests simulates the schedule, over days instead of seconds.
         nameof(ReplicaHostOptions.Backup),
-
-        // The default mix has no placed groups.
-        nameof(ReplicaHostOptions.MaxConcurrentMoves),
 
         // A preset for timeouts that the simulator varies one by one.
         nameof(ReplicaHostOptions.Timing),
@@ -97,16 +97,10 @@ public sealed class DefaultMixTests
         [
             nameof(SimulationConfig.SafetyMilliseconds), nameof(SimulationConfig.OperationsMax),
             nameof(SimulationConfig.HasFinalReads), nameof(SimulationConfig.ListLengthMax),
-            nameof(SimulationConfig.ClientTimeoutMilliseconds), nameof(SimulationConfig.HasEtcdClients),
+            nameof(SimulationConfig.ClientTimeoutMilliseconds),
         ];
 
-        // These profiles have no share of the mix. EncryptionSeedTests and PlacementSeedTests run them.
-        string[] outside =
-        [
-            nameof(SimulationConfig.HasEncryption), nameof(SimulationConfig.PlacedReplicas),
-            nameof(SimulationConfig.MaxConcurrentMoves),
-        ];
-        Assert.All(SimulationSettings.Names.Except([.. constant, .. outside]), name =>
+        Assert.All(SimulationSettings.Names.Except(constant), name =>
         {
             PropertyInfo setting = typeof(SimulationConfig).GetProperty(name)!;
             int wanted = setting.PropertyType.IsEnum ? Enum.GetNames(setting.PropertyType).Length : 2;
@@ -124,8 +118,7 @@ public sealed class DefaultMixTests
                 && method.GetParameters() is [{ Name: "seed" }])];
 
         Assert.InRange(profiles.Length, Profile.Mix.Count, int.MaxValue);
-        MethodInfo[] outside = [Profile.Named("encryption").Draw.Method, Profile.Named("placement").Draw.Method];
-        Assert.All(profiles.Except(outside), profile => Assert.True(
+        Assert.All(profiles, profile => Assert.True(
             Configs.Count(config => profile.Invoke(null, [config.Seed]) is SimulationConfig drawn
                 && (config == drawn || config == RevisionProfiles.WithRevisions(drawn))) >= Configs.Length / 100,
             $"Add {profile.Name} to Profile.Mix, or raise its weight."));
@@ -135,23 +128,42 @@ public sealed class DefaultMixTests
     public void Every_probe_and_fault_is_reached()
     {
         CampaignTotals totals = new();
-        IEnumerable<Probe> missingProbes = totals.ProbesNotReached.Except(PlacementSeedTests.Probes);
-        IEnumerable<FaultKind> missingFaults = totals.Effects.Where(fault => fault.Count == 0).Select(f => f.Kind);
-        foreach (SimulationConfig config in Configs)
+        HashSet<ulong> tried = [];
+        Dictionary<ulong, HashSet<FaultKind>> planned = Configs.ToDictionary(
+            config => config.Seed, config => FaultPlanner.Draw(config).Faults.Select(fault => fault.Kind).ToHashSet());
+
+        // The probes with the fewest candidates go first, because their runs also reach most of the others.
+        foreach (Probe probe in Enum.GetValues<Probe>().OrderBy(probe => CandidatesFor(probe).Count()))
         {
-            FaultPlan plan = FaultPlanner.Draw(config);
-            HashSet<FaultKind> planned = [.. plan.Faults.Select(fault => fault.Kind)];
-            if (planned.Overlaps(missingFaults)
-                || missingProbes.Any(probe => IsWorthRunning(probe, config, planned)))
-            {
-                SimulationResult result = SimulationRun.Execute(config, plan);
-                Assert.True(result.Violation is null, $"{result.Verdict}\n{Profile.Default.ReplayLine(config.Seed)}");
-                totals.Add(result);
-            }
+            Reach(probe, CandidatesFor(probe), () => totals.Probes[probe] > 0);
         }
 
-        Assert.Empty(missingProbes);
-        Assert.Empty(missingFaults);
+        foreach (FaultKind kind in Enum.GetValues<FaultKind>())
+        {
+            Reach(
+                kind, Configs.Where(config => planned[config.Seed].Contains(kind)),
+                () => totals.Effects.Any(effect => effect.Kind == kind && effect.Count > 0));
+        }
+
+        IEnumerable<SimulationConfig> CandidatesFor(Probe probe) =>
+            Configs.Where(config => IsWorthRunning(probe, config, planned[config.Seed]));
+
+        void Reach(Enum goal, IEnumerable<SimulationConfig> candidates, Func<bool> isReached)
+        {
+            foreach (ulong seed in candidates.Select(config => config.Seed).Except(tried).TakeWhile(_ => !isReached()))
+            {
+                tried.Add(seed);
+                SimulationResult result = Profile.Default.Run(seed);
+                log.WriteLine($"{goal}: seed {seed}, {result.Events} events, {result.Verdict.Validity}");
+                Assert.True(result.Violation is null, $"{result.Verdict}\n{Profile.Default.ReplayLine(seed)}");
+                if (result.Verdict.Validity == Validity.Valid)
+                {
+                    totals.Add(result);
+                }
+            }
+
+            Assert.True(isReached(), $"No valid run of the default mix reached {goal}.");
+        }
     }
 
     [Fact]
@@ -172,7 +184,7 @@ public sealed class DefaultMixTests
         Assert.Equal(config, named.Draw(config.Seed));
     });
 
-    // This only saves time: once nothing but rare probes is left, seeds that are unlikely to reach one are skipped.
+    // This only saves time: seeds that are unlikely to reach a probe are not run for it.
     private static bool IsWorthRunning(Probe probe, SimulationConfig config, HashSet<FaultKind> faults) => probe switch
     {
         Probe.DamageRefused or Probe.RotRead => faults.Contains(FaultKind.BitRot),
@@ -180,18 +192,37 @@ public sealed class DefaultMixTests
         Probe.WriteLost or Probe.ForgottenRefused => faults.Contains(FaultKind.LostWrite),
         Probe.WriteMisdirected => faults.Contains(FaultKind.MisdirectedWrite),
         Probe.DiskRolledBack or Probe.OlderStartRefused or Probe.OlderLogRefused => faults.Contains(FaultKind.Rollback),
-        Probe.VoteAskedAgainAfterRestart or Probe.VoteArrivedTwice or Probe.TruncatedWhileWritten =>
-            config.FlushMicroseconds >= 10_000,
+        Probe.VoteAskedAgainAfterRestart or Probe.VoteArrivedTwice or Probe.VoteOfEarlierElection =>
+            config is { FlushMicroseconds: >= 10_000, HasCrashLoops: true },
+        Probe.TruncatedWhileWritten => config is { Nodes: > 2, OperationsPerSecond: < 30, HasSizedValues: false }
+            and { IsPlaced: false } and ({ LeaseMilliseconds: > 0 } or { FlushMicroseconds: >= 10_000 }),
         Probe.PowerLostWithinOverlap => config is { FlushMicroseconds: >= 10_000, LogFlushesMax: > 1 },
         Probe.LargestValueRead => config.ValueBytesMax == KeyValueFormat.ValueBytesMax,
+        Probe.ConditionOnLongKey => config.KeyPaddingBytes > 4_000,
+        Probe.EmptyValueRead or Probe.NearMissRefused or Probe.StaleVersionRefused => config.HasSizedValues,
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
-        Probe.TrimContinuedByLeader => config.Subject == SubjectKind.Log,
-        Probe.FollowerAtDiskFloor => config.HasResourceDrill,
+        Probe.LeaderMachineStuck => config.HasSlowMachine,
+        Probe.MachineCommandCommitted => config.Subject == SubjectKind.Machine,
+        Probe.TrimmedPositionRefused or Probe.TrimContinuedByLeader => config.Subject == SubjectKind.Log,
+        >= Probe.QuotaOfFollowerEnforced and <= Probe.SpaceReclaimed => config.HasResourceDrill,
         >= Probe.AcknowledgedByAll and <= Probe.TentativeLost => config.Subject == SubjectKind.History,
+        Probe.SnapshotInstalledWhileSeeding => config is { Subject: SubjectKind.Geo, PaddingBytes: > 0 },
         >= Probe.RegionCut and <= Probe.DivergenceCompacted => config.Subject == SubjectKind.Geo,
-        >= Probe.VoterReplaced and <= Probe.HealingDryRun => config.SelfHealing != SelfHealingMode.Off,
+        Probe.VoterReplaced => config is { SelfHealing: SelfHealingMode.On, Spares: > 0 }
+            && faults.Contains(FaultKind.Wipe),
+        Probe.HealingDryRun => config.SelfHealing == SelfHealingMode.DryRun,
+        >= Probe.ReplacedVoterReturned and <= Probe.HealingBlocked =>
+            config is { SelfHealing: SelfHealingMode.On, Spares: > 0 },
         >= Probe.ReplicaDamaged and <= Probe.ReplicaRepaired => config.TableDamageMilliseconds > 0,
         >= Probe.ProducerRetryCommitted and <= Probe.RetentionReachedConsumer => config.Subject == SubjectKind.Streams,
+        Probe.GroupGrown => config.PlacedReplicas > 1 && PlacementProfile.MayGrow(config.Seed),
+        Probe.LostReplicaReplaced => config.IsPlaced && faults.Contains(FaultKind.Wipe),
+        Probe.BalancedWithLostReplica => faults.Contains(FaultKind.Wipe)
+            && config is { IsPlaced: true, Nodes: 5, NamedRegions: 3, SelfHealing: SelfHealingMode.On },
+        >= Probe.ReplicaMoved and <= Probe.CrashWithinReplicaChange => config.IsPlaced,
+        >= Probe.EncryptionTurnedOn and <= Probe.PlainTextRewritten => config.HasEncryption,
+        >= Probe.EtcdTransactionCommitted and <= Probe.EtcdRevisionJumped => config.HasEtcdClients,
+        Probe.OneNodeCluster => config is { Nodes: 1, Subject: SubjectKind.Store },
         Probe.TwoNodeCluster => config.Nodes == 2,
         Probe.DeepAckChecked => config.IsDeep,
         _ => true,

@@ -47,9 +47,6 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
 
     public static Profile Mesh { get; } = new("mesh", GeoProfile.DrawMesh);
 
-    /// <summary>Gets the variant of <see cref="Geo"/> in etcd mode. The default mix does not draw it.</summary>
-    public static Profile Etcd { get; } = new("etcd", seed => GeoProfile.WithEtcd(GeoProfile.Draw(seed)));
-
     /// <summary>Gets the settings that the swarm draws for every 64th seed: slow disks whose flushes overlap.</summary>
     public static Profile Flushes { get; } = new("flushes", seed => Swarm.Draw((64 * seed) + 16) with { Seed = seed });
 
@@ -89,8 +86,9 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("healing", HealingProfile.Draw), 2),
         (new("repair", TableFaults.Draw), 2),
         (new("streams", StreamRun.Draw), 1),
-        (new("encryption", SimulatedEncryption.Draw), 0),
-        (new("placement", PlacementProfile.Draw), 0),
+        (new("encryption", SimulatedEncryption.Draw), 2),
+        (new("placement", PlacementProfile.Draw), 2),
+        (new("etcd", GeoProfile.DrawEtcd), 1),
     ];
 
     /// <summary>Gets the default mix.</summary>
@@ -101,7 +99,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
     private static IEnumerable<Profile> All =>
-        [Default, .. Mix.Select(part => part.Profile), Etcd, Flushes, Transfers, Removals];
+        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals];
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm

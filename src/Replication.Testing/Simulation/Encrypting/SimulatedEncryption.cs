@@ -5,6 +5,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
@@ -68,6 +69,10 @@ internal sealed class SimulatedEncryption(SimulatedCluster cluster) : Entropy
             cluster.Write($"{node.Number} turns encryption on");
             byte[] dataKey = Next(Cipher.KeyBytes);
             files = new EncryptedFileSystem(files, KeyRing.Create(files, dataKey, WrapWithNewKey(dataKey), this));
+            if (node.Boots > 0)
+            {
+                cluster.Probes.Reached(Probe.EncryptionTurnedOn);
+            }
         }
 
         return files is EncryptedFileSystem view ? _views[node.Number] = view : files;
@@ -92,6 +97,7 @@ internal sealed class SimulatedEncryption(SimulatedCluster cluster) : Entropy
         {
             files.Keys.Update(state => state with { Key = WrapWithNewKey(files.Keys.DataKey) });
             cluster.Write($"{process.Node.Number} rotates its master key");
+            cluster.Probes.Reached(Probe.MasterKeyRotated);
             return !cluster.Workload.IsStopped;
         });
         if (files.Keys.State.HasPlainText)
@@ -132,6 +138,7 @@ internal sealed class SimulatedEncryption(SimulatedCluster cluster) : Entropy
     private void CheckSwept(SimulatedNode node, EncryptedFileSystem files)
     {
         cluster.Write($"{node.Number} has no plain text");
+        cluster.Probes.Reached(Probe.PlainTextRewritten);
         IFileSystem disk = files.Stored;
         IEnumerable<string> plain = Below(disk, DirectoryLayout.Groups).Concat(Below(disk, DirectoryLayout.Snapshots))
             .SelectMany(folder => Below(disk, folder)).Where(IsPlain).Concat(disk.List(DirectoryLayout.Log).Where(

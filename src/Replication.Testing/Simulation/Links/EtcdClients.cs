@@ -3,6 +3,7 @@ using Replication.Kv;
 using Replication.Kv.EtcdMode;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Testing.Checkers;
+using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Testing.Simulation.Links;
 
@@ -87,6 +88,7 @@ internal sealed class EtcdClients(GeoWorld world)
         if (result.Results is [_, var state])
         {
             Observe("etcd-revision-reused", result.Revision, state.Items);
+            world.East.Cluster.Probes.Reached(Probe.EtcdTransactionCommitted);
         }
     }
 
@@ -125,6 +127,7 @@ internal sealed class EtcdClients(GeoWorld world)
         {
             Observe("etcd-revision-reused", end, list.Items);
             Observe("etcd-stale-cache", end, cache);
+            world.East.Cluster.Probes.Reached(Probe.EtcdWatchResumed);
         }
     }
 
@@ -139,7 +142,13 @@ internal sealed class EtcdClients(GeoWorld world)
         }
 
         _firstRevision ??= revision;
-        if (world.Mode == FailoverMode.None && revision - _firstRevision > RevisionJump.Step / 2)
+        if (revision - _firstRevision <= RevisionJump.Step / 2)
+        {
+            return;
+        }
+
+        world.East.Cluster.Probes.Reached(Probe.EtcdRevisionJumped);
+        if (world.Mode == FailoverMode.None)
         {
             world.East.Cluster.Violate("etcd-switchover", $"the revision jumped to {revision} without a failover");
         }

@@ -60,7 +60,7 @@ internal static class GeoProfile
         };
     }
 
-    public static SimulationConfig WithEtcd(SimulationConfig geo) => geo with { HasEtcdClients = true };
+    public static SimulationConfig DrawEtcd(ulong seed) => Draw(seed) with { HasEtcdClients = true };
 
     public static FailoverMode ModeOf(ulong seed) =>
         seed % 7 == 0 ? FailoverMode.None : seed % 2 == 0 ? FailoverMode.Arbiter : FailoverMode.Forced;

@@ -4,6 +4,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Probes;
 
 namespace Replication.Testing.Simulation.Placing;
 
@@ -37,9 +38,12 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
             .Any(peer => peer is { IsReachable: true, IsDiskFull: true }) == true) ? "a node counts as full" : null);
         Await(FindUnfinished);
         Rebalance();
+        Await(FindImbalance);
+        if (State.Groups.Any(HasLostReplica))
+        {
+            cluster.Probes.Reached(Probe.BalancedWithLostReplica);
+        }
 
-        // A group whose lost replica has nowhere to go must not give up a working one for the sake of balance.
-        Await(() => State.Groups.Any(group => group.Nodes.Any(id => cluster.Node(id).IsLost)) ? null : FindImbalance());
         PlacementState balanced = State;
         Rebalance();
         cluster.RunUntil(cluster.Now + (2 * Config.MoveLeaderAfterMilliseconds * Millisecond));
@@ -120,8 +124,18 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
         bool IsNear(NodeId node) => Config.RegionOf(node.Value) == Config.RegionOf(target.Value);
     }
 
-    private string? FindImbalance() => Targets.GroupBy(node => Config.RegionOf(node.Value), State.ReplicasOn)
-        .Where(region => region.Max() - region.Min() > 1)
-        .Select(region => $"the nodes of region '{region.Key}' hold {string.Join(", ", region)} replicas")
+    private bool HasLostReplica(PlacedGroup group) => group.Nodes.Any(node => cluster.Node(node).IsLost);
+
+    // The nodes of a region differ by at most one replica, unless every group that could narrow the gap has lost a
+    // replica. Such a group must keep its working ones.
+    private string? FindImbalance() => (
+        from source in Targets
+        from target in Targets
+        where Config.RegionOf(source.Value) == Config.RegionOf(target.Value)
+            && State.ReplicasOn(source) - State.ReplicasOn(target) > 1
+        from placed in State.Groups
+        where placed.IsOn(source) && !placed.IsOn(target) && !HasLostReplica(placed)
+        select $"node {source} holds {State.ReplicasOn(source)} replicas and node {target} holds "
+            + $"{State.ReplicasOn(target)}, although {PlacementOracle.Describe(placed)} could move")
         .FirstOrDefault();
 }

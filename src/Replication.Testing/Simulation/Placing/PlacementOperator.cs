@@ -60,7 +60,7 @@ internal sealed class PlacementOperator(SimulatedCluster cluster, FaultPlan plan
     {
         // A restored store starts on one node and grows. Until then it cannot survive the loss of that node.
         SimulationConfig config = cluster.Config;
-        bool grows = _random.Chance(0.15) && plan.Faults.All(fault => fault.Kind != FaultKind.Wipe);
+        bool grows = PlacementProfile.MayGrow(config.Seed) && plan.Faults.All(fault => fault.Kind != FaultKind.Wipe);
         IReadOnlyList<NodeId[]>? places = PlacementPlanner.Place(
             mover.Agent.View().ToPlannerInput(), SimulatedGroup.PlacedStore, config.Groups,
             grows ? 1 : config.PlacedReplicas);

@@ -21,7 +21,7 @@ internal static class PlacementProfile
         long heartbeat = random.Between(60, 100);
         long electionMin = heartbeat * random.Between(3, 5);
         FaultClasses faults = (FaultClasses)random.Below((int)FaultClasses.All + 1) & ~FaultClasses.DiskDamage;
-        return new SimulationConfig
+        SimulationConfig config = new()
         {
             Seed = seed,
             Subject = SubjectKind.History,
@@ -59,13 +59,24 @@ internal static class PlacementProfile
             Faults = faults | FaultClasses.Partitions | FaultClasses.Kills,
             FaultIntervalMilliseconds = random.LogBetween(1_500, 8_000),
         };
+        return LosesRegion(seed)
+            ? config with
+            {
+                Nodes = 5, NamedRegions = 3, PlacedReplicas = 3, ExcludedNode = 0, SelfHealing = SelfHealingMode.On,
+            }
+            : config;
     }
 
     /// <summary>May add the permanent loss of a node, or an outage that self-healing takes for one.</summary>
     public static void AddFaults(SimulationConfig config, List<PlannedFault> faults)
     {
         RandomStream random = new(config.Seed, RandomPurpose.Placement, 1);
-        if (config.PlacedReplicas >= 3 && random.Chance(0.5))
+        if (LosesRegion(config.Seed) && config is { Nodes: 5, NamedRegions: 3, PlacedReplicas: 3 })
+        {
+            // Node 3 is alone in its region, so its replicas have nowhere to go.
+            faults.Add(new PlannedFault(random.Between(40_000, 55_000), FaultKind.Wipe, 3, 0, 1, 0));
+        }
+        else if (config.PlacedReplicas >= 3 && random.Chance(0.5))
         {
             (long at, int node) = (random.Between(20_000, 50_000), 1 + random.Below(config.Nodes));
             faults.Add(random.Chance(0.6)
@@ -73,4 +84,9 @@ internal static class PlacementProfile
                 : new PlannedFault(at, FaultKind.Kill, node, 0, 2 * config.ReplaceVoterAfterMilliseconds, 0));
         }
     }
+
+    /// <summary>Tells whether the store starts with one replica, provided that no node is lost.</summary>
+    public static bool MayGrow(ulong seed) => seed % 7 == 3;
+
+    private static bool LosesRegion(ulong seed) => seed % 8 == 0;
 }

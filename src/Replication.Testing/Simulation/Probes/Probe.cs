@@ -377,4 +377,28 @@ internal enum Probe
 
     /// <summary>A process ended while it added or freed a replica.</summary>
     CrashWithinReplicaChange,
+
+    /// <summary>The balance was checked while a lost replica had nowhere to go.</summary>
+    BalancedWithLostReplica,
+
+    /// <summary>A node that had run without encryption restarted with it.</summary>
+    EncryptionTurnedOn,
+
+    /// <summary>A node wrapped its data key with a new master key.</summary>
+    MasterKeyRotated,
+
+    /// <summary>A node finished encrypting the files that it had written in plain text.</summary>
+    PlainTextRewritten,
+
+    /// <summary>A transaction of an etcd client was acknowledged.</summary>
+    EtcdTransactionCommitted,
+
+    /// <summary>An etcd client updated an earlier list from a watch, and compared it with the store.</summary>
+    EtcdWatchResumed,
+
+    /// <summary>An etcd client saw revisions from before and after a failover.</summary>
+    EtcdRevisionJumped,
+
+    /// <summary>A heartbeat of an earlier term asked a node to confirm its round.</summary>
+    RoundOfEarlierTerm,
 }

@@ -78,6 +78,11 @@ internal sealed class ScenarioProbes(SimulatedCluster cluster, SimulatedGroup gr
             cluster.Probes.Reached(Probe.MessageOfEarlierTerm);
         }
 
+        if (age > 0 && message is Heartbeat { Round: not Heartbeat.NoRound })
+        {
+            cluster.Probes.Reached(Probe.RoundOfEarlierTerm);
+        }
+
         if (age > 1)
         {
             cluster.Probes.Reached(Probe.MessageOfLongAgoTerm);
