@@ -10,21 +10,6 @@ public sealed class SeedTests
 
     public static TheoryData<int> AllPortions => [.. Enumerable.Range(0, Portions)];
 
-    public static TheoryData<string, ulong> SeedsThatFailedOnce
-    {
-        get
-        {
-            TheoryData<string, ulong> data = [];
-            foreach ((Profile profile, ulong seed) in FailedSeeds.Read(
-                Path.Combine(AppContext.BaseDirectory, "seeds.txt")))
-            {
-                data.Add(profile.Name, seed);
-            }
-
-            return data;
-        }
-    }
-
     [Theory]
     [MemberData(nameof(AllPortions))]
     public void Clusters_under_faults_keep_every_rule(int portion)
@@ -34,11 +19,6 @@ public sealed class SeedTests
             SeedCheck.Passes(Profile.Swarm, (ulong)((portion * SeedsOfPortion) + i + 1));
         }
     }
-
-    [Theory]
-    [MemberData(nameof(SeedsThatFailedOnce))]
-    public void Seeds_that_failed_once_pass(string profile, ulong seed) =>
-        SeedCheck.Passes(Profile.Named(profile), seed);
 
     [Theory]
     [InlineData(1)]

@@ -2,6 +2,7 @@ using System.Globalization;
 using Replication.Simulation.Bugs;
 using Replication.Testing.Simulation;
 using Replication.Testing.Simulation.Pages;
+using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Shrinking;
 
 namespace Replication.Simulation;
@@ -14,6 +15,9 @@ namespace Replication.Simulation;
 /// <param name="time">The most time that it may take.</param>
 internal sealed class FailureReport(string plan, string page, int runsMax, TimeSpan time)
 {
+    /// <summary>The folder of the plans that are kept as tests, from the root of the repository.</summary>
+    public const string RegressionsFolder = "tests/Replication.Simulation/Regressions";
+
     /// <summary>Gets where the smallest runs go if nothing else is said.</summary>
     public static string DefaultDirectory { get; } = Path.Combine("artifacts", "failures");
 
@@ -52,6 +56,9 @@ internal sealed class FailureReport(string plan, string page, int runsMax, TimeS
             $"# {replay}",
             $"# seed {failed.Config.Seed} {size}; fails with:",
             .. shrunk.Result.Violation!.ToString().Split('\n').Select(line => $"# {line}"),
+            "# To keep this plan as a regression test, uncomment the probes that the failure needs.",
+            .. Enum.GetValues<Probe>().Where(probe => shrunk.Result.Probes[probe] > 0)
+                .Select(probe => $"# reach {probe}"),
             .. small.ToLines(),
         ]);
         RunRecording recording = new();

@@ -168,7 +168,7 @@ internal static class Verbs
 
         FaultPlan plan = nodes < run.Config.Nodes
             ? NodeMapping.Keep(run.Plan, [.. Enumerable.Range(1, nodes)]) : run.Plan;
-        return new SimulationCase(config, plan, run.Calls);
+        return new SimulationCase(config, plan, run.Calls) { RequiredProbes = run.RequiredProbes };
     }
 
     private static int Determinism(ParseResult arguments, TextWriter output)

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Replication.Testing.Simulation.Faults;
+using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Workloads;
 
 namespace Replication.Testing.Simulation;
@@ -10,6 +11,7 @@ internal sealed class SimulationCase
 {
     private const string SettingWord = "set";
     private const string CallsWord = "calls";
+    private const string ReachWord = "reach";
 
     /// <summary>Makes a case.</summary>
     /// <param name="config">The settings.</param>
@@ -45,6 +47,9 @@ internal sealed class SimulationCase
 
     public IReadOnlyList<PlannedCall>? Calls { get; }
 
+    /// <summary>Gets the probes without which a run of this case is not valid. A derived case has none.</summary>
+    public IReadOnlyList<Probe> RequiredProbes { get; init; } = [];
+
     public SimulationCase With(SimulationConfig config) => new(config, Plan, Calls);
 
     public SimulationCase With(FaultPlan plan) => new(Config, plan, Calls);
@@ -53,7 +58,7 @@ internal sealed class SimulationCase
 
     /// <summary>Reads a plan file. Empty lines and what stands behind a # mean nothing; a line of faults is as
     /// <see cref="PlannedFault"/> writes it, "set NAME VALUE" is a setting, "calls COUNT" stands before the operations
-    /// if they are prescribed.</summary>
+    /// if they are prescribed, and "reach PROBE" adds a required probe.</summary>
     /// <param name="lines">The lines.</param>
     /// <param name="otherwise">The settings of a file that names none; one that does starts from the defaults.</param>
     /// <exception cref="FormatException">It is no plan file.</exception>
@@ -62,6 +67,7 @@ internal sealed class SimulationCase
         SimulationConfig? named = null;
         List<string> faults = [];
         List<PlannedCall> calls = [];
+        List<Probe> probes = [];
         int? count = null;
         foreach (string line in lines.Select(line => line.Split('#')[0].Trim()).Where(line => line.Length > 0))
         {
@@ -74,6 +80,9 @@ internal sealed class SimulationCase
                     break;
                 case CallsWord when words.Length == 2:
                     count = int.Parse(words[1], CultureInfo.InvariantCulture);
+                    break;
+                case ReachWord:
+                    probes.Add(ParseProbe(string.Join(' ', words[1..])));
                     break;
                 case PlannedCall.Word:
                     calls.Add(PlannedCall.Parse(line));
@@ -90,12 +99,20 @@ internal sealed class SimulationCase
             throw new FormatException($"The file says {CallsWord} {count ?? 0}, and has {calls.Count} of them.");
         }
 
-        return new SimulationCase(named ?? otherwise, FaultPlan.Parse(faults), count is null ? null : calls);
+        return new SimulationCase(named ?? otherwise, FaultPlan.Parse(faults), count is null ? null : calls)
+        {
+            RequiredProbes = probes,
+        };
     }
 
     /// <summary>Gets the case as the lines of a plan file that names every setting beside the defaults.</summary>
     public IEnumerable<string> ToLines()
     {
+        foreach (Probe probe in RequiredProbes)
+        {
+            yield return $"{ReachWord} {probe}";
+        }
+
         SimulationConfig defaults = new() { Seed = 0 };
         yield return $"{SettingWord} {nameof(SimulationConfig.Seed)} {Config.Seed}";
         foreach (string name in SimulationSettings.Names.Where(name => name != nameof(SimulationConfig.Seed)))
@@ -123,4 +140,9 @@ internal sealed class SimulationCase
             yield return call.ToString();
         }
     }
+
+    // Enum.Parse alone would accept numbers, and would combine a list of names into another probe.
+    private static Probe ParseProbe(string name) => Enum.GetNames<Probe>().Contains(name)
+        ? Enum.Parse<Probe>(name)
+        : throw new FormatException($"'{name}' is not a probe. Give each '{ReachWord}' line one name from Probe.cs.");
 }

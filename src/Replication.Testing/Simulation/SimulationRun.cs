@@ -48,37 +48,41 @@ internal static class SimulationRun
         SynchronizationContext.SetSynchronizationContext(null);
         try
         {
-            if (run.Config.Subject == SubjectKind.Geo)
+            return RequireProbes(run.Config.Subject switch
             {
-                return GeoRun.Execute(run, trace, recording);
-            }
-
-            if (run.Config.Subject == SubjectKind.Mesh)
-            {
-                return MeshRun.Execute(run, trace, recording);
-            }
-
-            if (run.Config.Subject == SubjectKind.Streams)
-            {
-                return StreamRun.Execute(run, trace, recording);
-            }
-
-            subject ??= run.Config.Subject switch
-            {
-                SubjectKind.Machine => new StateMachineSubject<CounterMachine>(new CounterMachineWorkload()),
-                SubjectKind.Log => new LogSubject(),
-                _ => new KeyValueSubject(),
-            };
-            SimulatedCluster cluster = new(run, subject, trace, recording);
-            Run(cluster, run.Plan);
-            SimulationResult result = ResultOf(cluster, run);
-            recording?.Finish(cluster);
-            return result;
+                SubjectKind.Geo => GeoRun.Execute(run, trace, recording),
+                SubjectKind.Mesh => MeshRun.Execute(run, trace, recording),
+                SubjectKind.Streams => StreamRun.Execute(run, trace, recording),
+                _ => ExecuteCluster(run, trace, recording, subject),
+            });
         }
         finally
         {
             SynchronizationContext.SetSynchronizationContext(context);
         }
+    }
+
+    private static SimulationResult RequireProbes(SimulationResult result)
+    {
+        Probes.Probe[] missing = [.. result.Case.RequiredProbes.Where(probe => result.Probes[probe] == 0)];
+        return result.Verdict.Validity == Validity.Invalid || missing.Length == 0 ? result
+            : result with { Verdict = Verdict.Unknown($"The plan did not reach {string.Join(", ", missing)}.") };
+    }
+
+    private static SimulationResult ExecuteCluster(
+        SimulationCase run, Action<string>? trace, RunRecording? recording, SimulationSubject? subject)
+    {
+        subject ??= run.Config.Subject switch
+        {
+            SubjectKind.Machine => new StateMachineSubject<CounterMachine>(new CounterMachineWorkload()),
+            SubjectKind.Log => new LogSubject(),
+            _ => new KeyValueSubject(),
+        };
+        SimulatedCluster cluster = new(run, subject, trace, recording);
+        Run(cluster, run.Plan);
+        SimulationResult result = ResultOf(cluster, run);
+        recording?.Finish(cluster);
+        return result;
     }
 
     private static void Run(SimulatedCluster cluster, FaultPlan plan)
@@ -359,7 +363,9 @@ internal static class SimulationRun
         {
             Case = run,
             Violation = violation,
-            Verdict = violation is not null ? Verdict.Invalid(violation.ToString()) : Vacuity(cluster, histories),
+            Verdict = violation is not null ? Verdict.Invalid(violation.ToString())
+                : run.RequiredProbes.Count > 0 ? PlanVerdict(cluster, histories)
+                : Vacuity(cluster, histories),
             Hash = cluster.Hash,
             Events = cluster.EventCount,
             Nanoseconds = cluster.Now,
@@ -370,6 +376,11 @@ internal static class SimulationRun
             Waiting = run.Calls is null ? cluster.Workload.Waiting() : [],
         };
     }
+
+    // A shrunk plan may need no successful operation. Its required probes tell whether it has shown anything.
+    private static Verdict PlanVerdict(SimulatedCluster cluster, Verdict histories) =>
+        cluster.Workload.Records.Any(record => record.Outcome == HistoryEventType.Ok)
+            ? histories : Verdict.Valid("No rule was broken.");
 
     // A run in which nothing succeeded, or in which no planned fault had an effect, shows nothing.
     private static Verdict Vacuity(SimulatedCluster cluster, Verdict histories)

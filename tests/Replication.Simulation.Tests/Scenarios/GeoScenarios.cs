@@ -27,9 +27,6 @@ public sealed class GeoScenarios
     }
 
     [Fact]
-    public void A_failback_whose_report_fills_the_log_completes() => SeedCheck.Passes(Profile.Geo, 29);
-
-    [Fact]
     public Task A_switchover_after_a_lossy_failover_does_not_report_zero_loss() => Play(FailoverMode.Forced, world =>
     {
         world.Network.Cuts.Add(new(world.East, world.West));

@@ -10,6 +10,7 @@ namespace Replication.ProcessTests.Programs;
 public sealed class SimulatorSearchTests(SimulatorSearchTests.Copy copy) : IClassFixture<SimulatorSearchTests.Copy>
 {
     private static readonly string Repository = SourceCopy.FindRepository(AppContext.BaseDirectory);
+    private static readonly string Regressions = Path.Combine(Repository, FailureReport.RegressionsFolder);
 
     [Fact]
     public void A_wrong_acknowledgement_is_found() => A_planted_bug_is_found("follower-acknowledges-its-whole-log");
@@ -20,10 +21,26 @@ public sealed class SimulatorSearchTests(SimulatorSearchTests.Copy copy) : IClas
     [InlineData("unconfirmed-read-answered")]
     public void A_planted_bug_is_found(string name)
     {
-        IReadOnlyList<PlantedBug> bugs = PlantedBug.ReadAll(Path.Combine(Repository, BugVerbs.Folder));
-        copy.Sources.Plant(bugs.Single(bug => bug.Name == name));
+        Plant(name);
 
         Assert.NotNull(Search(copy.Sources.ToolPath));
+    }
+
+    [Fact]
+    [Trait("Size", "Full")]
+    public void Each_regression_plan_fails_with_the_planted_bug_of_its_name()
+    {
+        string[] plans = Directory.GetFiles(Regressions, "*.plan");
+
+        Assert.NotEmpty(plans);
+        Assert.All(plans, plan =>
+        {
+            Plant(Path.GetFileNameWithoutExtension(plan));
+            (int exitCode, IReadOnlyList<string> lines) = Command.Run(
+                Repository, TimeSpan.FromMinutes(5), "dotnet", copy.Sources.ToolPath, "replay", "--quiet", "--plan",
+                plan);
+            Assert.True(exitCode == 1, string.Join('\n', lines));
+        });
     }
 
     [Fact]
@@ -37,6 +54,9 @@ public sealed class SimulatorSearchTests(SimulatorSearchTests.Copy copy) : IClas
         Assert.True(report is not null, string.Join('\n', lines));
         return report.Failure;
     }
+
+    private void Plant(string name) => copy.Sources.Plant(
+        PlantedBug.ReadAll(Path.Combine(Repository, BugVerbs.Folder)).Single(bug => bug.Name == name));
 
     /// <summary>The copy that the bugs are planted into.</summary>
     public sealed class Copy : IDisposable
