@@ -21,8 +21,14 @@ public sealed class GoldenVerdictTests
             foreach (Row row in group)
             {
                 rows++;
-                TransactionVerdict verdict =
-                    TransactionCheck.ListAppend(history, new TransactionCheckOptions { Consistency = row.Model });
+                TransactionCheckOptions options = new() { Consistency = row.Model };
+                if (row.IsSearchCut)
+                {
+                    // These searches take exponential time, and the verdict must not depend on where they stop.
+                    options.SearchSteps = 100_000;
+                }
+
+                TransactionVerdict verdict = TransactionCheck.ListAppend(history, options);
                 string expected = Text(row.IsValid, row.Not, row.IsSearchCut ? [] : row.Anomalies);
                 string actual = Text(
                     verdict.Verdict.Validity == Validity.Valid,
