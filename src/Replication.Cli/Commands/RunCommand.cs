@@ -180,8 +180,12 @@ internal static partial class RunCommand
         }
         catch (TimeoutException)
         {
-            throw new NodeException(ExitCode.StopTimedOut,
-                $"The node did not stop within {StopTimeout.TotalSeconds} s after {signals.Name}.");
+            // A failing disk can also delay the stop. The operator needs the fault and its exit code.
+            if (host.Fault is null)
+            {
+                throw new NodeException(ExitCode.StopTimedOut,
+                    $"The node did not stop within {StopTimeout.TotalSeconds} s after {signals.Name}.");
+            }
         }
 
         if (host.Fault is { } late)

@@ -96,6 +96,22 @@ public sealed class FlushFaultTests : IAsyncLifetime
         await _cluster.AssertNothingLostAsync(compareReplicas: true);
     }
 
+    [Fact]
+    [Trait("Size", "Full")]
+    public async Task A_failed_sync_is_reported_although_the_disk_delays_the_stop_past_its_limit()
+    {
+        NodeProcess victim = await _cluster.Nodes.StartAsync(Victim);
+        string directory = _cluster.Nodes.DataDirectory(Victim);
+
+        using Tracer tracer = Tracer.Attach(
+            Victim, victim.ProcessId, directory, "fdatasync,close", "error=EIO:delay_enter=11s",
+            PathsOf("log").Select(file => Path.Combine(directory, file)));
+
+        Assert.Equal(StorageFailed, await victim.WaitForExitAsync(LoadedCluster.Patience));
+        Assert.Contains(victim.Log.Recent(50), line =>
+            line.StartsWith("kvnode: ", StringComparison.Ordinal) && line.Contains("log.", StringComparison.Ordinal));
+    }
+
     private async Task<(int Code, IReadOnlyList<string> Words)> RunVictimAsync(FlushFault fault)
     {
         try
