@@ -11,12 +11,12 @@ namespace Replication.Tests.Hosting;
 /// <summary>A node that starts without the log it had would vote against its word.</summary>
 public sealed class MissingLogTests
 {
-    private static readonly Guid _cluster = new("1c5f6a1e-52c0-4f37-9a55-b0a1c3f0d7e2");
+    private static readonly Guid ClusterId = new("1c5f6a1e-52c0-4f37-9a55-b0a1c3f0d7e2");
     private readonly InMemoryFileSystem _disk = new();
 
     public MissingLogTests() => DataDirectory.Initialize(
         _disk,
-        _cluster,
+        ClusterId,
         new NodeId(1),
         [.. Enumerable.Range(1, 3).Select(id => new ClusterMember(new NodeId(id), new Uri($"http://node{id}")))],
         Guid.NewGuid());
@@ -82,10 +82,10 @@ public sealed class MissingLogTests
     private async Task RunAsync(NodeId meets)
     {
         NodeId node = new(1);
-        DataDirectory directory = DataDirectory.Open(_disk, _cluster, node);
+        DataDirectory directory = DataDirectory.Open(_disk, ClusterId, node);
         await using ReplicaHost host = await ReplicaHost.StartAsync(new ReplicaHostDefinition
         {
-            Options = new ReplicaHostOptions { ClusterId = _cluster, NodeId = node },
+            Options = new ReplicaHostOptions { ClusterId = ClusterId, NodeId = node },
             Directory = directory,
             Records = new SegmentRecordLogFactory(),
             Transport = new InMemoryNetwork().CreateTransport(node),

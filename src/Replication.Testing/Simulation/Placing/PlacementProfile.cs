@@ -62,7 +62,11 @@ internal static class PlacementProfile
         return LosesRegion(seed)
             ? config with
             {
-                Nodes = 5, NamedRegions = 3, PlacedReplicas = 3, ExcludedNode = 0, SelfHealing = SelfHealingMode.On,
+                Nodes = 5,
+                NamedRegions = 3,
+                PlacedReplicas = 3,
+                ExcludedNode = 0,
+                SelfHealing = SelfHealingMode.On,
             }
             : config;
     }
