@@ -2,11 +2,9 @@ using Harness.Histories;
 using Harness.Nemeses;
 using KvProcesses.Processes;
 using KvProcesses.Workloads;
-using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Harness;
 
-[Collection(MostlyWaiting.Name)]
 public sealed class NemesisTests
 {
     // Those of disks and clocks need real processes; those of snapshots have tests of their own.

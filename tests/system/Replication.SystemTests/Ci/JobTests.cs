@@ -59,8 +59,8 @@ public sealed class JobTests
 
         Assert.Contains(new Step("ci", "solution", "Replication.sln", ""), steps);
         Assert.Equal(steps.Select(step => step.Job).Distinct(), parts.Lines.Prepend("ci"));
-        Assert.Contains(
-            ".ci/run full --list", await File.ReadAllTextAsync(At(".github/workflows/full.yml")), StringComparison.Ordinal);
+        string workflow = await File.ReadAllTextAsync(At(".github/workflows/full.yml"));
+        Assert.Contains(".ci/run full --list", workflow, StringComparison.Ordinal);
     }
 
     private static string At(string path) => Path.Combine(Tool.RepositoryRoot, path);

@@ -11,12 +11,11 @@ public sealed class PlantedBugTests
     [Fact]
     public async Task Planted_bugs_are_found_and_the_sound_code_passes_the_same_seeds()
     {
-        string project = Path.Combine(Tool.RepositoryRoot, "tests", "Replication.Simulation");
+        string simulator = await RepositoryBuild.AssemblyOfAsync("tests/Replication.Simulation");
 
         ToolResult result = await Tool.RunAsync(
             "dotnet",
-            ["run", "--project", project, "--", "bugs", "--shrink-runs", "0",
-                "--only", string.Join(',', Bugs)],
+            [simulator, "bugs", "--shrink-runs", "0", "--only", string.Join(',', Bugs)],
             minutes: 12);
 
         result.AssertSuccess();

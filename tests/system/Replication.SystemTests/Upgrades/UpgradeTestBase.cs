@@ -11,6 +11,8 @@ using Xunit.Abstractions;
 namespace Replication.SystemTests.Upgrades;
 
 /// <summary>Three processes of a release, and the steps that move them between it and this build under load.</summary>
+/// <remarks>The load takes all processors, so no other test runs beside it.</remarks>
+[CollectionDefinition(nameof(UpgradeTestBase), DisableParallelization = true)]
 public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, params string[] nodeOptions)
     : IAsyncLifetime, IDisposable
 {
