@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using Harness.Runs;
 using Replication.Testing.Checkers;
 
@@ -19,7 +20,13 @@ internal sealed record PlannedRun(TestOptions Options, string Expect, bool InCi)
 /// <summary>The runs of a campaign, from a file.</summary>
 internal static class CampaignPlan
 {
-    private static readonly JsonSerializerOptions Form = new() { PropertyNamingPolicy = JsonNamingPolicy.CamelCase };
+    private static readonly JsonSerializerOptions Form = new()
+    {
+        PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
+
+        // A misspelled "expect" or "ci" would silently disable a check.
+        UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
+    };
 
     /// <summary>Reads a file.</summary>
     /// <exception cref="FormatException">It isn't there, isn't of the form, or a run has a bad option.</exception>
@@ -69,8 +76,13 @@ internal static class CampaignPlan
         return [.. runs.Where((_, i) => i % parts == number - 1)];
     }
 
-    private static PlannedRun Planned(string common, RunEntry run, int number)
+    private static PlannedRun Planned(string common, RunEntry? run, int number)
     {
+        if (run is null)
+        {
+            throw new FormatException($"Run {number} is null. Give an object with \"options\".");
+        }
+
         try
         {
             TestOptions options = TestOptions.Parse(
@@ -86,7 +98,7 @@ internal static class CampaignPlan
         }
     }
 
-    private sealed record PlanFile(string? Common, IReadOnlyList<RunEntry>? Runs);
+    private sealed record PlanFile(string? Common, IReadOnlyList<RunEntry?>? Runs);
 
     private sealed record RunEntry(string? Options, string? Expect, bool Ci);
 }

@@ -62,6 +62,8 @@ public sealed class CampaignTests
     [Theory]
     [InlineData("{", "can't be read")]
     [InlineData("{}", "no runs")]
+    [InlineData("""{"runs": [null]}""", "Run 1 is null")]
+    [InlineData("""{"runs": [{"options": "--nodes 3", "expected": "invalid"}]}""", "'expected'")]
     [InlineData("""{"runs": [{"options": "--nodes 3"}, {"options": "--nodes 0"}]}""", "Run 2: --nodes")]
     [InlineData("""{"runs": [{"options": "--nodes 3", "expect": "luck"}]}""", "expect is \"luck\"")]
     public void A_plan_that_can_not_be_run_is_refused(string json, string words) => Assert.Contains(
