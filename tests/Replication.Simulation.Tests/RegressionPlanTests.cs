@@ -1,5 +1,4 @@
 using Replication.Simulation.Bugs;
-using Replication.Testing.Checkers;
 using Replication.Testing.Simulation;
 
 namespace Replication.Simulation.Tests;
@@ -16,14 +15,14 @@ public sealed class RegressionPlanTests
     [MemberData(nameof(Plans))]
     public void A_plan_reaches_its_situation_and_breaks_no_rule(string name)
     {
-        SimulationCase plan = SimulationCase.Parse(File.ReadLines(Path.Combine(Folder, name)), new() { Seed = 1 });
+        string path = Path.Combine(Folder, name);
+        SimulationCase plan = SimulationCase.Parse(File.ReadLines(path), new() { Seed = 1 });
         Assert.True(plan.RequiredProbes.Count > 0, $"Name the situation of {name} with 'reach PROBE' lines.");
+        using StringWriter output = new();
 
-        Verdict verdict = SimulationRun.Execute(plan).Verdict;
+        int exitCode = Verbs.Run(["replay", "--quiet", "--plan", path], output);
 
-        Assert.True(
-            verdict.Validity == Validity.Valid,
-            $"{verdict}\n{Profile.Tool} replay --plan {FailureReport.RegressionsFolder}/{name}");
+        Assert.True(exitCode == 0, $"{output}{Profile.Tool} replay --plan {FailureReport.RegressionsFolder}/{name}");
     }
 
     [Theory]
