@@ -178,14 +178,14 @@ internal static partial class RunCommand
         {
             await StopAsync(host, etcd).WaitAsync(StopTimeout - TimeSpan.FromMilliseconds(500));
         }
+        catch (Exception) when (host.Fault is not null)
+        {
+            // A failing disk can also delay or fail the stop. The operator needs the first fault, reported below.
+        }
         catch (TimeoutException)
         {
-            // A failing disk can also delay the stop. The operator needs the fault and its exit code.
-            if (host.Fault is null)
-            {
-                throw new NodeException(ExitCode.StopTimedOut,
-                    $"The node did not stop within {StopTimeout.TotalSeconds} s after {signals.Name}.");
-            }
+            throw new NodeException(ExitCode.StopTimedOut,
+                $"The node did not stop within {StopTimeout.TotalSeconds} s after {signals.Name}.");
         }
 
         if (host.Fault is { } late)
