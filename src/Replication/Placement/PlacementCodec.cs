@@ -1,6 +1,7 @@
 using MessagePack;
 using Replication.Codecs;
 using Replication.Placement.Planning;
+using Replication.Primitives;
 using Replication.Raft.Members;
 using static Replication.Placement.PlacementFields;
 
@@ -22,7 +23,8 @@ internal static class PlacementCodec
     private const byte CancelMoveTag = 11;
     private const byte FinishMoveTag = 12;
 
-    public static byte[] WriteState(PlacementState state) => Encode(state, WriteStateFields);
+    public static byte[] WriteState(PlacementState state) =>
+        Encode(state, WriteStateFields, needsRecord: state.HasRecord);
 
     /// <inheritdoc cref="Decode"/>
     public static PlacementState ReadState(ReadOnlyMemory<byte> bytes) => Decode(bytes, ReadStateFields);
@@ -47,6 +49,12 @@ internal static class PlacementCodec
             writer.WriteText(store);
             writer.Write(since);
         }
+
+        if (state.HasRecord)
+        {
+            writer.Write((byte)state.Level);
+            RosterCodec.Write(ref writer, state.Roster);
+        }
     }
 
     private static PlacementState ReadStateFields(ref StrictReader reader) =>
@@ -61,6 +69,10 @@ internal static class PlacementCodec
             Draining = [.. ReadNodes(ref reader)],
             Unspread = PlacementState.Empty.Unspread.SetItems(
                 ReadList(ref reader, static (ref r) => KeyValuePair.Create(ReadName(ref r), ReadNumber(ref r)))),
+            Level = reader.End
+                ? ClusterLevel.None
+                : (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)ClusterLevel.Record),
+            Roster = reader.End ? Roster.Empty : RosterCodec.Read(ref reader),
         };
 
     private static void WriteGroup(ref MessagePackWriter writer, PlacedGroup group)

@@ -12,17 +12,19 @@ namespace Replication.Placement;
 internal static class PlacementFields
 {
     private const byte Version = 1;
+    private const byte RecordVersion = 2;
 
     public delegate void Writer<in T>(ref MessagePackWriter writer, T value);
 
     public delegate T Reader<out T>(ref StrictReader reader);
 
-    /// <summary>Writes the format version and a value.</summary>
-    public static byte[] Encode<T>(T value, Writer<T> write)
+    /// <summary>Writes the format version and a value. Release 0.3 refuses what <paramref name="needsRecord"/>.
+    /// </summary>
+    public static byte[] Encode<T>(T value, Writer<T> write, bool needsRecord = false)
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(Version);
+        writer.Write(needsRecord ? RecordVersion : Version);
         write(ref writer, value);
         writer.Flush();
         return buffer.WrittenSpan.ToArray();
@@ -33,10 +35,10 @@ internal static class PlacementFields
     public static T Decode<T>(ReadOnlyMemory<byte> bytes, Reader<T> read)
     {
         StrictReader reader = new(bytes);
-        if (reader.ReadByte() is not Version and var version)
+        if (reader.ReadByte() is not (Version or RecordVersion) and var version)
         {
             throw new NewerFormatException(
-                $"Placement data has format {version}; this release reads {Version}. Upgrade this node.");
+                $"Placement data has format {version}; this release reads up to {RecordVersion}. Upgrade this node.");
         }
 
         T value = read(ref reader);

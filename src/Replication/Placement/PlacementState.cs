@@ -16,6 +16,14 @@ internal sealed record PlacementState
     /// <summary>Gets a number that rises with every change. Of two states, the higher is the newer.</summary>
     public long Version { get; init; }
 
+    /// <summary>Gets the level that the catalog has recorded.</summary>
+    public ClusterLevel Level { get; init; }
+
+    public bool HasRecord => Level >= ClusterLevel.Record;
+
+    /// <summary>Gets the nodes and the unplaced groups; empty unless <see cref="HasRecord"/>.</summary>
+    public Roster Roster { get; init; } = Roster.Empty;
+
     /// <summary>Gets the number of requests and starts of moves. A decision is void if it has missed one.</summary>
     public long Decisions { get; init; }
 
@@ -117,7 +125,7 @@ internal sealed record PlacementState
         };
 
     private PlacementState Recover(NodeId node, ILookup<GroupId, LogIndex> kept) => Groups.Aggregate(
-        Empty with { Decisions = Decisions + 1, CompletedMoves = CompletedMoves },
+        Empty with { Decisions = Decisions + 1, CompletedMoves = CompletedMoves, Level = Level, Roster = Roster },
         (state, group) => state.With(
             new PlacedGroup(group.Id, group.Name, group.Replicas, kept.Contains(group.Id) ? [node] : [])
             {

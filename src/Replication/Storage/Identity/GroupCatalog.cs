@@ -13,6 +13,7 @@ namespace Replication.Storage.Identity;
 /// founders (4; 0 for those of the cluster), founders. Version 2, for the groups of the replicated catalog, adds
 /// whether it is the catalog's own group (1). Version 3 adds the first epoch (4). Version 4, for placed groups, adds
 /// the generation (8), <see cref="GroupRecord.AbsentAt"/> (8), whether it is freed (1) and <see cref="FreedLog"/> (40).
+/// Version 5 adds whether it is from the catalog, placed and seeded (1 each), which earlier versions imply.
 /// Different files may be written at the same time.
 /// </remarks>
 internal static class GroupCatalog
@@ -21,6 +22,7 @@ internal static class GroupCatalog
     private const int ReplicatedVersion = 2;
     private const int EpochVersion = 3;
     private const int PlacedVersion = 4;
+    private const int RecordVersion = 5;
 
     /// <summary>Notes a group, durably.</summary>
     /// <param name="files">The data directory.</param>
@@ -36,25 +38,33 @@ internal static class GroupCatalog
         byte[] founders = group.Founders is null ? [] : MembershipCodec.Write(group.Founders);
         writer.Write(founders.Length);
         writer.Write(founders);
-        bool isReplicated = group.IsCatalog || group.IsFromCatalog || group.IsPlaced;
+        bool isReplicated = group.IsCatalog || group.IsFromCatalog || group.IsPlaced || group.IsSeeded;
         if (isReplicated)
         {
             writer.Write(group.IsCatalog);
         }
 
-        int version = group.IsPlaced ? PlacedVersion
+        int version = group is { IsSeeded: true } or { IsPlaced: true, IsFromCatalog: false } ? RecordVersion
+            : group.IsPlaced ? PlacedVersion
             : !isReplicated ? FormatVersion : group.Epoch > 0 ? EpochVersion : ReplicatedVersion;
         if (version >= EpochVersion)
         {
             writer.Write(group.Epoch);
         }
 
-        if (group.IsPlaced)
+        if (version >= PlacedVersion)
         {
             writer.Write(group.Generation);
             writer.Write(group.AbsentAt.Value);
             writer.Write(group.IsFreed);
             group.Freed.Write(writer);
+        }
+
+        if (version >= RecordVersion)
+        {
+            writer.Write(group.IsFromCatalog);
+            writer.Write(group.IsPlaced);
+            writer.Write(group.IsSeeded);
         }
 
         FilePath.CreateDurableDirectory(files, DirectoryLayout.Catalog);
@@ -97,8 +107,8 @@ internal static class GroupCatalog
 
     private static GroupRecord Read(IFileSystem files, string path)
     {
-        using MemoryStream stream =
-            new(AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion, PlacedVersion));
+        using MemoryStream stream = new(
+            AtomicFile.Read(files, path, FormatVersion, ReplicatedVersion, EpochVersion, PlacedVersion, RecordVersion));
         using var reader = new BinaryReader(stream);
         GroupId id = new(reader.ReadInt64());
         byte kind = reader.ReadByte();
@@ -115,13 +125,19 @@ internal static class GroupCatalog
             IsCatalog = isCatalog,
             Epoch = stream.Position < stream.Length ? reader.ReadInt32() : 0,
         };
-        return stream.Position == stream.Length ? record : record with
+        record = stream.Position == stream.Length ? record : record with
         {
             IsPlaced = true,
             Generation = reader.ReadInt64(),
             AbsentAt = new LogIndex(reader.ReadInt64()),
             IsFreed = reader.ReadBoolean(),
             Freed = FreedLog.Read(reader),
+        };
+        return stream.Position == stream.Length ? record : record with
+        {
+            IsFromCatalog = reader.ReadBoolean(),
+            IsPlaced = reader.ReadBoolean(),
+            IsSeeded = reader.ReadBoolean(),
         };
     }
 }

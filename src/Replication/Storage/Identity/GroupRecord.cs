@@ -19,6 +19,10 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
     /// <summary>Gets whether the replicated catalog created it. Its id is then random.</summary>
     public bool IsFromCatalog { get; init; }
 
+    /// <summary>Gets whether the catalog decides its first members, which then are the first entry of its log. The
+    /// replica has no members until it has that entry, and <see cref="Founders"/> is null.</summary>
+    public bool IsSeeded { get; init; }
+
     /// <summary>Gets whether this is the Raft group of the replicated catalog. Its name is only for display.</summary>
     public bool IsCatalog { get; init; }
 
