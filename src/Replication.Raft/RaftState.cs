@@ -43,7 +43,7 @@ internal sealed class RaftState
     public RaftConfig Config { get; }
 
     /// <inheritdoc cref="RaftRecovery.Placement"/>
-    public RaftPlacement? Placement { get; }
+    public RaftPlacement? Placement { get; set; }
 
     /// <summary>Gets this node.</summary>
     public NodeId Self => Config.NodeId;

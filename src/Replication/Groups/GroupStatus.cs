@@ -38,6 +38,9 @@ public sealed record GroupStatus
     /// <inheritdoc cref="Storage.Identity.GroupRecord.IsPlaced"/>
     internal bool IsPlaced { get; init; }
 
+    /// <summary>Gets about how much data a placed replica holds or has received.</summary>
+    internal long DataBytes { get; init; }
+
     /// <summary>Gets whether this is a placed group's replica without a vote: it is joining, or was removed.</summary>
     internal bool IsInTransit { get; init; }
 

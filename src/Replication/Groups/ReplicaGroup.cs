@@ -15,6 +15,7 @@ using Replication.Raft.Inputs;
 using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Identity;
 using Replication.Storage.Wal;
 using Replication.Transport;
 
@@ -72,7 +73,7 @@ internal sealed class ReplicaGroup : IDisposable
         Presence = origin.Record is { IsPlaced: true } placed
             ? new(this, _context, placed, _outlet, origin.IsAccepted)
             : null;
-        _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule, IsPlaced = Presence is not null };
+        _board = new StatusBoard(Name) { CommitRule = origin.Config.CommitRule };
         _cleanup = new CleanupProposals(this, turn);
         _compactor = new LogCompactor(_context, _log, IsWitness);
 
@@ -132,7 +133,7 @@ internal sealed class ReplicaGroup : IDisposable
     public GroupRepair? Repair { get; }
 
     /// <summary>Gets whether this node belongs to a placed group; null for any other group.</summary>
-    public ReplicaPresence? Presence { get; }
+    public ReplicaPresence? Presence { get; private set; }
 
     /// <summary>Gets what other threads need to read under this node's lease.</summary>
     public LeaseBoard Lease { get; } = new();
@@ -307,6 +308,17 @@ internal sealed class ReplicaGroup : IDisposable
     {
         Slot.Wake();
         Step(new TransferLeadership(target));
+    }
+
+    /// <summary>Continues as a placed replica. Its record must be durable.</summary>
+    public void BecomePlaced(GroupRecord record)
+    {
+        // Other threads must never see a member that does not serve.
+        ReplicaPresence presence = new(this, _context, record, _outlet, isAccepted: null);
+        presence.Update();
+        Presence = presence;
+        _core.EnablePlacement();
+        Slot.Wake();
     }
 
     /// <summary>Tells the core that no flush has completed for an election timeout.</summary>
@@ -490,6 +502,8 @@ internal sealed class ReplicaGroup : IDisposable
                 CheckpointId = CheckpointId,
                 LogBytes = _log.Bytes,
                 IsInTransit = Presence is { IsInTransit: true },
+                IsPlaced = Presence is not null,
+                DataBytes = Presence is null ? 0 : Snapshots.DataBytes,
             },
             Peers);
         _hasCalls = !(Proposals.IsEmpty && Reads.IsEmpty);

@@ -24,8 +24,6 @@ internal sealed class StatusBoard
 
     public required CopyRule CommitRule { get; init; }
 
-    public bool IsPlaced { get; init; }
-
     public long CurrentTerm => Volatile.Read(ref _term);
 
     /// <summary>Writes a status; called by the owner only.</summary>
@@ -74,7 +72,8 @@ internal sealed class StatusBoard
                     CheckpointId = fields.CheckpointId,
                     LogBytes = fields.LogBytes,
                     Damage = damage,
-                    IsPlaced = IsPlaced,
+                    IsPlaced = fields.IsPlaced,
+                    DataBytes = fields.DataBytes,
                     IsInTransit = fields.IsInTransit,
                 };
             }
@@ -91,5 +90,7 @@ internal sealed class StatusBoard
         public long LogBytes;
         public int PeerCount;
         public bool IsInTransit;
+        public bool IsPlaced;
+        public long DataBytes;
     }
 }

@@ -81,6 +81,20 @@ internal sealed class GroupChanges
         return isHere;
     }
 
+    /// <summary>Turns a running unplaced replica into a placed one, unless that was done before.</summary>
+    public Task AdoptAsync(string name, GroupId id, long generation) => Post(name, () =>
+    {
+        if (_groups.Find(name) is { } group && group.Id == id && _catalog.Find(id) is null)
+        {
+            GroupRecord record = PlacedRecords.Adopt(group.Record, generation);
+            OrFail(() => _catalog.Write(record));
+            GroupPlace place = _runtime.PlaceOf(id);
+            place.Loop.Inbox.Post(new AdoptCommand(place.Group, record, () => group.Adopted(record)));
+        }
+
+        return Task.CompletedTask;
+    });
+
     /// <summary>Frees the replica of a placed group; see <see cref="FreeCommand"/>.</summary>
     /// <returns>False if the replica stays, because the request is older than its placement.</returns>
     public async Task<bool> FreeAsync(string name, GroupId id, long generation, LogId removal)

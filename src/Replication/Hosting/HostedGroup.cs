@@ -23,9 +23,10 @@ namespace Replication.Hosting;
 internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine machine)
 {
     private GroupClient? _client;
+    private GroupRecord? _placed;
 
     /// <summary>Gets what it is.</summary>
-    public GroupRecord Record => record;
+    public GroupRecord Record => Volatile.Read(ref _placed) ?? record;
 
     public string Name => record.Name;
 
@@ -119,6 +120,13 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
             };
             Links = Store.AttachLinks(links.NewEnvironment(record), links.Stopping);
         }
+    }
+
+    /// <summary>Takes note that the running group has become placed.</summary>
+    public void Adopted(GroupRecord placed)
+    {
+        Client.Presence!.Left += WakeStreams;
+        Volatile.Write(ref _placed, placed);
     }
 
     private void WakeStreams()

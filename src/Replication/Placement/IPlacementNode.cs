@@ -20,6 +20,12 @@ internal interface IPlacementNode
     /// <summary>Gets how often a snapshot did not fit on the disk since the process started.</summary>
     int RefusedCopies { get; }
 
+    /// <summary>Gets the disk space above the reserve, which is negative below it; null until it is measured.</summary>
+    long? FreeBytes { get; }
+
+    /// <summary>Gets how many groups run here, placed or not.</summary>
+    int GroupCount { get; }
+
     /// <summary>Gets a committed state, however old. Thread-safe.</summary>
     PlacementState State { get; }
 
@@ -50,6 +56,9 @@ internal interface IPlacementNode
     /// <summary>Starts a replica of the first generation with the group's original founders, unless the disk has a
     /// record of the group.</summary>
     void Found(PlacedGroup group);
+
+    /// <summary>Durably turns a running unplaced replica into a placed one of the first generation.</summary>
+    void Adopt(PlacedGroup group);
 
     /// <summary>Records the group's generation, unless the disk has a later one. Keeps a replica that is there, and
     /// otherwise starts an empty one that waits to be added.</summary>

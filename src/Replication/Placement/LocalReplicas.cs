@@ -8,6 +8,7 @@ internal sealed class LocalReplicas(PlacementContext context)
     private readonly HashSet<(GroupId, long)> _requested = [];
     private List<PlacedGroup> _unsettled = [];
     private long _version;
+    private int _hosted;
 
     /// <summary>Gets the groups that the state places on this node.</summary>
     public IReadOnlyList<PlacedGroup> Groups { get; private set; } = [];
@@ -25,10 +26,13 @@ internal sealed class LocalReplicas(PlacementContext context)
         }
 
         // A slow creation may end after its move was cancelled, so a replica too many also calls for a full check.
+        // So does any new group, which may have been created as unplaced from an older state.
         IEnumerable<PlacedGroup> groups = _unsettled;
-        if (state.Version != _version || (context.IsNewInterval && context.Node.ReplicaCount != Groups.Count))
+        IPlacementNode node = context.Node;
+        if (state.Version != _version
+            || (context.IsNewInterval && (node.ReplicaCount != Groups.Count || node.GroupCount != _hosted)))
         {
-            (_version, groups) = (state.Version, state.Groups);
+            (_version, _hosted, groups) = (state.Version, node.GroupCount, state.Groups);
             Groups = [.. state.Groups.Where(group => group.IsOn(context.Self))];
         }
 
@@ -44,10 +48,20 @@ internal sealed class LocalReplicas(PlacementContext context)
             return true;
         }
 
+        if (record == default && context.Node.StatusOf(group.Id) is { IsPlaced: false })
+        {
+            if (IsDue(group))
+            {
+                context.Node.Adopt(group);
+            }
+
+            return false;
+        }
+
         if (!group.IsOn(context.Self))
         {
             // What is left of a lost group may be its last copy.
-            bool mustFree = record.IsHeld && group.Nodes.Count > 0;
+            bool mustFree = record.IsHeld && group.Nodes.Count > 0 && !group.IsBeingPlaced;
             if (mustFree && IsDue(group))
             {
                 context.Node.Free(group);

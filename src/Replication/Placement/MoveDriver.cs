@@ -16,6 +16,7 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
     private string? _refusal;
     private TimeSpan _resumeAt;
     private bool _hasTransferred;
+    private bool _areMembersPlaced;
     private MovePhase _phase;
 
     public long Generation => generation;
@@ -62,6 +63,11 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
             return null;
         }
 
+        if (!status.IsPlaced)
+        {
+            return $"Node {context.Self} has not recorded that the group is placed.";
+        }
+
         if (move.Term != term)
         {
             context.Submit(new ClaimMove(group.Id, generation, term));
@@ -73,11 +79,21 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
             return null;
         }
 
+        if (group.IsBeingPlaced && !_areMembersPlaced)
+        {
+            return AwaitPlacedMembers(group, status);
+        }
+
         Membership members = status.Raft.Membership;
-        if (!move.IsActive || members.IsVoter(move.To))
+        if (!move.IsActive || (move.To.IsNone ? !group.Nodes.All(members.IsVoter) : members.IsVoter(move.To)))
         {
             Finish(group, status, move.IsRepair ? Refreshed(status, catalog) : VotersOf(status));
             return null;
+        }
+
+        if (move.To.IsNone)
+        {
+            return Swap(group, move.From, [], status);
         }
 
         // Until then the target may still free its replica because of an earlier removal.
@@ -98,28 +114,40 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
             return null;
         }
 
-        return Swap(group, move.From, target, status);
+        return Swap(group, move.From, [target with { Role = MemberRole.Voter }], status);
     }
 
-    private string? Swap(PlacedGroup group, NodeId source, RaftMember target, GroupStatus status)
+    // A node must route its calls before it loses its replica. The pause lets those end that it began before.
+    private string? AwaitPlacedMembers(PlacedGroup group, GroupStatus status)
+    {
+        IEnumerable<NodeId> members = status.Raft.Membership.Members.Select(member => member.Id);
+        if (Check.Passes(group, status, [.. members.Where(id => id != context.Self && IsActive(status, id))]))
+        {
+            (_areMembersPlaced, _resumeAt) = (true, context.Clock + context.Settings.Interval);
+        }
+
+        return Check.Laggard.IsNone ? null : $"The replica on node {Check.Laggard} is behind or does not respond.";
+    }
+
+    private string? Swap(PlacedGroup group, NodeId source, RaftMember[] added, GroupStatus status)
     {
         // A working replica is given up only while all others work. Replacing a failed one always helps.
         RaftMember[] staying = [.. VotersOf(status).Where(voter => voter.Id != source)];
         NodeId[] needed =
         [
             // The target comes first, so that no other replica counts as an obstacle while the copy runs.
-            target.Id,
+            .. added.Select(target => target.Id),
             .. staying.Select(voter => voter.Id)
                 .Where(id => id != context.Self && (IsActive(status, source) || IsActive(status, id))),
         ];
-        _phase = MovePhase.Copying;
+        _phase = added.Length > 0 ? MovePhase.Copying : MovePhase.Switching;
         if (!Check.Passes(group, status, needed))
         {
             NodeId laggard = Check.Laggard;
             return laggard.IsNone ? null
                 : Check.IsLaggardSilent || !IsActive(status, laggard)
                     ? $"The replica on node {laggard} does not respond, is damaged or has no disk space."
-                : laggard == target.Id ? null : $"The replica on node {laggard} is behind.";
+                : laggard == group.Move!.To ? null : $"The replica on node {laggard} is behind.";
         }
 
         // If the transfer fails or no other voter exists, the leader removes itself and Raft hands over afterwards.
@@ -132,7 +160,7 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
         }
         else
         {
-            Propose(group, status, [.. staying, target with { Role = MemberRole.Voter }]);
+            Propose(group, status, [.. staying, .. added]);
         }
 
         return null;

@@ -19,7 +19,7 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
         {
             if (view.State.Find(old.Id) is var now && now?.Generation != old.Generation)
             {
-                Ended(old, isCompleted: now?.Nodes.Contains(old.Move!.To) == true);
+                Ended(old, isCompleted: now is not null && old.Move!.IsMadeIn(now.Nodes));
             }
         }
 
@@ -52,7 +52,8 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
         Watched[] active =
             [.. state.Moving.Where(group => group.Move!.IsActive).Select(group => _moves[group.Id.Value])];
         if (!active.Any(each => each.IsAbandoned)
-            && active.Where(each => isInTheWay(each.Move)).MaxBy(each => (each.Move.Cause, each.StartedAt)) is { } last)
+            && active.Where(each => isInTheWay(each.Move))
+                .MaxBy(each => (each.Move.Cause != MoveCause.DiskFull, each.Move.Cause, each.StartedAt)) is { } last)
         {
             Abandon(last, "Replacing a lost replica comes first.");
         }
@@ -94,7 +95,8 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
     private string? ReasonToAbandon(PlacementView view, Watched watched)
     {
         NodeHealth target = view.HealthOf(watched.Move.To);
-        string? failure = target.Member is null ? "That node has left the cluster."
+        string? failure = watched.Move.To.IsNone ? ReasonToKeepSource(view, watched.Group, watched.Move)
+            : target.Member is null ? "That node has left the cluster."
             : target.IsDiskFull ? "That node lacks disk space."
             : target.IsDead || target.Silence > Patience(context.Settings.AbandonAfter) ? "That node is unreachable."
             : ReasonToKeepSource(view, watched.Group, watched.Move);

@@ -57,7 +57,10 @@ internal sealed class NodeTracker(PlacementContext context)
         IEnumerable<NodeId> ids = members.Members.Concat(members.Outgoing).Select(member => member.Id);
         return new PlacementView(
             state, members, [.. ids.Union(HoldersOf(state)).Order().Select(HealthOf)], context.Node.AllowsPlacement,
-            context.Settings.CommitRuleOf);
+            context.Settings.CommitRuleOf)
+        {
+            Sizes = context.Space.Sizes,
+        };
 
         NodeHealth HealthOf(NodeId id)
         {

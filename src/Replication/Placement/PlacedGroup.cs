@@ -31,7 +31,15 @@ internal sealed record PlacedGroup(GroupId Id, string Name, int Replicas, IReadO
 
     /// <summary>Gets the voters as they are expected to be after the move in progress.</summary>
     public IReadOnlyList<NodeId> ExpectedNodes =>
-        Move is { IsActive: true } ? [.. Nodes.Where(node => node != Move.From), Move.To] : Nodes;
+        Move is { IsActive: true } ? [.. Holders.Where(node => node != Move.From)] : Nodes;
+
+    /// <summary>Gets whether it was unplaced, and its leader has yet to report its members. Until then, any node may be
+    /// one.</summary>
+    public bool IsBeingPlaced => Move is { Cause: MoveCause.Placing };
+
+    /// <summary>Gets whether it has stopped growing at an even size. One voter less tolerates as many failures.
+    /// </summary>
+    public bool HasSpareVoter => Nodes.Count > 2 && Nodes.Count % 2 == 0 && Nodes.Count < Replicas;
 
     public bool IsOn(NodeId node) => Nodes.Contains(node) || Move?.To == node;
 
@@ -42,7 +50,7 @@ internal sealed record PlacedGroup(GroupId Id, string Name, int Replicas, IReadO
 
 /// <summary>A change of a placed group's members that is in progress.</summary>
 /// <param name="From">The node that gives up its replica; none if the group grows, and in a repair.</param>
-/// <param name="To">The node that gets a replica; none in a repair.</param>
+/// <param name="To">The node that gets a replica; none if the group shrinks, and in a repair.</param>
 /// <param name="Cause">Why the replica moves.</param>
 internal sealed record ReplicaMove(NodeId From, NodeId To, MoveCause Cause)
 {
@@ -56,8 +64,12 @@ internal sealed record ReplicaMove(NodeId From, NodeId To, MoveCause Cause)
     public bool IsCancelled { get; init; }
 
     /// <summary>Gets whether no replica moves, and the group and the catalog are only brought into agreement.</summary>
-    public bool IsRepair => To.IsNone;
+    public bool IsRepair => From.IsNone && To.IsNone;
 
-    /// <summary>Gets whether it copies data, and so counts toward the limits.</summary>
+    /// <summary>Gets whether it changes the voters, and so counts toward the limits.</summary>
     public bool IsActive => !IsRepair && !IsCancelled;
+
+    /// <summary>Tells whether a group with these voters has made the move.</summary>
+    public bool IsMadeIn(IEnumerable<NodeId> voters) =>
+        To.IsNone ? !IsRepair && !voters.Contains(From) : voters.Contains(To);
 }

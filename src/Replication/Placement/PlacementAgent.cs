@@ -119,6 +119,7 @@ internal sealed class PlacementAgent
             case NodeReport report:
                 _gossip.Received(from, report);
                 _tracker.Received(from, report);
+                _context.Space.Received(report.Space);
                 if (report.Version < State.Version)
                 {
                     _behind.Add(from);
@@ -143,7 +144,9 @@ internal sealed class PlacementAgent
                 _led.Received(from, reply);
                 break;
             case ReplicaProbe probe when _node.StatusOf(probe.Group) is { Damage: null } status
-                && (!_node.IsDiskFull || status.Raft.Membership.IsVoter(_node.Id)):
+                && (status.IsPlaced || probe.Generation < PlacedGroup.FirstGeneration)
+                && (!_node.IsDiskFull || status.Raft.Membership.IsVoter(_node.Id)
+                    || State.Find(probe.Group) is { IsBeingPlaced: true }):
                 _context.Send(from, probe with { IsReply = true });
                 break;
             case LeaderOrder order:
@@ -222,7 +225,10 @@ internal sealed class PlacementAgent
             [.. _replicas.Groups.Select(each => each.Id).Where(id => _node.StatusOf(id)?.Raft.Role == RaftRole.Leader)];
         NodeReport report = new(
             state.Version, _coordinator is not null, _context.Space.IsFull, _node.ReplicaCount, _tracker.Heard,
-            _led.Notes, led);
+            _led.Notes, led)
+        {
+            Space = _context.Space.Report(state, _replicas.Groups, Clock),
+        };
 
         // A node that was removed is in no list, and must still learn that it can free its replicas.
         IEnumerable<NodeId> receivers = isForAll ? _behind.Union(isInUse ? view.Nodes.Select(node => node.Id) : [])

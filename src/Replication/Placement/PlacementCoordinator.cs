@@ -11,6 +11,7 @@ internal sealed class PlacementCoordinator(
 {
     // Nothing announces a change of the residency rules, so even an unchanged cluster is planned now and then.
     private const int PlanLifetimeIntervals = 500;
+    private const int SpaceLifetimeIntervals = 5;
     private readonly MoveWatch _watch = new(context, metrics);
     private readonly LeaderSpreader _spreader = new(context, sendOrder);
     private PlannerNode[] _nodes = [];
@@ -78,7 +79,7 @@ internal sealed class PlacementCoordinator(
         {
             old.Queue.RemoveAll(start => state.Find(start.Move.Group)?.Generation != start.Generation);
             TimeSpan lifetime = old.Version == state.Version || active >= Settings.MaxMoves
-                ? PlanLifetimeIntervals * Settings.Interval
+                ? (old.DependsOnSpace ? SpaceLifetimeIntervals : PlanLifetimeIntervals) * Settings.Interval
                 : active == 0 && (state.IsRebalancing || !old.IsEmpty) ? TimeSpan.Zero : Settings.Interval;
             if (context.Clock - old.MadeAt < lifetime)
             {
@@ -99,7 +100,10 @@ internal sealed class PlacementCoordinator(
             .. plan.Moves.DistinctBy(move => move.Group).Where(move => state.Find(move.Group)!.Move is null)
                 .Select(move => new MoveStart(move, state.Find(move.Group)!.Generation)),
         ];
-        return new Schedule(state.Version, context.Clock, isStable, plan.Moves.Count == 0, queue);
+        return new Schedule(state.Version, context.Clock, isStable, plan.Moves.Count == 0, queue)
+        {
+            DependsOnSpace = plan.DependsOnSpace,
+        };
     }
 
     // A group that was stuck before must not cancel other moves again and again.
@@ -119,7 +123,7 @@ internal sealed class PlacementCoordinator(
     }
 
     private bool HasRoom(List<(NodeId From, NodeId To)> running, NodeId node) =>
-        running.Count(move => move.From == node || move.To == node) < Settings.MaxMovesPerNode;
+        node.IsNone || running.Count(move => move.From == node || move.To == node) < Settings.MaxMovesPerNode;
 
     private void Start(PlacementView view, IEnumerable<MoveStart> ready, List<(NodeId From, NodeId To)> running)
     {
@@ -170,5 +174,8 @@ internal sealed class PlacementCoordinator(
     }
 
     // The queue has the next move of each group that is not moving.
-    private sealed record Schedule(long Version, TimeSpan MadeAt, bool IsStable, bool IsEmpty, List<MoveStart> Queue);
+    private sealed record Schedule(long Version, TimeSpan MadeAt, bool IsStable, bool IsEmpty, List<MoveStart> Queue)
+    {
+        public bool DependsOnSpace { get; init; }
+    }
 }

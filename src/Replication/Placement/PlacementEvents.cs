@@ -3,7 +3,8 @@ using Replication.Placement.Planning;
 
 namespace Replication.Placement;
 
-/// <summary>Log events of placement, 3920 to 3959. A move from node 0 adds a missing replica.</summary>
+/// <summary>Log events of placement, 3920 to 3959. A move from node 0 adds a replica, and one to node 0 removes one.
+/// </summary>
 internal static partial class PlacementEvents
 {
     [LoggerMessage(3920, LogLevel.Information,

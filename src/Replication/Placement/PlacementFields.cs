@@ -96,7 +96,7 @@ internal static class PlacementFields
     public static LogId ReadLogId(ref StrictReader reader) => new(ReadTerm(ref reader), new(ReadNumber(ref reader)));
 
     public static MoveCause ReadCause(ref StrictReader reader) =>
-        (MoveCause)reader.ReadInRange(0, (long)MoveCause.Balance);
+        (MoveCause)reader.ReadInRange(0, (long)MoveCause.Placing);
 
     public static string ReadName(ref StrictReader reader) =>
         reader.ReadString() is { Length: > 0 and <= 128 } name ? name : throw Malformed("a bad name");

@@ -17,7 +17,11 @@ internal abstract record PlacementPacket;
 /// <param name="Led">The placed groups that it leads. Only the coordinator gets them, while it spreads leaders.</param>
 internal sealed record NodeReport(
     long Version, bool IsCoordinator, bool IsDiskFull, int Replicas, IReadOnlyList<NodeId> Heard,
-    IReadOnlyList<MoveNote> Notes, IReadOnlyList<GroupId> Led) : PlacementPacket;
+    IReadOnlyList<MoveNote> Notes, IReadOnlyList<GroupId> Led) : PlacementPacket
+{
+    /// <summary>Gets its free space and the sizes of some replicas; null in a cluster without the record.</summary>
+    public SpaceReport? Space { get; init; }
+}
 
 /// <summary>What a group's leader says about its move. Without an obstacle, the move makes progress.</summary>
 internal sealed record MoveNote(GroupId Group, long Generation, MovePhase Phase, string? Obstacle);

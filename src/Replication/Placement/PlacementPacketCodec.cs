@@ -32,6 +32,7 @@ internal static class PlacementPacketCodec
                 WriteNodes(ref writer, report.Heard);
                 WriteList(ref writer, report.Notes, WriteNote);
                 WriteGroupIds(ref writer, report.Led);
+                report.Space?.Write(ref writer);
                 break;
             case CommandBatch batch:
                 writer.Write(CommandsTag);
@@ -63,7 +64,10 @@ internal static class PlacementPacketCodec
         ReportTag => new NodeReport(
             ReadNumber(ref reader), reader.ReadBoolean(), reader.ReadBoolean(),
             (int)reader.ReadInRange(0, int.MaxValue), ReadNodes(ref reader), ReadList(ref reader, ReadNote),
-            ReadList(ref reader, ReadGroupId)),
+            ReadList(ref reader, ReadGroupId))
+        {
+            Space = reader.End ? null : SpaceReport.Read(ref reader),
+        },
         CommandsTag => new CommandBatch(PlacementCodec.ReadCommands(reader.ReadBytesMemory())),
         StateRequestTag => new StateRequest(),
         StateCopyTag => new StateCopy(

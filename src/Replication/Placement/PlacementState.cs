@@ -74,6 +74,22 @@ internal sealed record PlacementState
         Unspread = Unspread.Remove(removed.Store),
     };
 
+    /// <summary>Changes how many replicas a placed group should have, and cancels a move that contradicts it.</summary>
+    public PlacementState Resize(GroupId id, int replicas)
+    {
+        PlacedGroup group = ById[id.Value] with { Replicas = replicas };
+        bool isUnwanted = group.Move is { IsActive: true } move
+            && (move.To.IsNone ? group.Nodes.Count <= replicas : move.From.IsNone && group.Nodes.Count >= replicas);
+        return (isUnwanted ? Cancel(group) : With(group)) with { Version = Version + 1, Decisions = Decisions + 1 };
+    }
+
+    /// <summary>Places a group of the roster. A repair then finds out its real members.</summary>
+    public PlacementState Place(PlacedGroup group) =>
+        Add(group with { Move = new ReplicaMove(NodeId.None, NodeId.None, MoveCause.Placing) }) with
+        {
+            Roster = Roster.Remove(group.Id),
+        };
+
     /// <summary>Applies a command. Returns this instance if the command is obsolete.</summary>
     public PlacementState Apply(PlacementCommand command)
     {
@@ -140,10 +156,13 @@ internal sealed record PlacementState
         (GroupId id, NodeId from, NodeId to, MoveCause cause) = start.Move;
         return Find(id) is { Move: null, Nodes.Count: > 0 } group && group.Generation == start.Generation
             && (from.IsNone ? group.Nodes.Count < group.Replicas : group.Nodes.Contains(from))
-            && !to.IsNone && !group.Nodes.Contains(to) && !Draining.Contains(to)
+            && (to.IsNone ? MayShrink(group, from) : !group.Nodes.Contains(to) && !Draining.Contains(to))
                 ? Begin(group, new ReplicaMove(from, to, cause))
                 : this;
     }
+
+    private bool MayShrink(PlacedGroup group, NodeId from) =>
+        HasRecord && (group.Nodes.Count > group.Replicas || (group.HasSpareVoter && Draining.Contains(from)));
 
     private PlacementState Begin(PlacedGroup group, ReplicaMove move) =>
         With(group with { Generation = group.Generation + 1, Move = move });
@@ -166,7 +185,7 @@ internal sealed record PlacementState
             SettledAt = finish.SettledAt,
             Move = null,
         });
-        return finish.Nodes.Contains(group.Move!.To)
+        return group.Move!.IsMadeIn(finish.Nodes)
             ? next.WithUnspread(group) with { CompletedMoves = CompletedMoves + 1 }
             : next;
     }

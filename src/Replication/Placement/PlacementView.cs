@@ -16,6 +16,8 @@ internal sealed class PlacementView(
 
     public PlacementState State => state;
 
+    public ReplicaSizes Sizes { get; init; } = ReplicaSizes.Unknown;
+
     /// <summary>Gets the catalog's members.</summary>
     public Membership Members => members;
 
@@ -24,7 +26,7 @@ internal sealed class PlacementView(
 
     /// <summary>Gets the moves in progress, without repairs.</summary>
     public IReadOnlyList<MoveProgress> Moves =>
-        [.. state.Moving.Where(group => !group.Move!.IsRepair).Select(ProgressOf)];
+        [.. state.Moving.Where(group => !group.Move!.IsRepair || group.IsBeingPlaced).Select(ProgressOf)];
 
     public NodeHealth HealthOf(NodeId node) => _byId.GetValueOrDefault(node) ?? new NodeHealth(node, null);
 
@@ -44,9 +46,10 @@ internal sealed class PlacementView(
     public PlacementPlan Plan(bool balance, bool replacesDead)
     {
         StandIns standIns = new(PlannerNodes(replacesDead), Allows);
+        ShortGroups small = new(this, Allows, commitRuleOf);
         PlannerGroup[] groups =
-            [.. PlannerGroups().Select(group => standIns.Complete(group, state.Find(group.Id)!.Replicas))];
-        PlacementPlan plan = PlanFor(standIns, groups, balance);
+            [.. PlannerGroups().Select(group => standIns.Complete(group, small.GoalOf(state.Find(group.Id)!)))];
+        PlacementPlan plan = PlanFor(standIns, groups, balance, replacesDead);
 
         // That plan may count on moves that a lost replica blocks. Plan the other groups again without those moves.
         HashSet<GroupId> pinned =
@@ -56,11 +59,11 @@ internal sealed class PlacementView(
         ];
         if (pinned.Count == 0)
         {
-            return plan;
+            return small.Complete(plan);
         }
 
         groups = Array.ConvertAll(groups, group => group with { IsPinned = pinned.Contains(group.Id) });
-        return plan with { Moves = PlanFor(standIns, groups, balance).Moves };
+        return small.Complete(plan with { Moves = PlanFor(standIns, groups, balance, replacesDead).Moves });
     }
 
     /// <summary>Tells why a planned move cannot start now; null if it only waits for its turn.</summary>
@@ -81,16 +84,18 @@ internal sealed class PlacementView(
             node.IsUsable ? PlannerNodeState.Active
             : node.IsDraining && node.IsReachable ? PlannerNodeState.Draining
             : node.IsDraining || (node.IsDead && replacesDead) ? PlannerNodeState.Dead
+            : node is { IsReachable: true, IsDiskFull: true } ? PlannerNodeState.Full
             : PlannerNodeState.Frozen,
             IsRetired: node.IsDraining && node.IsDead)),
     ];
 
-    private PlacementPlan PlanFor(StandIns standIns, PlannerGroup[] groups, bool balance)
+    private PlacementPlan PlanFor(StandIns standIns, PlannerGroup[] groups, bool balance, bool heals)
     {
-        PlacementPlan plan = PlacementPlanner.Plan(InputOf(standIns.Nodes, groups), balance);
+        PlacementPlan plan =
+            PlacementPlanner.Plan(InputOf(standIns.Nodes, groups) with { RelievesFullNodes = heals }, balance);
 
         // To the planner, a running node that has left the catalog is dead too. Its replicas can go only afterwards.
-        int dead = plan.Moves.TakeWhile(move => move.Cause == MoveCause.DeadNode).Count();
+        int dead = plan.Moves.TakeWhile(move => move.Cause is MoveCause.DeadNode or MoveCause.Surplus).Count();
         PlannedMove[] moves =
         [
             .. plan.Moves.Select(move => move with { From = standIns.OriginalOf(move.From) })
@@ -107,14 +112,25 @@ internal sealed class PlacementView(
                     move with { From = standIns.OriginalOf(move.From), Obstacle = move.Obstacle + full }),
                 .. moves.Where(move => obstacles[move.Group] is not null)
                     .Select(move => new BlockedMove(move.Group, move.From, move.Cause, obstacles[move.Group]!)),
-            ]);
+            ])
+        {
+            DependsOnSpace = plan.DependsOnSpace,
+        };
     }
 
     private PlannerInput InputOf(IReadOnlyList<PlannerNode> planned, PlannerGroup[] groups) =>
-        new(planned, groups, Allows) { CommitRuleOf = commitRuleOf };
+        new(planned, groups, Allows)
+        {
+            CommitRuleOf = commitRuleOf,
+            FreeBytesOf = node => state.HasRecord ? Sizes.FreeBytesOf(HealthOf(node), state) : null,
+        };
 
     private IEnumerable<PlannerGroup> PlannerGroups() => state.Groups.Where(group => group.Nodes.Count > 0)
-        .Select(group => new PlannerGroup(group.Id, group.Store, group.ExpectedNodes));
+        .Select(group => new PlannerGroup(group.Id, group.Store, group.ExpectedNodes)
+        {
+            Bytes = Sizes.Of(group.Id) ?? 0,
+            MaxReplicas = state.HasRecord ? group.Replicas : int.MaxValue,
+        });
 
     // A node proves its region when it connects. An unreachable one receives nothing, and must not look forbidden.
     private bool Allows(string store, NodeId node) => !HealthOf(node).IsReachable || allows(store, node);

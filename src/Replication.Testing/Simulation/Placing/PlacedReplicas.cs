@@ -57,6 +57,13 @@ internal sealed class PlacedReplicas
         _process.Background.Post(new Arrival(this, record));
     });
 
+    public void Adopt(GroupId id) => Begin(id, () =>
+    {
+        SimulatedGroup group = Cluster.Group(id);
+        GroupRecord known = new(id, group.Name, GroupKind.KeyValueStore) { Founders = group.Founders };
+        _process.Background.Post(new Arrival(this, PlacedRecords.Adopt(known, PlacedGroup.FirstGeneration)));
+    });
+
     public void Free(PlacedGroup placed) => Begin(placed.Id, () =>
     {
         if (_process.Replicas.Find(Cluster.Group(placed.Id).Index) is not { Group: var group })
@@ -143,6 +150,11 @@ internal sealed class PlacedReplicas
 
             // Opening has waited for its syncs.
             Node.Disk.Settle(Node.Disk.Position);
+        }
+        else if (_process.Replicas[group.Index].Group is { Presence: null } unplaced)
+        {
+            _process.Home.Post(new AdoptCommand(unplaced, record, () => End(record.Id, record)));
+            return;
         }
 
         End(record.Id, record);

@@ -63,6 +63,11 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
 
     public int RefusedCopies => _process.Executor.Turn.Disk.RefusedCopies;
 
+    public long? FreeBytes =>
+        _process.Executor.Turn.Disk.AvailableBytes is >= 0 and long free ? free - Cluster.Config.DiskReserveBytes : null;
+
+    public int GroupCount => Cluster.Groups.Count(group => ReplicaOf(group.Id) is not null);
+
     public int ReplicaCount => Replicas.Count;
 
     public PlacementState State => Catalog.Catalog.Placement;
@@ -119,6 +124,8 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
             Replicas.Place(record with { Generation = PlacedGroup.FirstGeneration });
         }
     }
+
+    public void Adopt(PlacedGroup group) => Replicas.Adopt(group.Id);
 
     public void Join(PlacedGroup group)
     {

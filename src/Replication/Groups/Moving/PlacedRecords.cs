@@ -14,7 +14,7 @@ internal static class PlacedRecords
     /// <returns>Null if the group was deleted, or was freed by a later view of the catalog.</returns>
     public static GroupRecord? Place(GroupRecord? known, GroupRecord wanted) => known switch
     {
-        null => wanted with { IsPlaced = true, IsFromCatalog = true, Founders = wanted.Founders ?? Membership.None },
+        null => wanted with { IsPlaced = true, IsSeeded = false, Founders = wanted.Founders ?? Membership.None },
         { IsRemoved: true } => null,
         { IsFreed: false } => known with { Generation = Math.Max(known.Generation, wanted.Generation) },
         _ when wanted.Generation < known.Generation => null,
@@ -24,6 +24,16 @@ internal static class PlacedRecords
             Generation = wanted.Generation,
             AbsentAt = LogIndex.Max(known.AbsentAt, wanted.AbsentAt),
         },
+    };
+
+    /// <summary>Gets the record of an unplaced replica that becomes placed. It keeps its ids, and is never seeded
+    /// again.</summary>
+    public static GroupRecord Adopt(GroupRecord known, long generation) => known with
+    {
+        IsPlaced = true,
+        IsSeeded = false,
+        Founders = known.IsSeeded ? Membership.None : known.Founders,
+        Generation = generation,
     };
 
     /// <summary>Gets the record of a freed replica. It has no founders, so the node can only join again.</summary>

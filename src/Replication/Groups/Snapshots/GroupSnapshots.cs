@@ -67,6 +67,10 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     /// <summary>Gets the limit on what this replica receives.</summary>
     public ByteRate Rate => _receiver.Rate;
 
+    /// <inheritdoc cref="GroupStatus.DataBytes"/>
+    public long DataBytes =>
+        Math.Max(_receiver.ReceivedBytes, (_engine?.Store.FileBytes ?? 0) + _applier.Worker.Usage.UnwrittenBytes);
+
     LogIndex ISnapshotOwner.LogBase => _logBase;
 
     ManifestStore? ISnapshotOwner.Store => _engine?.Store;

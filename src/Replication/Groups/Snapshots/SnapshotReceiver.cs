@@ -65,6 +65,8 @@ internal sealed class SnapshotReceiver
 
     public ByteRate Rate => _rate;
 
+    public long ReceivedBytes => _incoming?.Window?.WrittenBytes ?? 0;
+
     /// <summary>A leader offers a snapshot.</summary>
     public void Received(NodeId from, SnapshotOffer offer)
     {

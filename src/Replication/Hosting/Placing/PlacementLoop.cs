@@ -62,6 +62,10 @@ internal sealed class PlacementLoop : IPlacementNode
 
     public int RefusedCopies => _runtime.RefusedCopies;
 
+    public long? FreeBytes => _runtime.FreeBytes;
+
+    public int GroupCount => _host.Groups.Names.Count;
+
     public PlacementState State => _host.Groups.CatalogMachine.Placement;
 
     public GroupStatus? CatalogStatus => _host.Groups.Catalog?.Client.Status;
@@ -145,11 +149,31 @@ internal sealed class PlacementLoop : IPlacementNode
 
     public void Found(PlacedGroup group)
     {
-        // Only a restored group has the id of its name. It starts from its backup, and never empty.
-        if (group.Id != GroupId.FromName(group.Name) && FindCreation(group) is { } creation)
+        // A created group has the id of its name only if it was restored. It starts from its backup, and never empty.
+        if (FindCreation(group) is { Group: var listed }
+            && !(listed.IsFromCatalog && group.Id == GroupId.FromName(group.Name)))
         {
-            GroupRecord record = creation.Group with { Generation = PlacedGroup.FirstGeneration };
+            // A declared group was running before it was placed, so the replica waits for its leader.
+            GroupRecord record = listed with
+            {
+                Generation = PlacedGroup.FirstGeneration,
+                Founders = group.Id == GroupId.FromName(group.Name) ? null : listed.Founders,
+            };
             Change(group, "create", token => PlaceAsync(record, token));
+        }
+    }
+
+    public void Adopt(PlacedGroup group)
+    {
+        // Once the replica is freed, calls are routed by the catalog's entry.
+        if (FindCreation(group) is { Replicas: > 0 })
+        {
+            Change(group, "place", async token =>
+            {
+                await _host.Changes.AdoptAsync(group.Name, group.Id, PlacedGroup.FirstGeneration).WaitAsync(token)
+                    .ConfigureAwait(false);
+                return true;
+            });
         }
     }
 

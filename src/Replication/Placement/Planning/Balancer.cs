@@ -26,12 +26,15 @@ internal sealed class Balancer(Draft draft, Draft.Store? only = null)
     private bool Level(Func<Draft.Node, int> load, Draft.Store? store)
     {
         bool hasMoved = false;
-        List<Draft.Node> sources = [.. draft.Active.Where(node => load(node) > 1)];
-        while (sources.MaxBy(node => (load(node), node.Groups.Count)) is { } from)
+        List<Draft.Node> sources = [.. draft.Full.Concat(draft.Active).Where(node => load(node) > 1)];
+        while (sources.MaxBy(node => (load(node), node.Groups.Count, node.Weight)) is { } from)
         {
             int limit = load(from) - 2;
             Draft.Node[] targets =
-                [.. draft.Active.Where(node => load(node) <= limit).OrderBy(node => (load(node), node.Groups.Count))];
+            [
+                .. draft.Active.Where(node => load(node) <= limit)
+                    .OrderBy(node => (load(node), node.Groups.Count, node.Weight)),
+            ];
             if (targets.Length == 0)
             {
                 break;
@@ -61,7 +64,8 @@ internal sealed class Balancer(Draft draft, Draft.Store? only = null)
         {
             foreach (Draft.Group group in groups)
             {
-                if (draft.CanMove(group, from, to) && group.Store.CountOn(from) > group.Store.CountOn(to))
+                if (draft.CanMove(group, from, to) && group.Store.CountOn(from) > group.Store.CountOn(to)
+                    && to.HasRoomFor(group))
                 {
                     draft.Move(group, from, to, MoveCause.Balance);
                     return true;

@@ -20,18 +20,26 @@ internal sealed class Draft
         Dictionary<NodeId, Node> nodes = input.Nodes.Concat(holders).DistinctBy(node => node.Id)
             .ToDictionary(node => node.Id, node => new Node(node.Id, node.Region, node.State, node.IsRetired));
         Active = [.. nodes.Values.Where(node => node.State == PlannerNodeState.Active).OrderBy(node => node.Id)];
+        Full = [.. nodes.Values.Where(node => node.State == PlannerNodeState.Full).OrderBy(node => node.Id)];
         foreach (PlannerGroup group in input.Groups.OrderBy(group => group.Id.Value))
         {
             Group added = AddGroup(group.Id, StoreOf(group.Store));
-            added.IsPinned = group.IsPinned;
+            (added.IsPinned, added.Bytes, added.MaxReplicas) = (group.IsPinned, group.Bytes, group.MaxReplicas);
             foreach (NodeId id in group.Nodes.Order())
             {
                 added.Add(nodes[id]);
             }
         }
+
+        foreach (Node node in Active.Concat(Full))
+        {
+            node.Capacity = node.Bytes + input.FreeBytesOf(node.Id);
+        }
     }
 
     public Node[] Active { get; }
+
+    public Node[] Full { get; }
 
     public List<Group> Groups { get; } = [];
 
@@ -88,6 +96,14 @@ internal sealed class Draft
         Changes++;
     }
 
+    public void Drop(Group group, Node from)
+    {
+        group.LastMove = _moves.Count;
+        _moves.Add(new PlannedMove(group.Id, from.Id, NodeId.None, MoveCause.Surplus));
+        group.Remove(from);
+        Changes++;
+    }
+
     internal sealed class Node(NodeId id, string region, PlannerNodeState state, bool isRetired)
     {
         public NodeId Id => id;
@@ -99,6 +115,23 @@ internal sealed class Draft
         public bool IsRetired => isRetired;
 
         public List<Group> Groups { get; } = [];
+
+        public bool IsDown => state is PlannerNodeState.Dead or PlannerNodeState.Frozen;
+
+        /// <summary>Gets or sets the size of its replicas.</summary>
+        public long Bytes { get; set; }
+
+        /// <summary>Gets or sets how many bytes of replicas fit above its reserve; null if that is unknown.</summary>
+        public long? Capacity { get; set; }
+
+        /// <summary>Gets its size in steps of 64 MiB, so that a few writes do not change a plan.</summary>
+        public long Weight => Bytes >> 26;
+
+        public bool Fits(long bytes) => Capacity is not long capacity || Bytes + bytes <= capacity;
+
+        /// <summary>Tells whether a replica fits twice. An optional move must not fill its target, or the replica would
+        /// soon move again.</summary>
+        public bool HasRoomFor(Group group) => Fits(2 * group.Bytes);
     }
 
     internal sealed class Store(string name, CopyRule rule)
@@ -126,6 +159,10 @@ internal sealed class Draft
 
         public bool IsPinned { get; set; }
 
+        public long Bytes { get; set; }
+
+        public int MaxReplicas { get; set; } = int.MaxValue;
+
         public int? LastMove { get; set; }
 
         public int CountIn(string region)
@@ -148,6 +185,7 @@ internal sealed class Draft
         {
             Nodes.Add(node);
             node.Groups.Add(this);
+            node.Bytes += Bytes;
             store.Count(node, 1);
         }
 
@@ -155,6 +193,7 @@ internal sealed class Draft
         {
             Nodes.Remove(node);
             node.Groups.Remove(this);
+            node.Bytes -= Bytes;
             store.Count(node, -1);
         }
     }

@@ -3,8 +3,9 @@ using Replication.Raft.Primitives;
 namespace Replication.Placement.Planning;
 
 /// <summary>Decides where replicas belong. Both methods are pure functions.</summary>
-/// <remarks>The goals, by priority: obey the residency and commit rules, spread each group over regions, spread each
-/// store over nodes, and give all nodes equally many replicas. Sizes and traffic are not considered.</remarks>
+/// <remarks>The goals, by priority: obey the residency and commit rules, spread each group over regions, keep disks
+/// above their reserve, spread each store over nodes, and give all nodes equally many replicas. Bytes break ties.
+/// Traffic is not considered.</remarks>
 internal static class PlacementPlanner
 {
     /// <summary>Chooses the nodes for a new store's groups. The first node of each should lead it.</summary>
@@ -56,19 +57,55 @@ internal static class PlacementPlanner
         {
             planned = draft.Changes;
             blocked.Clear();
+            Surplus.Drop(draft, node => node.IsDown);
             Evacuate(draft, MoveCause.DeadNode, (_, node) => node.State == PlannerNodeState.Dead, blocked);
+            Surplus.Drop(draft, _ => true);
+            blocked.AddRange(Surplus.FindBlocked(draft));
+            if (balance || input.RelievesFullNodes)
+            {
+                Array.ForEach(draft.Full, node => Relieve(draft, node, blocked));
+            }
+
             Evacuate(draft, MoveCause.Drain, (_, node) => node.State == PlannerNodeState.Draining, blocked);
             if (balance)
             {
                 Evacuate(
                     draft, MoveCause.Residency,
-                    (store, node) => node.State == PlannerNodeState.Active && !draft.Allows(store, node), blocked);
+                    (store, node) => IsStaying(node) && !draft.Allows(store, node), blocked);
                 draft.Groups.ForEach(group => Spread(draft, group));
                 new Balancer(draft).Run();
             }
         }
 
-        return new PlacementPlan([.. draft.Moves], blocked);
+        Draft.Group? largest = draft.Groups.MaxBy(group => group.Bytes);
+        return new PlacementPlan([.. draft.Moves], blocked)
+        {
+            DependsOnSpace = largest is not null
+                && (draft.Full.Length > 0 || !draft.Active.All(node => node.HasRoomFor(largest))),
+        };
+    }
+
+    private static bool IsStaying(Draft.Node node) => node.State is PlannerNodeState.Active or PlannerNodeState.Full;
+
+    // The largest replicas go first, because they free the space with the fewest moves. The moves of one group run one
+    // after the other, so a group that already moves goes last.
+    private static void Relieve(Draft draft, Draft.Node full, List<BlockedMove> blocked)
+    {
+        Draft.Group[] groups = [.. full.Groups.OrderBy(group => (group.LastMove is not null, -group.Bytes))];
+        foreach (Draft.Group group in groups.TakeWhile(_ => !full.Fits(0)))
+        {
+            Draft.Node[] targets =
+                [.. draft.Active.Where(to => draft.CanMove(group, full, to) && to.Fits(group.Bytes * 5 / 4))];
+            if (Best(group, targets, full) is { } target)
+            {
+                draft.Move(group, full, target, MoveCause.DiskFull);
+            }
+        }
+
+        if (!full.Fits(0) && full.Groups.MaxBy(group => group.Bytes) is { } left)
+        {
+            blocked.Add(new BlockedMove(left.Id, full.Id, MoveCause.DiskFull, ObstacleOf(draft, left, full)));
+        }
     }
 
     private static void Evacuate(
@@ -81,7 +118,7 @@ internal static class PlacementPlanner
                 IEnumerable<Draft.Node> targets = from.IsRetired
                     ? draft.Active.Where(node => draft.CanReplace(group, from, node))
                     : draft.Active.Where(node => draft.CanMove(group, from, node));
-                if (Best(group, targets, from) is { } to)
+                if (Best(group, targets.Where(node => node.Fits(group.Bytes)), from) is { } to)
                 {
                     draft.Move(group, from, to, cause);
                 }
@@ -97,7 +134,7 @@ internal static class PlacementPlanner
     {
         Draft.Node[] crowded =
         [
-            .. group.Nodes.Where(node => node.State == PlannerNodeState.Active && group.CountIn(node.Region) > 1)
+            .. group.Nodes.Where(node => IsStaying(node) && group.CountIn(node.Region) > 1)
                 .OrderByDescending(node => Cost(group, node, leaving: null)),
         ];
         foreach (Draft.Node from in crowded)
@@ -105,7 +142,7 @@ internal static class PlacementPlanner
             int limit = group.CountIn(from.Region) - 2;
             IEnumerable<Draft.Node> targets = draft.Active.Where(node =>
                 node.Region != from.Region && group.CountIn(node.Region) <= limit && draft.CanMove(group, from, node));
-            if (Best(group, targets, from) is { } to)
+            if (Best(group, targets.Where(node => node.HasRoomFor(group)), from) is { } to)
             {
                 draft.Move(group, from, to, MoveCause.RegionSpread);
             }
@@ -115,11 +152,11 @@ internal static class PlacementPlanner
     private static Draft.Node? Best(Draft.Group group, IEnumerable<Draft.Node> nodes, Draft.Node? leaving) =>
         nodes.MinBy(node => Cost(group, node, leaving));
 
-    private static (int InRegion, int OfStore, int Total) Cost(
+    private static (int InRegion, bool IsTight, int OfStore, int Total, long Weight) Cost(
         Draft.Group group, Draft.Node node, Draft.Node? leaving)
     {
         int inRegion = group.CountIn(node.Region) - (leaving?.Region == node.Region ? 1 : 0);
-        return (inRegion, group.Store.CountOn(node), node.Groups.Count);
+        return (inRegion, !node.HasRoomFor(group), group.Store.CountOn(node), node.Groups.Count, node.Weight);
     }
 
     private static string ObstacleOf(Draft draft, Draft.Group group, Draft.Node from)
@@ -138,6 +175,11 @@ internal static class PlacementPlanner
         if (!Array.Exists(free, node => draft.CanReplace(group, from, node)))
         {
             return $"The commit rule ({group.Store.Rule}) needs this replica. Add a node in region '{from.Region}'.";
+        }
+
+        if (from.IsRetired || Array.Exists(free, node => draft.CanMove(group, from, node)))
+        {
+            return "No node that may take the replica has enough disk space for it. Add a node, or free some space.";
         }
 
         string place = from.Region.Length > 0 && draft.Allows(group.Store, from) ? $"region '{from.Region}' or " : "";

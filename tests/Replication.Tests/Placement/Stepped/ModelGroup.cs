@@ -31,6 +31,10 @@ internal sealed class ModelGroup(ModelCluster cluster, GroupId id, Membership fo
 
     public bool HoldsCopy { get; set; }
 
+    public long Bytes { get; set; }
+
+    public long CopiedBytes { get; set; }
+
     public IEnumerable<NodeId> Voters => Members.Members.Where(member => member.Votes).Select(member => member.Id);
 
     public void Elect(NodeId node)
@@ -90,6 +94,8 @@ internal sealed class ModelGroup(ModelCluster cluster, GroupId id, Membership fo
         AppliedTimestamp = default,
         CheckpointId = default,
         LogBytes = 0,
+        IsPlaced = cluster.State.Find(id) is not null,
+        DataBytes = Members.IsVoter(node) ? Bytes : CopiedBytes,
     };
 
     private bool Runs(NodeId node) => cluster[node.Value].IsUp && Holds(node);

@@ -31,6 +31,10 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
 
     public int RefusedCopies { get; set; }
 
+    public long? FreeBytes { get; set; }
+
+    public int GroupCount => ReplicaCount;
+
     public bool IsForbidden { get; set; }
 
     public PlacementState State { get; set; } = PlacementState.Empty;
@@ -80,6 +84,8 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
     }
 
     public void Found(PlacedGroup group) => _records[group.Id] = new(PlacedGroup.FirstGeneration, IsHeld: true);
+
+    public void Adopt(PlacedGroup group) => Found(group);
 
     public void Join(PlacedGroup group) => _records[group.Id] = new(group.Generation, IsHeld: true);
 
