@@ -38,7 +38,7 @@ namespace Replication.Grpc;
 /// any thread.
 /// </remarks>
 public sealed class GrpcTransport
-    : ITransport, ILinkTransport, IFallbackTransport, IPlacementPolicy, ILivenessServer, IRoutingTransport
+    : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer, IRoutingTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
@@ -364,6 +364,10 @@ public sealed class GrpcTransport
     IAsyncEnumerable<ReadOnlyMemory<byte>> ILinkTransport.StreamAsync(
         ClusterAddress cluster, string group, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
         _linkRoutes.To(cluster, group).StreamAsync(request, cancellationToken);
+
+    Task<NodeListing?> ILinkDirectory.ListAsync(
+        ClusterAddress cluster, string group, CancellationToken cancellationToken) =>
+        _linkRoutes.To(cluster, group).ListAsync(cancellationToken);
 
     private async Task CloseAsync()
     {

@@ -4,6 +4,7 @@ using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Replication.Geo;
+using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -80,6 +81,9 @@ internal sealed class LinkEndpoint : IDisposable
             }
         }
     }
+
+    public Task<NodeListing?> ListAsync(string group, CancellationToken token) =>
+        NodeLookup.ListAsync(_calls, group, new(_silence, token));
 
     public Task<LinkResponse> CallAsync(LinkRequest request, CancellationToken token) =>
         UnaryAsync(LinkMethods.Exchange, request, new(_silence * SilencesPerCall, token));

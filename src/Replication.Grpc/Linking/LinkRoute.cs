@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Replication.Geo;
+using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 
@@ -83,6 +84,12 @@ internal sealed class LinkRoute(string group, LinkEndpoint[] endpoints, TimeProv
             yield return messages.Current;
         }
     }
+
+    /// <inheritdoc cref="ILinkDirectory.ListAsync"/>
+    public async Task<NodeListing?> ListAsync(CancellationToken token) =>
+        (_current ?? (await SurveyAsync().WaitAsync(token).ConfigureAwait(false)).Endpoint) is { } endpoint
+            ? await endpoint.ListAsync(group, token).ConfigureAwait(false)
+            : null;
 
     private static async Task<Choice> AskAsync(LinkEndpoint endpoint, string group)
     {

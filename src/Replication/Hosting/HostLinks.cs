@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Geo;
 using Replication.Geo.Shell;
+using Replication.Placement;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -16,12 +17,17 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
 
     public CancellationToken Stopping => _stop.Token;
 
+    public Func<Roster> Roster { get; set; } = () => Placement.Roster.Empty;
+
     public LinkEnvironment NewEnvironment(GroupRecord group) =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
         {
             ProtocolVersionOf = parts.Transport.ProtocolVersionOf,
             IsPlaced = group.IsPlaced,
             ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
+            RemovedNodes = () => Roster().Nodes.Values.Where(node => node.State == NodeState.Removed)
+                .Select(node => Uri.TryCreate(node.Member.Address, UriKind.Absolute, out Uri? address) ? address : null)
+                .OfType<Uri>(),
             Limits = parts.Options.KeyValue,
             ClockDrift = parts.Options.ClockDriftMax,
             WriteTimeout = parts.Options.WriteTimeout,

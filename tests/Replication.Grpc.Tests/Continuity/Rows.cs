@@ -223,8 +223,7 @@ internal sealed class Rows(Scene scene, bool isRecent)
     {
         GroupLinks links = scene.Standby.Client.Links(group);
         GeoStatus status = await links.GetStatusAsync();
-        if ((await scene.Primary.Client.Links(group).GetStatusAsync()).Links.Count > 0
-            && status.Links[0].Peer.Endpoints.Intersect(scene.Primary.Address.Endpoints).Any())
+        if ((await scene.Primary.Client.Links(group).GetStatusAsync()).Links.Count > 0)
         {
             await LoopbackCluster.UntilAsync(async () =>
                 (status = await links.GetStatusAsync()).Role == GeoRole.Fenced || await scene.IsCopiedAsync(group));

@@ -45,6 +45,9 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     /// <summary>Gets what lists the cluster's nodes. It returns null without a catalog.</summary>
     public Func<Membership?> ClusterNodes { get; init; } = () => null;
 
+    /// <summary>Gets what lists the addresses of the nodes that the cluster's record knows as removed.</summary>
+    public Func<IEnumerable<Uri>> RemovedNodes { get; init; } = () => [];
+
     public KeyValueLimits Limits { get; init; } = new();
 
     public double ClockDrift { get; init; } = 0.1;

@@ -13,8 +13,11 @@ internal sealed class LinkContacts(LinkedReplica replica)
 {
     private readonly ConcurrentDictionary<long, Contact> _contacts = new(concurrencyLevel: 1, capacity: 0);
     private readonly ConcurrentDictionary<long, PeerReply> _replies = new(concurrencyLevel: 1, capacity: 0);
+    private LinkAddresses? _addresses;
 
     public RecoveryPoint RecoveryPoint { get; } = new(replica);
+
+    public LinkAddresses Addresses => LazyInitializer.EnsureInitialized(ref _addresses, () => new(replica, this));
 
     private ILinkTransport Transport => replica.Environment.Transport ?? throw new LinkException(
         LinkError.Incompatible, "This node's transport cannot reach other clusters. Links need the gRPC transport.");

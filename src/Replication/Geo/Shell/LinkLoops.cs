@@ -41,7 +41,10 @@ internal sealed class LinkLoops(LinkedReplica replica, LinkContacts contacts, Ar
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(
         RepeatAsync(ProbeAsync, stop), RepeatAsync(CopyAsync, stop), RepeatAsync(ArbitrateAsync, stop),
-        RepeatAsync(Mesh.RunAsync, stop));
+        RepeatAsync(Mesh.RunAsync, stop),
+        contacts.Addresses.Directory is null
+            ? Task.CompletedTask
+            : RepeatAsync(new AddressUpkeep(replica, contacts).RunAsync, stop));
 
     // Runs a job again after the delay that it returns, or as soon as the state changes.
     private async Task RepeatAsync(Func<GeoState, CancellationToken, Task<TimeSpan>> job, CancellationToken stop)

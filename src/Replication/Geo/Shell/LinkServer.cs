@@ -91,6 +91,10 @@ internal sealed class LinkServer(
         {
             case { Call: LinkCall.Status }:
                 return reply with { Status = status() };
+            case { Call: LinkCall.Describe, From: { } cluster, Nodes: { } nodes }:
+                await new AddressUpkeep(replica, contacts).ReceivedAsync(cluster, nodes, cancellationToken)
+                    .ConfigureAwait(false);
+                return reply with { Profile = replica.Profile, IsDone = true };
             case { Call: LinkCall.Describe }:
                 return reply with { Profile = replica.Profile };
             case { Call: LinkCall.Arbitrate, Claim: { Epoch: >= 0 } claim } when claim.Cluster == request.From:

@@ -14,9 +14,10 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
     {
         await replica.Data.WaitForUpgradeAsync(cancellationToken).ConfigureAwait(false);
         Link link = await ResolveAsync(definition, cancellationToken).ConfigureAwait(false);
+        link = await contacts.Addresses.DiscoverAsync(link, cancellationToken).ConfigureAwait(false);
         if (replica.State.Source is { } same && same.Name == link.Name)
         {
-            RequireSame(same, link, definition.Target);
+            RequireSame(same, link, contacts.Addresses.WithLearned(definition.Target, same.Self));
 
             // The source may have deleted its end.
             await contacts.ProbeAsync(same, cancellationToken).ConfigureAwait(false);
@@ -79,6 +80,7 @@ internal sealed class LinkSetup(LinkedReplica replica, LinkContacts contacts, Ar
         {
             // Fencing and a reversed link need this direction too.
             await contacts.DescribeAsync(link.Peer, Group, cancellationToken).ConfigureAwait(false);
+            link = await contacts.Addresses.DiscoverAsync(link, cancellationToken).ConfigureAwait(false);
         }
 
         await replica.PrepareAsync(cancellationToken).ConfigureAwait(false);

@@ -82,6 +82,8 @@ internal sealed class LinkUpdater(LinkedReplica replica, LinkContacts contacts)
         UpdateChecks.RequireFollowable(state, own, link, source, found.End);
         bool failsBack = UpdateChecks.NeedsFailback(state, own, link, source, update.DiscardDivergentWrites);
 
+        link = await contacts.Addresses.DiscoverAsync(link, cancellationToken).ConfigureAwait(false);
+
         // A draining source accepts no registration, but its standby must reach it to finish the switchover.
         if (source.Role == GeoRole.Primary || update is not { Target: null, Arbiter: null, MaxLag: null })
         {

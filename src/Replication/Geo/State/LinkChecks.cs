@@ -7,6 +7,7 @@ namespace Replication.Geo.State;
 internal static class LinkChecks
 {
     public const int MaxLinks = 256;
+    public const int MaxEndpoints = 16;
     public const int MaxReports = 64;
 
     public static void Validate(LinkDefinition link)
@@ -34,7 +35,7 @@ internal static class LinkChecks
     }
 
     public static void Validate(ClusterAddress? cluster, string part) => Require(
-        cluster?.Endpoints is { Count: >= 1 and <= 16 } endpoints
+        cluster?.Endpoints is { Count: >= 1 and <= MaxEndpoints } endpoints
         && endpoints.All(endpoint => endpoint is { IsAbsoluteUri: true, OriginalString.Length: <= 300 }),
         $"The {part} needs 1 to 16 absolute addresses, such as https://host:7001.");
 

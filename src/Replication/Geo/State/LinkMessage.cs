@@ -133,6 +133,11 @@ internal sealed record LinkMessage(
     [JsonPropertyName("Peer")]
     public Guid? Peer { get; init; }
 
+    /// <summary>Gets the sender's nodes, which a <see cref="LinkCall.Describe"/> may announce. Release 0.3 ignores them,
+    /// and its reply lacks <see cref="IsDone"/>.</summary>
+    [JsonPropertyName("Nodes")]
+    public NodeList? Nodes { get; init; }
+
     [JsonPropertyName("Leases")]
     public LeasePage? Leases { get; init; }
 
@@ -189,6 +194,7 @@ internal sealed record LinkMessage(
                 Link: { }, Sender: null or { Position.Epochs.Length: > 0 }, Position: null or { Epochs.Length: > 0 },
                 Seed: null or { At.Epochs.Length: > 0 }, End: null or { Name: { }, Self: { }, Peer: { }, Prefix: { } },
                 Mesh: null or { IsWellFormed: true },
+                Nodes: null or { IsWellFormed: true },
             } message)
         {
             throw new LinkException(

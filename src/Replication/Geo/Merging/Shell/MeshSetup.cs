@@ -17,8 +17,8 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
         {
             MeshMember source = mesh.Peers[0];
             LinkChecks.RequireSame(
-                link.Name, "source", replica.State.Mesh?.Find(source.Address.ClusterId)?.Address, link.Source);
-            LinkChecks.RequireSame(link.Name, "target", knownAs, link.Target);
+                link.Name, "source", replica.State.Mesh?.Find(source.Address.ClusterId)?.Address, source.Address);
+            LinkChecks.RequireSame(link.Name, "target", knownAs, contacts.Addresses.WithLearned(link.Target, knownAs));
             await contacts.RequireMergingAsync(mesh, source, cancellationToken).ConfigureAwait(false);
             return;
         }
@@ -168,6 +168,8 @@ internal sealed class MeshSetup(LinkedReplica replica, LinkContacts contacts, Me
             .ConfigureAwait(false)).Profile!;
         MeshChecks.RequireCompatible(profile, replica.Profile, replica.Group.Name);
         ClusterAddress source = link.Source with { ClusterId = profile.ClusterId };
+        source = await contacts.Addresses.DiscoverAsync(source, replica.Group.Name, cancellationToken)
+            .ConfigureAwait(false);
         LinkMessage reply =
             await CallAsync(source, new(LinkCall.DescribeMesh, ""), cancellationToken).ConfigureAwait(false);
         MeshMember[] peers = [new(reply.LinkId, source), .. reply.Mesh?.Without(own).Peers ?? []];
