@@ -25,7 +25,13 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     private readonly ReadinessProbe _readiness =
         new(host.NodeId, () => StatusesOf(host), group => host.ReadBarrierAsync(group), time, logger)
         {
-            IsConnected = host.Network.IsConnectedTo,
+            Search = new(host.NodeId)
+            {
+                IsConnected = host.Network.IsConnectedTo,
+                IdOf = group => host.FindGroup(group)?.Id ?? default,
+                Catalog = () => host.CatalogGroup?.Client.Status,
+                Poll = host.Leaders.AskAsync,
+            },
             IsDataNode = () => host.ClusterCalls.IsDataNode,
         };
 

@@ -38,8 +38,8 @@ internal sealed class ReadinessProbe(
     private long _finishedAt;
     private bool? _wasReady;
 
-    /// <summary>Gets what tells whether this node is connected to a peer.</summary>
-    public Func<NodeId, bool> IsConnected { get; init; } = _ => true;
+    /// <summary>Gets what judges the groups in which this node follows no leader.</summary>
+    public LeaderSearch Search { get; init; } = new(self);
 
     /// <summary>Gets what tells whether a node without groups is in the cluster, and can forward calls.</summary>
     public Func<bool> IsDataNode { get; init; } = () => true;
@@ -85,23 +85,14 @@ internal sealed class ReadinessProbe(
             return "it is a witness, was removed, or has not been added yet";
         }
 
-        // No node serves a damaged group without a leader, so it must not take the others out of service.
-        if (groups.Any(group => group.Damage is null))
+        if (groups.Length > 0 && groups.All(group => group.Raft.Leader.IsNone))
         {
-            groups = Array.FindAll(groups, group => group.Damage is null || !group.Raft.Leader.IsNone);
+            return $"it knows no leader of group '{groups[0].Name}'";
         }
 
-        // The same holds for a placed group whose other nodes are down.
-        if (groups.Any(group => !group.Raft.Leader.IsNone))
-        {
-            groups = Array.FindAll(groups, group => !group.IsPlaced || !group.Raft.Leader.IsNone || CanElect(group));
-        }
-
-        if (groups.FirstOrDefault(group => group.Raft.Leader.IsNone) is { } leaderless)
-        {
-            return $"it knows no leader of group '{leaderless.Name}'";
-        }
-
+        using CancellationTokenSource limit = new(BarrierTimeout, time);
+        Task<string?> search = Search.FindProblemAsync(hosted, limit.Token);
+        groups = Array.FindAll(groups, group => !group.Raft.Leader.IsNone);
         foreach (string gone in _tests.Keys.Except(groups.Select(group => group.Name)).ToArray())
         {
             _tests.Remove(gone);
@@ -110,16 +101,14 @@ internal sealed class ReadinessProbe(
         // A barrier that is still pending is overdue. Starting more would only pile them up behind it.
         if (_tests.Values.All(test => test.Barrier.IsCompleted))
         {
-            await TestAsync(Choose(groups)).ConfigureAwait(false);
+            await TestAsync(Choose(groups), limit.Token).ConfigureAwait(false);
         }
 
+        string? problem = await search.ConfigureAwait(false);
         return _tests.FirstOrDefault(test => test.Value.HasFailed).Key is { } failed
             ? $"group '{failed}' could not serve a linearizable read within {BarrierTimeout.TotalSeconds} s"
-            : null;
+            : problem;
     }
-
-    private bool CanElect(GroupStatus group) => group.Raft.Membership.Members.Where(member => member.Votes)
-        .Sum(voter => voter.Id == self || IsConnected(voter.Id) ? 1 : -1) > 0;
 
     private GroupStatus[] Choose(GroupStatus[] groups)
     {
@@ -131,12 +120,11 @@ internal sealed class ReadinessProbe(
     private IEnumerable<GroupStatus> MostUrgent(IEnumerable<GroupStatus> groups, int count) =>
         groups.OrderBy(group => LastTest(group) is not { } test ? 0 : test.HasFailed ? -1 : test.Round).Take(count);
 
-    private async Task TestAsync(GroupStatus[] groups)
+    private async Task TestAsync(GroupStatus[] groups, CancellationToken limit)
     {
-        using CancellationTokenSource limit = new(BarrierTimeout, time);
         Task<bool>[] barriers = [.. groups.Select(group => TryBarrierAsync(group.Name))];
         Task all = Task.WhenAll(barriers);
-        await all.WaitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await all.WaitAsync(limit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // A barrier may complete on an executor's thread.
         await Task.Yield();

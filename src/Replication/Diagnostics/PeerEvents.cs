@@ -7,6 +7,6 @@ internal static partial class PeerEvents
 {
     [LoggerMessage(2090, LogLevel.Warning,
         "Dropping messages from peer {Peer} for group {GroupId}, which does not exist on this node. Create the group "
-        + "on this node too.")]
+        + "on this node too, or deploy the version that defines it.")]
     public static partial void UnknownGroup(this ILogger logger, int peer, string groupId);
 }

@@ -96,7 +96,10 @@ internal sealed class GroupOrigin
     /// into machine and log.</summary>
     /// <param name="log">The write-ahead log, which nobody else uses yet.</param>
     /// <exception cref="StorageFailedException">The disk failed.</exception>
-    public void FinishInstallation(WriteAheadLog log)
+    public void FinishInstallation(WriteAheadLog log) => FinishInstallation(batch => Write(log, batch));
+
+    /// <summary>Does the same with a function that returns once a batch is durable.</summary>
+    public void FinishInstallation(Action<WalBatch> write)
     {
         // A damaged manifest may have taken over the snapshot's files. An empty engine can use any snapshot that the
         // log continues.
@@ -119,7 +122,7 @@ internal sealed class GroupOrigin
         if (!Recovered.Holds(snapshot.Id))
         {
             byte[] membership = MembershipCodec.Write(new GroupApplier(Name, Machine).CheckpointMembership);
-            BeginAnew(log, snapshot.Id, membership);
+            BeginAnew(write, snapshot.Id, membership);
         }
     }
 
@@ -181,11 +184,11 @@ internal sealed class GroupOrigin
     public int BootIdOf(GroupSettings settings) =>
         (int)((settings.BootId + ((Record?.Freed.Count ?? 0) * 0x9E3779B1L)) & int.MaxValue);
 
-    private void BeginAnew(WriteAheadLog log, LogId newBase, byte[] membership)
+    private void BeginAnew(Action<WalBatch> write, LogId newBase, byte[] membership)
     {
         WalBatch batch = new();
         batch.Install(Id, newBase, membership);
-        Write(log, batch);
+        write(batch);
         Recovered = new RecoveredGroup
         {
             HardState = Recovered.HardState, Base = newBase, BaseMembership = membership,

@@ -133,6 +133,7 @@ internal sealed class GroupChanges
     public async Task<bool> RemoveAsync(string name, GroupId id = default)
     {
         HostedGroup? removed = null;
+        bool wasDormant = false;
         await Post(name, () =>
         {
             if (_catalog.IsFreed(id))
@@ -141,9 +142,15 @@ internal sealed class GroupChanges
             }
 
             removed = _groups.Find(name) is { } found && (id == default || id == found.Id) ? found : null;
+            if (removed is null && _runtime.Dormant.Find(name) is { } dormant && (id == default || id == dormant.Id))
+            {
+                OrFail(() => _runtime.Dormant.Remove(dormant, name));
+                wasDormant = true;
+            }
+
             return removed is null ? Task.CompletedTask : Remove(removed);
         }).ConfigureAwait(false);
-        return removed is not null;
+        return removed is not null || wasDormant;
     }
 
     public void ThrowIfStopped() => _runtime.ThrowIfStopped();
@@ -204,7 +211,7 @@ internal sealed class GroupChanges
             return;
         }
 
-        if (_catalog.Find(wanted.Name) is not null)
+        if (_catalog.Find(wanted.Name) is { IsRemoved: true })
         {
             throw new GroupRemovedException(
                 wanted.Name,
@@ -286,6 +293,7 @@ internal sealed class GroupChanges
     private void Add(GroupRecord wanted)
     {
         CheckRoom(wanted.Name);
+        _runtime.Dormant.CheckCreation(wanted);
         if (_catalog.Claim(wanted.Id, wanted.Name) is var owner && owner != wanted.Name)
         {
             throw new ArgumentException(

@@ -1,10 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
-using Replication.Errors;
 using Replication.Geo.Shell;
 using Replication.Groups;
 using Replication.Groups.Snapshots;
-using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -12,7 +10,6 @@ using Replication.Raft.Quorums;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
-using Replication.Storage.Wal;
 using Replication.Transport;
 
 namespace Replication.Hosting;
@@ -108,24 +105,6 @@ internal sealed class HostParts
             MaxMoveBytesPerSecond = Options.MaxMoveBytesPerSecond,
         },
     };
-
-    /// <summary>Refuses a log that holds groups which are not defined: to go on would leave their data behind in
-    /// silence.</summary>
-    /// <param name="recovered">The groups in the log.</param>
-    public void RefuseUnknownGroups(IReadOnlyDictionary<GroupId, RecoveredGroup> recovered)
-    {
-        HashSet<GroupId> known = [.. Groups.Select(group => group.Id)];
-        foreach (GroupId id in recovered.Keys)
-        {
-            if (!known.Contains(id) && !Catalog.IsFreed(id))
-            {
-                throw new DataDirectoryException(
-                    $"The data directory holds group {id}, which is not among the defined groups "
-                        + $"({string.Join(", ", Groups.Select(group => group.Name))}) and was not created at run time. "
-                        + "Define every group that this node has. Remove unwanted groups while the host is running.");
-            }
-        }
-    }
 
     private long CheckpointShare(long groups) => Memory.CheckpointLogBytes / Math.Min(groups, CheckpointSharesMax);
 

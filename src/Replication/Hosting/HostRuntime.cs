@@ -80,15 +80,16 @@ internal sealed class HostRuntime : IAsyncDisposable
                 _logger.TornTailCut(cutFile, report.CutOffset, report.CutBytes);
             }
 
-            parts.RefuseUnknownGroups(_log.Recovered);
             parts.Directory.Begin(new Boot(_log.Report.BootCount, _bootId));
             FreeCommand.FinishInterrupted(_log, parts.Files, parts.Catalog.Freed.Concat(parts.Catalog.Groups));
+            Dormant = new DormantGroups(parts, _log, _logger, Faulted);
             _logLoop = new WalLoop(_log, parts.LogOptions, _clock, Failed);
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
             _healing = parts.Options.SelfHealing == SelfHealingMode.Off ? null : new(parts, _places, _executors);
             Router = new PeerMessageRouter(parts, _places, _executors, _healing, WallClock, _logger);
+            Router.IsDormant = Dormant.Contains;
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.CacheBytes);
             foreach (HostedGroup group in parts.Groups)
@@ -123,6 +124,10 @@ internal sealed class HostRuntime : IAsyncDisposable
     /// <summary>Gets how long this host has been there, by its own clock.</summary>
     public TimeSpan Uptime => _clock.Now - _startedAt;
 
+    public DormantGroups Dormant { get; }
+
+    public HostLinks Links => _links;
+
     public HostClock WallClock { get; }
 
     public ReplicationMetrics Metrics => _parts.Metrics;
@@ -156,6 +161,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     {
         _logLoop.Start([.. _executors.Select(executor => executor.Inbox)]);
         _backgroundLoop.Start();
+        Dormant.Start(_logLoop.Inbox, _clock, _disk, Failed);
         Changes?.Start();
         foreach (ExecutorLoop executor in _executors)
         {
@@ -184,10 +190,18 @@ internal sealed class HostRuntime : IAsyncDisposable
     }
 
     /// <summary>Takes a new group in while the host runs.</summary>
-    /// <param name="group">The group, of which the log holds nothing.</param>
+    /// <param name="group">The group, of which the log holds nothing unless it is dormant.</param>
     public void Add(HostedGroup group)
     {
-        GroupPlace place = Place(Origin(group, new RecoveredGroup()), group);
+        RecoveredGroup? kept = Dormant.Resume(group.Id);
+        GroupOrigin origin = Origin(group, kept ?? new RecoveredGroup());
+        if (kept is not null)
+        {
+            origin.FinishInstallation(Dormant.Write);
+        }
+
+        GroupPlace place = Place(origin, group);
+        kept?.ReleaseEntries();
 
         // Before anybody can find the group: what comes for it then comes behind this.
         place.Loop.Inbox.Post(new AddCommand(place.Group));
@@ -320,6 +334,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             await Encryption.DisposeAsync().ConfigureAwait(false);
         }
 
+        await Dormant.StopAsync().ConfigureAwait(false);
         await _workers.StopAsync().ConfigureAwait(false);
         await _backgroundLoop.StopAsync().ConfigureAwait(false);
         WallClock.Close();

@@ -29,6 +29,14 @@ internal sealed class PeerMessageRouter(
     /// <summary>Gets or sets what recognizes placed groups, which nobody has to create by hand.</summary>
     public Func<GroupId, bool> IsPlaced { get; set; } = _ => false;
 
+    /// <summary>Gets or sets what recognizes dormant groups, of which the start has warned.</summary>
+    public Func<GroupId, bool> IsDormant { get; set; } = _ => false;
+
+    /// <summary>Gets or sets what finds a group's name in the cluster's record.</summary>
+    public Func<GroupId, string?> NameOf { get; set; } = _ => null;
+
+    public LeaderPoll Leaders { get; } = new(parts.Transport, id => places.GetValueOrDefault(id)?.Group.Status.Raft);
+
     /// <summary>Notes that this node now has a group.</summary>
     public void GroupAdded(GroupId group) => _unknown.TryRemove(group, out _);
 
@@ -56,7 +64,11 @@ internal sealed class PeerMessageRouter(
 
         if (message is PlacementMessage placement)
         {
-            PlacementReceived?.Invoke(from, placement);
+            if (!Leaders.TryReceive(from, placement))
+            {
+                PlacementReceived?.Invoke(from, placement);
+            }
+
             return;
         }
 
@@ -108,7 +120,7 @@ internal sealed class PeerMessageRouter(
     {
         if (!_unknown.TryGetValue(group, out long? first))
         {
-            if (_unknown.Count < UnknownMax && !IsPlaced(group))
+            if (_unknown.Count < UnknownMax && !IsPlaced(group) && !IsDormant(group))
             {
                 _unknown.TryAdd(group, parts.TimeProvider.GetTimestamp());
             }
@@ -116,7 +128,7 @@ internal sealed class PeerMessageRouter(
         else if (first is { } since && parts.TimeProvider.GetElapsedTime(since) >= WarnAfter
             && _unknown.TryUpdate(group, null, first) && !IsPlaced(group))
         {
-            logger.UnknownGroup(from.Value, group.ToString());
+            logger.UnknownGroup(from.Value, NameOf(group) is { } name ? $"'{name}'" : group.ToString());
         }
     }
 }

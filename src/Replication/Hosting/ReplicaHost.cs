@@ -53,6 +53,8 @@ public sealed class ReplicaHost : IAsyncDisposable
             new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")), runtime);
         runtime.Router.CatalogReceived = _catalog.Received;
         BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls, Placement);
+        runtime.Router.NameOf = id => Placement.View.Placement.Roster.Groups.GetValueOrDefault(id.Value)?.Name;
+        runtime.Links.Roster = () => Placement.View.Placement.Roster;
         _closed = new Lazy<Task>(CloseAsync);
     }
 
@@ -93,8 +95,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     /// <returns>The running host; dispose it to stop.</returns>
     /// <exception cref="ArgumentException">A setting is out of its bounds, a group name is taken twice or by another
     /// group's identity, or two groups share a state machine instance.</exception>
-    /// <exception cref="ReplicationException">The data directory can't be used: damaged, or with groups that are not
-    /// defined or are defined as another kind.</exception>
+    /// <exception cref="ReplicationException">The data directory can't be used: damaged, or with groups that are
+    /// defined as another kind.</exception>
     public static async Task<ReplicaHost> StartAsync(
         ReplicaHostDefinition definition, CancellationToken cancellationToken = default)
     {
@@ -338,6 +340,10 @@ public sealed class ReplicaHost : IAsyncDisposable
     internal IBackupSource BackupSource { get; }
 
     internal GroupChanges Changes => _changes;
+
+    internal DormantGroups Dormant => _runtime.Dormant;
+
+    internal LeaderPoll Leaders => _runtime.Router.Leaders;
 
     internal HostVitals Vitals => _runtime.Vitals;
 

@@ -12,7 +12,7 @@ namespace Replication.Placement;
 internal static class PlacementFields
 {
     private const byte Version = 1;
-    private const byte RecordVersion = 2;
+    public const byte RecordVersion = 2;
 
     public delegate void Writer<in T>(ref MessagePackWriter writer, T value);
 

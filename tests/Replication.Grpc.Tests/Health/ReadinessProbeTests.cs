@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Groups;
 using Replication.Grpc.Health;
 using Replication.Grpc.Tests.Api;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -95,24 +96,51 @@ public class ReadinessProbeTests
     }
 
     [Theory]
-    [InlineData(false, 2, true)]
-    [InlineData(true, 2, false)]
-    [InlineData(false, 0, false)]
-    public async Task A_partition_without_a_majority_does_not_count(bool isConnected, int otherLeader, bool isReady)
+    [InlineData("down", MemberRole.Voter, true)]
+    [InlineData("no leader", MemberRole.Voter, true)]
+    [InlineData("silent", MemberRole.Voter, false)]
+    [InlineData("voter", MemberRole.Voter, false)]
+    [InlineData("learner", MemberRole.Learner, false)]
+    [InlineData("voter", null, false)]
+    [InlineData("learner", null, true)]
+    public async Task A_group_counts_only_if_it_may_have_a_leader_elsewhere(string peer, MemberRole? role, bool isReady)
     {
-        _groups.Add(Group("a", leader: 0) with { IsPlaced = true });
-        _groups.Add(Group("b", leader: otherLeader) with { IsPlaced = true });
-        ReadinessProbe probe =
-            new(new(1), () => _groups, BarrierAsync, _time, NullLogger.Instance) { IsConnected = _ => isConnected };
+        _groups.AddRange([Group("a", role, leader: 0), Group("b")]);
+        _groups[0] = _groups[0] with { Raft = _groups[0].Raft with { CurrentTerm = new Term(1) } };
+        HashSet<GroupId> led = [GroupId.FromName("a")];
+        LeaderReply[] replies =
+            peer is "down" or "silent" ? [] : [new(new(2), peer == "voter" ? led : [], peer == "learner" ? led : [])];
+        LeaderSearch search =
+            new(new(1)) { IsConnected = _ => peer != "down", Poll = (_, _, _) => Task.FromResult(replies) };
 
-        Assert.Equal(isReady, await probe.IsReadyAsync());
+        Assert.Equal(isReady, await ProbeWith(search).IsReadyAsync());
+    }
+
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1, false)]
+    [InlineData(0, true)]
+    [InlineData(1, true)]
+    public async Task Without_a_catalog_leader_a_node_needs_a_peer_to_be_ready(int oneCopyGroups, bool hasPeer)
+    {
+        GroupStatus alone = new MemoryHost(1, 1) { Membership = new([new(new NodeId(1))]) }.StatusOf("a");
+        _groups.AddRange(Enumerable.Repeat(alone, oneCopyGroups));
+        LeaderReply[] replies = hasPeer ? [new(new(2), [], [])] : [];
+        LeaderSearch search =
+            new(new(1)) { Catalog = () => Group("catalog", leader: 0), Poll = (_, _, _) => Task.FromResult(replies) };
+
+        Assert.Equal(hasPeer, await ProbeWith(search).IsReadyAsync());
     }
 
     private static GroupStatus Group(string name, MemberRole? role = MemberRole.Voter, int leader = 2)
     {
         RaftMember[] self = role is { } own ? [new(new NodeId(1), Role: own)] : [];
-        return new MemoryHost(1, leader) { Membership = new([.. self, new(new NodeId(2))]) }.StatusOf(name);
+        Membership members = new([.. self, new(new NodeId(2)), new(new NodeId(3))]);
+        return new MemoryHost(1, leader) { Membership = members }.StatusOf(name);
     }
+
+    private ReadinessProbe ProbeWith(LeaderSearch search) =>
+        new(new(1), () => _groups, BarrierAsync, _time, NullLogger.Instance) { Search = search };
 
     private Task BarrierAsync(string group)
     {

@@ -80,26 +80,6 @@ public sealed class OptionsTests
         Assert.Contains("'a' and 'a'", error.Message, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task A_start_that_leaves_a_group_out_is_refused()
-    {
-        InMemoryFileSystem disk = NewDisk();
-        ReplicaHostDefinition both = Define(disk, _ => { });
-        both.KeyValueStores.Add("a");
-        both.KeyValueStores.Add("b");
-        ReplicaHost host = await ReplicaHost.StartAsync(both);
-        await host.KeyValueStore("b").PutAsync(HostCluster.Bytes("k"), HostCluster.Bytes("v"));
-        await host.DisposeAsync();
-        ReplicaHostDefinition one = Define(disk, _ => { });
-        one.KeyValueStores.Add("a");
-
-        DataDirectoryException error = await Assert.ThrowsAsync<DataDirectoryException>(() =>
-            ReplicaHost.StartAsync(one));
-
-        Assert.Contains(Replication.Primitives.GroupId.FromName("b").ToString(), error.Message,
-            StringComparison.Ordinal);
-    }
-
     internal static InMemoryFileSystem NewDisk()
     {
         InMemoryFileSystem disk = new();

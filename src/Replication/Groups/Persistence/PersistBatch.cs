@@ -21,7 +21,7 @@ internal sealed class PersistBatch : ExecutorItem
         Wal.Completed = OnCompleted;
     }
 
-    public WalBatch Wal { get; } = new();
+    public WalBatch Wal { get; init; } = new();
 
     /// <summary>Gets or sets when it was handed over.</summary>
     public Instant HandedOverAt { get; set; }

@@ -171,6 +171,7 @@ internal sealed class GroupRouter : IGroupAccess
             : new ArgumentException(
                 _host.FindGroup(group) is null && IsPlaced(group)
                     ? $"Group '{group}' is placed on other nodes. Use OpenStore or OpenLog, which work on any node."
+                    : _host.Dormant.Find(group) is not null ? DormantGroups.Explain(group)
                     : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _host.Groups)}.",
                 nameof(group));
 
