@@ -115,6 +115,9 @@ internal static class PlacementCodec
                 WriteNumbers(ref writer, SetDrainingTag, drain.Node.Value);
                 writer.Write(drain.IsDraining);
                 break;
+            case RosterCommand roster:
+                RosterCommandCodec.Write(ref writer, roster);
+                break;
             case RequestRebalance:
                 writer.Write(RequestRebalanceTag);
                 break;
@@ -162,6 +165,8 @@ internal static class PlacementCodec
     private static PlacementCommand ReadCommand(ref StrictReader reader) => reader.ReadByte() switch
     {
         SetDrainingTag => new SetDraining(ReadNode(ref reader), reader.ReadBoolean()),
+        >= RosterCommandCodec.FirstTag and <= RosterCommandCodec.LastTag and var tag =>
+            RosterCommandCodec.Read(ref reader, tag),
         RequestRebalanceTag => new RequestRebalance(),
         CancelRebalanceTag => new CancelRebalance(),
         EndRebalanceTag => new EndRebalance(ReadNumber(ref reader)),

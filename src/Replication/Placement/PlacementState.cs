@@ -95,9 +95,12 @@ internal sealed record PlacementState
     {
         PlacementState next = command switch
         {
+            RosterCommand change when HasRecord => Change(change),
+            SetDraining { IsDraining: false } drain when Roster.Find(drain.Node)?.State == NodeState.Leaving => this,
             SetDraining drain when Draining.Contains(drain.Node) != drain.IsDraining => Drain(drain),
             RequestRebalance => Groups.Aggregate(this, (state, group) => state.WithUnspread(group)) with
             {
+                Roster = Roster with { Leaders = Roster.Empty.Leaders },
                 IsRebalancing = true,
                 WasRebalanceCancelled = false,
                 Decisions = Decisions + 1,
@@ -132,6 +135,32 @@ internal sealed record PlacementState
         (FinishMove finish, { } move) when finish.SettledAt.Term == move.Term => Finish(group, finish),
         _ => this,
     };
+
+    private PlacementState Change(RosterCommand command) => command switch
+    {
+        ChangeNodes change => With(Roster.Apply(change)),
+        ReportMembers report => With(Pinning.Apply(Roster, report, Draining)),
+        RecoverRoster recovery => With(Roster.Apply(recovery)),
+        Unpin unpin when Roster.Find(unpin.Group) is { IsPinned: true } group =>
+            With(Roster.With(group with { IsPinned = false }) with { Generation = Roster.Generation + 1 }),
+        SpreadLeaders spread => Groups.Where(group => group.IsOn(spread.Node) && group.Name != group.Store)
+            .Aggregate(this, (state, group) => state.WithUnspread(group)),
+        ChooseLeader choice when Find(choice.Group) is not null => With(Roster with
+        {
+            Leaders = Roster.Leaders.RemoveRange(Roster.Leaders.Keys.Where(id => !ById.ContainsKey(id)))
+                .SetItem(choice.Group.Value, choice.Node),
+        }),
+        _ => this,
+    };
+
+    // A node drains from when it starts to leave, and stops if it is added again.
+    private PlacementState With(Roster roster) => ReferenceEquals(roster, Roster) ? this : roster.Nodes.Values
+        .Where(node => node.State == NodeState.Leaving
+            ? !Draining.Contains(node.Id)
+            : node.State != NodeState.Removed && Roster.Find(node.Id)?.State is NodeState.Leaving or NodeState.Removed)
+        .Aggregate(
+            this with { Roster = roster },
+            (state, node) => state.Drain(new SetDraining(node.Id, node.State == NodeState.Leaving)));
 
     private PlacementState Drain(SetDraining drain) => drain.IsDraining
         ? CancelWhere(move => move.To == drain.Node) with { Draining = Draining.Add(drain.Node) }

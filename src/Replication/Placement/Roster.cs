@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -18,31 +19,126 @@ internal sealed record Roster
     public ImmutableSortedDictionary<long, UnplacedGroup> Groups { get; init; } =
         ImmutableSortedDictionary<long, UnplacedGroup>.Empty;
 
+    /// <summary>Gets a number that rises whenever the intended members of a group may have changed.</summary>
+    public long Generation { get; init; }
+
+    /// <summary>Gets the incarnation of the cluster that the node list describes.</summary>
+    public int Incarnation { get; init; }
+
+    /// <summary>Gets the nodes that an operator has changed in some groups, but not yet in all.</summary>
+    public ImmutableSortedSet<NodeId> Edited { get; init; } = [];
+
+    /// <summary>Gets the leaders that operators have chosen for placed groups since the last rebalance.</summary>
+    public ImmutableSortedDictionary<long, NodeId> Leaders { get; init; } =
+        ImmutableSortedDictionary<long, NodeId>.Empty;
+
     /// <summary>Creates the roster of a cluster that passes the gate with these members of its catalog.</summary>
     public static Roster Of(Membership nodes) => new()
     {
-        Nodes = nodes.Members.ToImmutableSortedDictionary(node => node.Id, node => new NodeRecord(node, NodeState.Active)),
+        Nodes = nodes.Members
+            .ToImmutableSortedDictionary(node => node.Id, node => new NodeRecord(node, NodeState.Active)),
     };
+
+    public NodeRecord? Find(NodeId node) => Nodes.GetValueOrDefault(node);
+
+    public UnplacedGroup? Find(GroupId group) => Groups.GetValueOrDefault(group.Value);
+
+    public IEnumerable<NodeRecord> NodesIn(NodeState state) => Nodes.Values.Where(node => node.State == state);
+
+    /// <summary>Gets the node list: the members that every unpinned group should have.</summary>
+    public Membership ActiveMembers() => new(NodesIn(NodeState.Active).Select(node => node.Member));
 
     /// <summary>Tells whether a new group may start with these members.</summary>
     public bool Admits(Membership founders) =>
-        founders.Members.All(member => Nodes.GetValueOrDefault(member.Id) is not { State: NodeState.Removed });
+        founders.Members.All(member => Find(member.Id) is not { State: NodeState.Removed });
 
-    public Roster Add(UnplacedGroup group) => this with { Groups = Groups.SetItem(group.Id.Value, group) };
+    /// <summary>Adds a group. Unless it names its first members, they are the node list.</summary>
+    public Roster Add(UnplacedGroup group) => With(group with
+    {
+        Members = group.Members.Members.Count > 0 ? new(group.Members.Members) : ActiveMembers(),
+        Evicted = [.. group.Members.Ids().Where(id => Find(id) is { State: NodeState.Leaving })],
+    });
 
-    public Roster Remove(GroupId group) => this with { Groups = Groups.Remove(group.Value) };
-}
+    public Roster Remove(GroupId group) =>
+        Find(group) is null ? this : this with { Groups = Groups.Remove(group.Value), Edited = [] };
 
-/// <summary>A node with its address, region and role.</summary>
-internal sealed record NodeRecord(RaftMember Member, NodeState State);
+    public Roster With(UnplacedGroup group) => this with { Groups = Groups.SetItem(group.Id.Value, group) };
 
-/// <summary>A group that is on every node, unless the operator has chosen its members.</summary>
-internal sealed record UnplacedGroup(GroupId Id, string Name, bool IsPinned);
+    /// <summary>Gets the command that makes these members the node list. The other active nodes leave.</summary>
+    public ChangeNodes ChangeTo(IReadOnlyList<RaftMember> members, bool isChosen = false) => new(
+        Generation,
+        [
+            .. from member in members
+               let old = Find(member.Id) is { State: NodeState.Active or NodeState.Joining } known ? known : null
+               where old is not { State: NodeState.Active } || old.Member != member
+               select new NodeRecord(member, NodeState.Active)
+               {
+                   Replaces = old?.Replaces ?? NodeId.None,
+                   IsChosen = old?.Member.Role == member.Role ? old.IsChosen : isChosen,
+               },
+            .. NodesIn(NodeState.Active).Where(node => !members.Any(member => member.Id == node.Id))
+                .Select(node => new NodeRecord(node.Member, NodeState.Leaving)),
+        ]);
 
-/// <summary>The numbers are stored. <see cref="PlacementState.Draining"/> lists the draining nodes.</summary>
-internal enum NodeState : byte
-{
-    Joining = 1,
-    Active = 2,
-    Removed = 3,
+    /// <summary>Returns this instance if the change is obsolete, or its nodes could not form a group.</summary>
+    public Roster Apply(ChangeNodes change)
+    {
+        Roster next = With(change.Nodes);
+        if (change.Generation != Generation || change.Nodes.Any(node => Find(node.Id) is { IsLost: true })
+            || !MemberLists.IsValid([.. next.NodesIn(NodeState.Active).Select(node => node.Member)]))
+        {
+            return this;
+        }
+
+        NodeId[] staying = [.. change.Nodes.Where(node => node.State <= NodeState.Active).Select(node => node.Id)];
+        return Groups.Values.Where(group => group.Lists(change.Evicted) || group.Evicted.Overlaps(staying)).Aggregate(
+            next,
+            (roster, group) => roster.With(group with
+            {
+                Evicted = group.Evicted.Except(staying).Union(group.Lists(change.Evicted) ? [change.Evicted] : []),
+            }));
+    }
+
+    /// <summary>Leaves one node. The others may be added again, with empty disks.</summary>
+    public Roster Apply(RecoverRoster recovery) => recovery.Incarnation <= Incarnation ? this : Groups.Values.Aggregate(
+        With(Nodes.Values.Select(node => new NodeRecord(node.Member, NodeState.Removed) { IsLost = node.IsLost }))
+            .With([new NodeRecord(recovery.Survivor with { Role = MemberRole.Voter }, NodeState.Active)]) with
+        {
+            Incarnation = recovery.Incarnation,
+            Edited = [],
+        },
+        (roster, group) => roster.Add(new(group.Id, group.Name, false) { Generation = group.Generation + 1 }));
+
+    /// <summary>Gives nodes up for good. They leave every group, and learners take their votes.</summary>
+    /// <param name="lost">The nodes.</param>
+    /// <param name="recovered">The groups whose members the recovery has set. That is no operator's choice.</param>
+    public Roster Lose(IEnumerable<NodeId> lost, IEnumerable<GroupId> recovered)
+    {
+        (ImmutableSortedSet<NodeId> gone, HashSet<GroupId> reset) = ([.. lost], [.. recovered]);
+        Roster next = With(gone.Select(id => new NodeRecord(Find(id)?.Member ?? new(id), NodeState.Removed)
+        {
+            IsLost = true,
+        }));
+
+        // If no active node with data is left, those that were joining or leaving are all that the cluster has.
+        bool hasData = next.NodesIn(NodeState.Active).Any(node => node.Member.HoldsData);
+        RaftMember[] left =
+        [
+            .. next.Nodes.Values.Where(node => node.State == NodeState.Active
+                || (!hasData && node is { State: not NodeState.Removed, Member.HoldsData: true }))
+                .Select(node => node.Member),
+        ];
+        next = next.With(next.ChangeTo(VoterChoice.Refill(left, ActiveMembers().Members.VoterIds().Count())).Nodes);
+        return Groups.Values.Aggregate(next with { Edited = [] }, (roster, group) => roster.With(
+            reset.Contains(group.Id)
+                ? new(group.Id, group.Name, group.IsPinned) { Generation = group.Generation + 1, Evicted = gone }
+                : group with { Evicted = group.Evicted.Union(gone) }));
+    }
+
+    private Roster With(IEnumerable<NodeRecord> nodes) => this with
+    {
+        Nodes = Nodes.SetItems(nodes.Select(node => KeyValuePair.Create(node.Id, node))),
+        Edited = Edited.Except(nodes.Select(node => node.Id)),
+        Generation = Generation + 1,
+    };
 }

@@ -60,6 +60,30 @@ internal sealed class ClusterCalls(
             },
             token);
 
+    public Task ReplaceAsync(NodeId old, ClusterMember added, CancellationToken token) =>
+        ReplaceAsync(old, added, (_, _) => Task.CompletedTask, TimeSpan.MaxValue, token);
+
+    /// <summary>Adds a node, moves another's votes and placed replicas away, and removes that one.</summary>
+    public async Task ReplaceAsync(
+        NodeId old, ClusterMember added, Func<string, Membership, Task> approve, TimeSpan patience,
+        CancellationToken token)
+    {
+        await AddAsync(added, approve, patience, token).ConfigureAwait(false);
+        if (placement.View.Placement.ReplicasOn(old) > 0)
+        {
+            await SetDrainingAsync(old, true, token).ConfigureAwait(false);
+            await new MoveWatcher(this, host.Time).WaitAsync(old, null, token).ConfigureAwait(false);
+        }
+
+        await RemoveAsync(old, token).ConfigureAwait(false);
+    }
+
+    /// <summary>Lets a pinned group follow the node list again.</summary>
+    public Task UnpinAsync(string group, CancellationToken token) => RunAsync(
+        async either => placement.View.Placement.Roster.Groups.Values.FirstOrDefault(each => each.Name == group)
+            is { } found && await placement.ProposeAsync(new Unpin(found.Id), either).ConfigureAwait(false),
+        token);
+
     public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => RunAsync(
         async either =>
         {

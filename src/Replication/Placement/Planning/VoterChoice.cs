@@ -5,10 +5,11 @@ using Replication.Raft.Quorums;
 
 namespace Replication.Placement.Planning;
 
-/// <summary>Chooses the voters of a group that is on every node. Pure; applying it twice changes nothing.</summary>
+/// <summary>Chooses the voters of the cluster or of an unplaced group. Pure; applying it twice changes nothing.
+/// </summary>
 /// <param name="fit">The nodes that may gain a vote, the most preferred first. Others lose theirs first.</param>
-/// <param name="rule">The group's commit rule.</param>
-internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, CopyRule rule)
+/// <param name="rules">The commit rules of the groups that will have these voters.</param>
+internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] rules)
 {
     public const int MaxVoters = 5;
 
@@ -24,7 +25,7 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, CopyRule rule)
         RaftMember[] rest = [.. members.Where(member => member.Id != node)];
         if (Votes(rest) == Votes(members))
         {
-            return rule.Obstacle(rest) is null || rest.Length == members.Count ? rest : null;
+            return ObstacleOf(rest) is null || rest.Length == members.Count ? rest : null;
         }
 
         RaftMember[][] options =
@@ -35,6 +36,81 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, CopyRule rule)
         return Array.Find(options, next => IsNoWorse(next, members) && Votes(next) % 2 == 1)
             ?? Array.Find(options, next => !IsViable(rest) || IsNoWorse(next, rest));
     }
+
+    /// <summary>Moves votes to learners in other regions, if the group then survives the loss of more regions.
+    /// </summary>
+    /// <param name="members">The members.</param>
+    /// <param name="isFixed">Tells whether a node keeps its role.</param>
+    public RaftMember[] Spread(IReadOnlyList<RaftMember> members, Func<NodeId, bool> isFixed)
+    {
+        RaftMember[] best = [.. members];
+        for (RaftMember[]? next = best; next is not null; next = Swaps(next, isFixed).FirstOrDefault())
+        {
+            best = Survived(next) > Survived(best) && IsNoWorse(next, best) ? next : best;
+        }
+
+        return best;
+    }
+
+    /// <summary>Gives a node's place to another, which may be a member already.</summary>
+    /// <returns>Null if the result cannot form a group.</returns>
+    public RaftMember[]? Replace(IReadOnlyList<RaftMember> members, NodeId node, RaftMember successor)
+    {
+        if (members.Any(member => member.Id == successor.Id && member.Votes))
+        {
+            return Remove(members, node);
+        }
+
+        MemberRole role = !successor.HoldsData ? MemberRole.Witness
+            : members.Any(member => member.Id == node && member.Votes) ? MemberRole.Voter
+            : MemberRole.Learner;
+        RaftMember[] next =
+        [
+            .. members.Where(member => member.Id != node && member.Id != successor.Id)
+                .Append(successor with { Role = role }).OrderBy(member => member.Id),
+        ];
+        return IsViable(next) ? next : null;
+    }
+
+    /// <summary>Tells what would be worse if a learner took a voter's place; null if nothing.</summary>
+    /// <remarks>The voter counts as if it worked. Otherwise any spare would look like an improvement, and a long outage
+    /// of one region would gather the votes in another.</remarks>
+    public string? LossOf(IReadOnlyList<RaftMember> members, RaftMember voter, RaftMember spare)
+    {
+        RaftMember[] before = [.. members.Where(member => member.Id != spare.Id)];
+        RaftMember[] after = [.. before.Where(member => member != voter), spare with { Role = MemberRole.Voter }];
+
+        // The table of region losses covers one region at a time. This covers the loss of several.
+        bool isLessSpread = spare.Region != voter.Region
+            && (VotesBeside(before, spare) >= VotesBeside(before, voter) || DataRegions(after) < DataRegions(before));
+        return ObstacleOf(after) is { } obstacle ? $"would break the commit rule: {obstacle}"
+            : Worsened(after, before).FirstOrDefault() is { } old
+                ? $"would make the loss of region '{old.Region}' worse"
+            : isLessSpread ? $"would concentrate the voters in region '{spare.Region}'"
+            : null;
+    }
+
+    /// <summary>Chooses up to <paramref name="votes"/> voters among the survivors of a recovery. Witnesses that would
+    /// outnumber the other voters leave.</summary>
+    public static RaftMember[] Refill(RaftMember[] members, int votes)
+    {
+        RaftMember[] learners = [.. members.Where(member => !member.Votes).OrderByDescending(each => each.Priority)];
+        VoterChoice choice = new([.. learners.Select(learner => learner.Id)]);
+        members = choice.Promotions(members, votes).FirstOrDefault(members);
+        if (learners.Length > 0 && !members.Any(member => member.Role == MemberRole.Voter))
+        {
+            members = WithRole(members, learners[0], MemberRole.Voter);
+        }
+
+        int voters = members.Count(member => member.Role == MemberRole.Voter);
+        return [.. members.Except(members.Where(member => !member.HoldsData).Skip(voters))];
+    }
+
+    private static int DataRegions(RaftMember[] members) =>
+        members.Where(member => member.Role == MemberRole.Voter).Select(member => member.Region).Distinct().Count();
+
+    private static int Survived(RaftMember[] members) => RegionLoss.Evaluate(new(members), CopyRule.Majority)
+        .Count(loss => loss.Outcome != RegionLossOutcome.NoMajority);
 
     private static int Votes(IEnumerable<RaftMember> members) => members.Count(member => member.Votes);
 
@@ -78,14 +154,32 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, CopyRule rule)
 
     private int RankOf(RaftMember member) => fit.TakeWhile(node => node != member.Id).Count();
 
-    private bool IsViable(RaftMember[] members) => Votes(members) > 0
-        && 2 * members.Count(member => !member.HoldsData) <= Votes(members) && rule.Obstacle(members) is null;
+    // Each swap lowers the sum of the squared votes per region, so swapping ends.
+    private IEnumerable<RaftMember[]> Swaps(RaftMember[] members, Func<NodeId, bool> isFixed) =>
+        from voter in members
+        where voter.Role == MemberRole.Voter && !isFixed(voter.Id)
+        from learner in members
+        where learner is { Votes: false, Priority: > 0 } && fit.Contains(learner.Id) && !isFixed(learner.Id)
+        let gap = VotesBeside(members, voter) - VotesBeside(members, learner)
+        where gap >= 2
+        orderby gap descending, RankOf(voter) descending, RankOf(learner)
+        select WithRole(WithRole(members, voter, MemberRole.Learner), learner, MemberRole.Voter);
+
+    private string? ObstacleOf(RaftMember[] members) =>
+        rules.Select(rule => rule.Obstacle(members)).FirstOrDefault(obstacle => obstacle is not null);
+
+    private bool IsViable(RaftMember[] members) => MemberLists.IsValid(members) && ObstacleOf(members) is null;
 
     // Fewer than three votes tolerate no failure at all, which is worse than a majority in one region.
     private bool IsNoWorse(RaftMember[] next, IReadOnlyList<RaftMember> before) =>
-        RegionLoss.Evaluate(new(next), rule).Join(
-            RegionLoss.Evaluate(new(before), rule), loss => loss.Region, loss => loss.Region,
-            (loss, old) => (Votes(before) < 3 && old.Outcome == RegionLossOutcome.NoMajority)
-                || (loss.Outcome <= old.Outcome && (old.MayLoseWrites || !loss.MayLoseWrites)))
-        .All(isNoWorse => isNoWorse);
+        Worsened(next, before).All(old => Votes(before) < 3 && old.Outcome == RegionLossOutcome.NoMajority);
+
+    // Lists the earlier outcomes of the region losses that become worse.
+    private IEnumerable<RegionLoss> Worsened(RaftMember[] next, IReadOnlyList<RaftMember> before) =>
+        from rule in rules
+        let losses = RegionLoss.Evaluate(new(next), rule)
+        from old in RegionLoss.Evaluate(new(before), rule)
+        where losses.Any(loss => loss.Region == old.Region
+            && (loss.Outcome > old.Outcome || (loss.MayLoseWrites && !old.MayLoseWrites)))
+        select old;
 }

@@ -1,0 +1,81 @@
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+
+namespace Replication.Placement;
+
+/// <summary>Applies the reports of unplaced groups. An operator's change to some groups pins them, and a change to all
+/// updates the node list.</summary>
+internal static class Pinning
+{
+    /// <summary>Returns the same roster if the report is obsolete.</summary>
+    public static Roster Apply(Roster roster, ReportMembers report, IReadOnlySet<NodeId> draining)
+    {
+        if (roster.Find(report.Group) is not { } old || old.Generation != report.Generation
+            || report.At.Term < old.ReportedAt.Term)
+        {
+            return roster;
+        }
+
+        Membership members = report.Members;
+        bool isChosen = old.Members.Members.Count > 0
+            && (report.IsReverted || !(members.Equals(old.Members) || members.Equals(old.Next)));
+        bool isGranted = !isChosen && report.NodesGeneration == roster.Generation
+            && !MemberLists.Promoted(members.Members, report.Next?.Members ?? []).Any(draining.Contains);
+        UnplacedGroup group = old with
+        {
+            Members = members,
+            Next = isGranted ? report.Next : null,
+            Generation = old.Generation + 1,
+            ReportedAt = report.At,
+            Evicted = old.Evicted.Intersect(members.Ids()),
+        };
+        roster = isChosen ? Choose(roster, old, group, report) : roster.With(group);
+        Membership nodes = roster.ActiveMembers();
+        return members.Equals(nodes) && roster.Groups.Values.All(each => each.Members.Equals(nodes))
+            ? UnpinEqual(roster)
+            : roster;
+    }
+
+    private static Roster Choose(Roster roster, UnplacedGroup old, UnplacedGroup group, ReportMembers report)
+    {
+        (Membership members, Membership nodes) = (group.Members, roster.ActiveMembers());
+        Membership before = report.IsReverted ? old.Next ?? old.Members : old.Members;
+
+        // A voter of the cluster joins a group as a learner first, which is no request to demote it.
+        NodeId[] changed =
+        [
+            .. before.Ids().Union(members.Ids()).Where(id => members.Find(id) != before.Find(id)
+                && !(before.Find(id) is null && !members.IsVoter(id) && nodes.IsVoter(id))),
+        ];
+        roster = roster.With(group with
+        {
+            IsPinned = !members.Equals(nodes),
+            Evicted = group.Evicted.Except(changed),
+        });
+        roster = roster with { Edited = roster.Edited.Union(changed) };
+        UnplacedGroup[] all = [.. roster.Groups.Values.Where(each => !report.Dormant.Contains(each.Id))];
+        bool isEverywhere = all.Length > 0 && changed.Any(id => members.Find(id) != nodes.Find(id))
+            && all.All(each => each.IsPinned && changed.All(id => each.Members.Find(id) == members.Find(id)));
+        return isEverywhere ? Adopt(roster, all) : roster;
+    }
+
+    // Some groups may have had their own members before. The largest one is the best model of the cluster.
+    private static Roster Adopt(Roster roster, UnplacedGroup[] groups)
+    {
+        Membership model = groups.Select(group => group.Members)
+            .MaxBy(list => (list.Members.VoterIds().Count(), list.Members.Count))!;
+        RaftMember[] nodes =
+        [
+            .. roster.ActiveMembers().Members.Where(node => !roster.Edited.Contains(node.Id)),
+            .. model.Members.Where(node => roster.Edited.Contains(node.Id)),
+        ];
+        return UnpinEqual(roster.Apply(roster.ChangeTo(nodes, isChosen: true)));
+    }
+
+    private static Roster UnpinEqual(Roster roster)
+    {
+        Membership nodes = roster.ActiveMembers();
+        return roster.Groups.Values.Where(group => group.IsPinned && group.Members.Equals(nodes))
+            .Aggregate(roster with { Edited = [] }, (next, group) => next.With(group with { IsPinned = false }));
+    }
+}
