@@ -180,6 +180,10 @@ public sealed class RaftCore
             case CommittedEntriesReceived committed when _state.Leader.IsNone:
                 _follower.OnCommittedEntries(committed.Message);
                 break;
+            case FoundersKnown known when _state.Log.Last == LogId.Zero && _state.Membership.Members.Count == 0:
+                _state.Log.Reset(LogId.Zero, known.Founders);
+                _state.FollowMembership();
+                break;
             case Compacted compacted:
                 _state.Log.CompactTo(compacted.UpTo);
                 break;

@@ -1,5 +1,4 @@
 using System.Net;
-using Replication.Groups.Formats;
 using Replication.Grpc.Tests.Peers;
 using Replication.Hosting;
 using Replication.Storage.Engine;
@@ -103,10 +102,6 @@ internal sealed class LoopbackCluster(ClusterMember[] members) : IAsyncDisposabl
             transport.Serve(_hosts[node]);
         }
     }
-
-    /// <summary>Waits until a new group has applied its format entry, which needs every member.</summary>
-    public Task UntilUpgradedAsync(string group) => UntilAsync(
-        () => Task.FromResult(_hosts.Values.All(host => host.FindGroup(group)!.Gate!.Format == GroupFormat.Upgraded)));
 
     public async ValueTask DisposeAsync()
     {

@@ -38,6 +38,11 @@ internal static class InputRules
                     installed.Id.Index > state.CommitIndex || state.Log.Holds(installed.Id),
                     "The snapshot contradicts what is committed here.");
                 break;
+            case FoundersKnown known:
+                Demand(
+                    known.Founders is { IsJoint: false } && known.Founders.Find(state.Self) is not null,
+                    "The founders must be one configuration that includes this node.");
+                break;
             case Compacted compacted:
                 Demand(compacted.UpTo <= state.CommitIndex, "The log was compacted beyond the commit index.");
                 break;

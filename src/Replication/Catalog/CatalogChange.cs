@@ -1,8 +1,10 @@
+using Replication.Primitives;
+using Replication.Raft.Members;
 using Replication.Storage.Identity;
 
 namespace Replication.Catalog;
 
-/// <summary>The creation or the removal of a store or log, or an epoch floor.</summary>
+/// <summary>The creation or the removal of a group, an epoch floor, or a new level.</summary>
 /// <param name="Group">The group, as each node records it.</param>
 /// <param name="Incarnation">The cluster's incarnation at the time. Its founders are void in any later one. It is 0 if
 /// the proposer joined over a transport that does not tell it.</param>
@@ -10,4 +12,44 @@ internal sealed record CatalogChange(GroupRecord Group, int Incarnation)
 {
     /// <summary>Gets how many nodes should hold a placed group, which starts on its founders; otherwise 0.</summary>
     public int Replicas { get; init; }
+
+    public GroupSource Source { get; init; }
+
+    /// <summary>Gets the first members of a seeded group, or the nodes that reach a level.</summary>
+    public Membership? Seed { get; init; }
+
+    /// <summary>Gets the level that the cluster reaches; none if this is about a group.</summary>
+    public ClusterLevel Level { get; init; }
+
+    /// <summary>Gets the groups that are adopted with other members than the cluster's.</summary>
+    public IReadOnlyList<GroupId> Pinned { get; init; } = [];
+
+    /// <summary>Gets whether only the nodes that ask for the group host it.</summary>
+    public bool IsLocal => Source == GroupSource.PerNode || Group.Kind == GroupKind.StateMachine;
+
+    /// <summary>Gets whether release 0.3 cannot read it.</summary>
+    public bool NeedsRecord => Source != GroupSource.Created || Level != ClusterLevel.None;
+
+    public static CatalogChange OfLevel(ClusterLevel level, Membership nodes) =>
+        new(new GroupRecord(default, "(level)", Kind: null), 0) { Level = level, Seed = nodes };
+
+    /// <summary>Gets the change as it applies now. After a quorum recovery, the recovered node is the only founder.
+    /// </summary>
+    public CatalogChange In(int incarnation) =>
+        Incarnation != IdentityContent.UnknownIncarnation && Incarnation < incarnation
+            ? this with { Group = Group with { Founders = null, IsSeeded = false }, Seed = null }
+            : this;
+}
+
+/// <summary>How a group came into the catalog. The numbers are stored.</summary>
+internal enum GroupSource : byte
+{
+    Created = 0,
+
+    /// <summary>A node has it in its startup definition.</summary>
+    Declared = 1,
+
+    /// <summary>The application creates it on each node. The catalog only keeps a declaration from founding it again.
+    /// </summary>
+    PerNode = 2,
 }

@@ -2,6 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Codecs;
 using Replication.Errors;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Identity;
@@ -14,11 +15,14 @@ internal static class CatalogCodec
 {
     private const byte Version = 1;
     private const byte UpgradedVersion = 3;
+    private const byte RecordVersion = 4;
+    private const int RecordFields = 13;
     private const byte SyncTag = 1;
     private const byte RequestTag = 2;
     private const byte ReplyTag = 3;
     private const byte QueryTag = 4;
     private const byte ReportTag = 5;
+    private const byte RecordTag = 6;
 
     /// <summary>Writes a command or a snapshot.</summary>
     /// <param name="changes">The creations, removals and floors.</param>
@@ -27,7 +31,7 @@ internal static class CatalogCodec
     {
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
-        writer.Write(placement.IsEmpty ? VersionOf(changes) : UpgradedVersion);
+        writer.Write(Math.Max(VersionOf(changes), placement.IsEmpty ? Version : UpgradedVersion));
         Write(ref writer, changes);
         if (!placement.IsEmpty)
         {
@@ -56,7 +60,8 @@ internal static class CatalogCodec
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
         writer.Write(
-            packet is StoreQuery or StoreReport ? UpgradedVersion : VersionOf((packet as CatalogSync)?.Page ?? []));
+            packet is RecordReport ? RecordVersion
+            : packet is StoreQuery or StoreReport ? UpgradedVersion : VersionOf((packet as CatalogSync)?.Page ?? []));
         switch (packet)
         {
             case CatalogSync sync:
@@ -80,6 +85,10 @@ internal static class CatalogCodec
                 WriteCatalog(ref writer, reply.Vote.Accepted);
                 WriteCatalog(ref writer, reply.Catalog);
                 NumberList.Write(ref writer, reply.Nodes);
+                break;
+            case RecordReport report:
+                writer.Write(RecordTag);
+                WriteReport(ref writer, report);
                 break;
             case StoreQuery query:
                 writer.Write(QueryTag);
@@ -112,6 +121,7 @@ internal static class CatalogCodec
             ReplyTag => new FoundingReply(
                 reader.ReadInt64(), new(ReadBallot(ref reader), ReadBallot(ref reader), ReadCatalog(ref reader)),
                 ReadCatalog(ref reader), NumberList.Read(ref reader)),
+            RecordTag => ReadReport(ref reader),
             QueryTag => new StoreQuery(reader.ReadInt64(), reader.ReadString() ?? ""),
             ReportTag => new StoreReport(
                 reader.ReadInt64(), reader.ReadBoolean(), reader.ReadBoolean(), ReadReplicas(ref reader)),
@@ -122,14 +132,15 @@ internal static class CatalogCodec
 
     // Release 0.2 can read everything but epochs and placement.
     private static byte VersionOf(IReadOnlyList<CatalogChange> changes) =>
-        changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
+        changes.Any(change => change.NeedsRecord) ? RecordVersion
+        : changes.Any(change => change.Group.Epoch > 0 || change.Replicas > 0) ? UpgradedVersion : Version;
 
     private static StrictReader Open(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = new(bytes);
         byte version = reader.ReadByte();
-        return version is Version or UpgradedVersion ? reader : throw new NewerFormatException(
-            $"Catalog data has format {version}; this release reads {Version} and {UpgradedVersion}. "
+        return version is Version or UpgradedVersion or RecordVersion ? reader : throw new NewerFormatException(
+            $"Catalog data has format {version}; this release reads up to {RecordVersion}. "
             + "Upgrade this node.");
     }
 
@@ -139,7 +150,7 @@ internal static class CatalogCodec
         foreach (CatalogChange change in changes)
         {
             (GroupRecord group, int incarnation) = change;
-            int fields = change.Replicas > 0 ? 8 : group.Epoch > 0 ? 7 : 6;
+            int fields = change.NeedsRecord ? RecordFields : change.Replicas > 0 ? 8 : group.Epoch > 0 ? 7 : 6;
             writer.WriteArrayHeader(fields);
             writer.Write(group.Id.Value);
             writer.WriteText(group.Name);
@@ -152,9 +163,18 @@ internal static class CatalogCodec
                 writer.Write(group.Epoch);
             }
 
-            if (fields == 8)
+            if (fields >= 8)
             {
                 writer.Write(change.Replicas);
+            }
+
+            if (fields == RecordFields)
+            {
+                writer.Write(group.IsSeeded);
+                writer.Write((byte)change.Source);
+                WriteFounders(ref writer, change.Seed);
+                writer.Write((byte)change.Level);
+                PlacementFields.WriteGroupIds(ref writer, change.Pinned);
             }
         }
     }
@@ -165,14 +185,15 @@ internal static class CatalogCodec
         for (int at = 0; at < changes.Length; at++)
         {
             int fields = reader.ReadArrayHeader();
-            if (fields is not (6 or 7 or 8))
+            if (fields is not (6 or 7 or 8 or RecordFields))
             {
                 throw Malformed("a change with the wrong number of fields");
             }
 
             GroupId id = new(reader.ReadInt64());
             string name = reader.ReadString() is { Length: > 0 and <= 128 } text ? text : throw Malformed("a bad name");
-            long kind = reader.ReadInRange(0, (long)GroupKind.ReplicatedLog);
+            GroupKind maxKind = fields == RecordFields ? GroupKind.StateMachine : GroupKind.ReplicatedLog;
+            long kind = reader.ReadInRange(0, (long)maxKind);
             GroupRecord group = new(id, name, kind == 0 ? null : (GroupKind)kind)
             {
                 IsFromCatalog = reader.ReadBoolean(),
@@ -180,18 +201,57 @@ internal static class CatalogCodec
             };
             int incarnation = ReadCount(ref reader);
             int epoch = fields >= 7 ? (int)reader.ReadInRange(fields == 7 ? 1 : 0, ushort.MaxValue) : 0;
-            int replicas = fields == 8 ? (int)reader.ReadInRange(1, Membership.MembersMax) : 0;
+            int replicas = fields >= 8 ? (int)reader.ReadInRange(fields == 8 ? 1 : 0, Membership.MembersMax) : 0;
             if (replicas > 0 && group is { Founders: null } or { IsRemoved: true })
             {
                 throw Malformed("a placed group without nodes");
             }
 
             group = group with { Epoch = epoch, IsPlaced = replicas > 0 };
-            changes[at] = new CatalogChange(group, incarnation) { Replicas = replicas };
+            CatalogChange change = new(group, incarnation) { Replicas = replicas };
+            changes[at] = fields == RecordFields ? ReadRecordFields(ref reader, change) : change;
         }
 
         return changes;
     }
+
+    private static CatalogChange ReadRecordFields(ref StrictReader reader, CatalogChange change)
+    {
+        change = change with
+        {
+            Group = change.Group with { IsSeeded = reader.ReadBoolean() },
+            Source = (GroupSource)reader.ReadInRange(0, (long)GroupSource.PerNode),
+            Seed = ReadFounders(ref reader),
+            Level = (ClusterLevel)reader.ReadInRange(0, (long)ClusterLevel.Record),
+            Pinned = PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId) is [_, ..] ids ? ids : [],
+        };
+        return change is { Level: not ClusterLevel.None, Seed: null } ? throw Malformed("a level without nodes") : change;
+    }
+
+    private static void WriteReport(ref MessagePackWriter writer, RecordReport report)
+    {
+        writer.Write((byte)report.Stage);
+        writer.Write(report.IsFounding);
+        PlacementFields.WriteNodes(ref writer, report.Nodes);
+        PlacementFields.WriteList(ref writer, report.Groups, static (ref each, group) =>
+        {
+            Write(ref each, [new CatalogChange(group.Record, 0) { Source = group.Source }]);
+            each.Write(group.IsFounded);
+        });
+        PlacementFields.WriteGroupIds(ref writer, report.Pinned);
+    }
+
+    private static RecordReport ReadReport(ref StrictReader reader) => new(
+        (GateStage)reader.ReadInRange(0, (long)GateStage.Reporting),
+        reader.ReadBoolean(),
+        PlacementFields.ReadNodes(ref reader),
+        PlacementFields.ReadList(ref reader, ReadReportedGroup),
+        PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId));
+
+    private static ReportedGroup ReadReportedGroup(ref StrictReader reader) =>
+        ReadChanges(ref reader) is [{ Group.IsRemoved: false, Source: not GroupSource.Created } only]
+            ? new ReportedGroup(only.Group, only.Source, reader.ReadBoolean())
+            : throw Malformed("a bad group in a report");
 
     private static void WriteReplicas(ref MessagePackWriter writer, ReplicaReport[] replicas)
     {

@@ -73,13 +73,14 @@ internal sealed class CatalogMachine : IStateMachine
         {
             CatalogVerdict verdict = change.Replicas > 0 && placement.Draining.Overlaps(NodesOf(change))
                 ? CatalogVerdict.Obsolete
-                : state.Judge(change);
+                : IsOnRemovedNode(placement, change) ? CatalogVerdict.Obsolete : state.Judge(change);
             if (verdict != CatalogVerdict.Accepted)
             {
                 return verdict;
             }
 
             (state, placement) = (state.With(change), PlacementAfter(placement, change));
+            placement = RosterAfter(state, placement, change);
         }
 
         (_placement, _state) = (placement, state);
@@ -107,8 +108,32 @@ internal sealed class CatalogMachine : IStateMachine
         _ => placement,
     };
 
+    private static bool IsOnRemovedNode(PlacementState placement, CatalogChange change) =>
+        (change.Group.IsFromCatalog ? change.Group.Founders : change.Seed) is { } first
+        && !placement.Roster.Admits(first);
+
+    private static PlacementState RosterAfter(CatalogState state, PlacementState placement, CatalogChange change)
+    {
+        if (!state.HasRecord)
+        {
+            return placement;
+        }
+
+        Roster roster = !placement.HasRecord
+            ? state.Groups.Values.Concat(state.Local.Values).Aggregate(Roster.Of(change.Seed!), Add)
+            : change.Group.IsRemoved ? placement.Roster.Remove(change.Group.Id)
+            : Add(placement.Roster, change);
+        return ReferenceEquals(roster, placement.Roster)
+            ? placement
+            : placement with { Version = placement.Version + 1, Level = state.Level, Roster = roster };
+
+        Roster Add(Roster before, CatalogChange each) => each.Replicas > 0 || each.Source == GroupSource.PerNode
+            ? before
+            : before.Add(new UnplacedGroup(each.Group.Id, each.Group.Name, change.Pinned.Contains(each.Group.Id)));
+    }
+
     // Release 0.2 must be able to read the snapshot of a cluster that has never used placement.
-    private static byte[] SnapshotOf(IReadOnlyList<CatalogChange> changes, PlacementState placement) =>
+    public static byte[] SnapshotOf(IReadOnlyList<CatalogChange> changes, PlacementState placement) =>
         CatalogCodec.WriteChanges(changes, placement.Version > 0 ? PlacementCodec.WriteState(placement) : []);
 
     private sealed class Snapshot(CatalogState state, PlacementState placement) : IStateMachineSnapshot

@@ -24,7 +24,7 @@ internal sealed record FoundingRequest(long Round, long Ballot, GroupRecord? Pro
     /// <summary>Gets the receiver's vote after this request.</summary>
     public CatalogVote ApplyTo(CatalogVote vote) => Ballot < vote.Promised ? vote
         : Proposal is null ? vote with { Promised = Ballot }
-        : new CatalogVote(Ballot, Ballot, Proposal);
+        : vote with { Promised = Ballot, AcceptedBallot = Ballot, Accepted = Proposal };
 }
 
 /// <summary>The reply to a <see cref="FoundingRequest"/>.</summary>

@@ -24,7 +24,7 @@ internal sealed record CatalogPlan(
         Dictionary<string, GroupRecord> kept = isRemoved[false].ToDictionary(each => each.Name, StringComparer.Ordinal);
         List<GroupRecord> create = [];
         List<string> conflicts = [];
-        foreach ((GroupRecord wanted, int createdIn) in catalog.Groups.Values)
+        foreach (GroupRecord wanted in catalog.Groups.Values.Select(change => change.In(incarnation).Group))
         {
             // The placement agent creates placed groups.
             if (wasRemoved(wanted.Id) || (wanted.IsPlaced && !kept.ContainsKey(wanted.Name)))
@@ -34,9 +34,7 @@ internal sealed record CatalogPlan(
 
             if (!kept.TryGetValue(wanted.Name, out GroupRecord? present))
             {
-                // After a quorum recovery the cluster's only founder is the recovered node.
-                bool isOlder = createdIn != IdentityContent.UnknownIncarnation && createdIn < incarnation;
-                create.Add(isOlder ? wanted with { Founders = null } : wanted);
+                create.Add(wanted);
             }
             else if (!present.IsFromCatalog && (present.Id != wanted.Id || present.Kind != wanted.Kind))
             {

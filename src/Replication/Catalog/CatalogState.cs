@@ -21,6 +21,14 @@ internal sealed record CatalogState
     public ImmutableSortedDictionary<string, CatalogChange> Groups { get; private init; } =
         ImmutableSortedDictionary.Create<string, CatalogChange>(StringComparer.Ordinal);
 
+    /// <summary>Gets the state machines and per-node groups, which no node creates unasked.</summary>
+    public ImmutableDictionary<string, CatalogChange> Local { get; private init; } =
+        ImmutableDictionary.Create<string, CatalogChange>(StringComparer.Ordinal);
+
+    public ClusterLevel Level { get; private init; }
+
+    public bool HasRecord => Level >= ClusterLevel.Record;
+
     /// <summary>Gets the groups that have a removal record.</summary>
     public ImmutableHashSet<GroupId> Removed { get; private init; } = [];
 
@@ -30,6 +38,8 @@ internal sealed record CatalogState
     private ImmutableDictionary<string, int> PartitionCounts { get; init; } =
         ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
 
+    private ImmutableHashSet<string> DeletedNames { get; init; } = [];
+
     private ImmutableHashSet<GroupId> Created { get; init; } = [];
 
     private ImmutableDictionary<string, (int Epoch, bool IsRecorded)> Epochs { get; init; } =
@@ -37,6 +47,13 @@ internal sealed record CatalogState
 
     private ImmutableDictionary<string, int> Floors { get; init; } =
         ImmutableDictionary.Create<string, int>(StringComparer.Ordinal);
+
+    /// <summary>Finds the group of any kind that has a name, or the first partition.</summary>
+    public CatalogChange? Find(string name) =>
+        Groups.GetValueOrDefault(name) ?? GroupsOf(name).FirstOrDefault() ?? Local.GetValueOrDefault(name);
+
+    /// <summary>Tells whether a store or log of a name was ever deleted.</summary>
+    public bool WasDeleted(string name) => DeletedNames.Contains(name);
 
     /// <summary>Gets the lowest epoch that a restore or recovery allows a store; 0 for any.</summary>
     public int FloorOf(string name) => Floors.IsEmpty ? 0 : Math.Max(
@@ -73,6 +90,20 @@ internal sealed record CatalogState
     /// <summary>Decides whether a change may follow this state.</summary>
     public CatalogVerdict Judge(CatalogChange change)
     {
+        if (change.Level != ClusterLevel.None)
+        {
+            return change.Level > Level ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
+        }
+
+        if (change.Source != GroupSource.Created)
+        {
+            // The limits do not apply, because a node has the group already.
+            bool isSame = Local.GetValueOrDefault(change.Group.Name) is not { } local || local.Group == change.Group;
+            return isSame && Declarations.IsOpen(this, change.Group.Name, change.Source)
+                ? CatalogVerdict.Accepted
+                : CatalogVerdict.Obsolete;
+        }
+
         if (change.Group.IsFloor)
         {
             return change.Group.Epoch > FloorOf(change.Group.Name) ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
@@ -97,18 +128,30 @@ internal sealed record CatalogState
     public CatalogState With(CatalogChange change)
     {
         (string name, GroupId id) = (change.Group.Name, change.Group.Id);
+        if (change.Level != ClusterLevel.None)
+        {
+            return this with { Changes = Changes.Add(change), Level = change.Level };
+        }
+
+        if (change.IsLocal)
+        {
+            return this with { Changes = Changes.Add(change), Local = Local.SetItem(name, change) };
+        }
+
         if (change.Group.IsFloor)
         {
             return this with { Changes = Changes.Add(change), Floors = Floors.SetItem(name, change.Group.Epoch) };
         }
 
-        bool isPartition = PartitionName.TryParse(name, out PartitionName partition);
+        bool isPartition =
+            PartitionName.TryParse(name, out PartitionName partition) && change.Source == GroupSource.Created;
         return change.Group.IsRemoved
             ? this with
             {
                 Changes = Changes.Add(change),
                 Groups = Groups.Remove(name),
                 Removed = Removed.Add(id),
+                DeletedNames = DeletedNames.Add(PartitionName.StoreOf(name)),
                 PartitionCounts = isPartition ? PartitionCounts.Remove(partition.Store) : PartitionCounts,
                 Epochs = EpochsAfter(change.Group),
             }
@@ -116,6 +159,7 @@ internal sealed record CatalogState
             {
                 Changes = Changes.Add(change),
                 Groups = Groups.SetItem(name, change),
+                Local = Local.Remove(name),
                 Created = Created.Add(id),
                 HasPlaced = HasPlaced || change.Replicas > 0,
                 PartitionCounts =

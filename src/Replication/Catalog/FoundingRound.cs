@@ -16,6 +16,7 @@ namespace Replication.Catalog;
 internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> nodes, GroupRecord candidate)
 {
     private readonly SortedSet<NodeId> _missing = [.. nodes];
+    private IReadOnlyList<NodeId> _absent = [];
     private long _highestPromise;
     private CatalogVote _highestAccepted = CatalogVote.None;
 
@@ -64,6 +65,16 @@ internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> 
         }
     }
 
+    /// <summary>Stops waiting for some founders of a new cluster. They must be a minority.</summary>
+    public void Excuse(IReadOnlyList<NodeId> absent)
+    {
+        if (Request.Ballot == 0 && _absent.Count == 0)
+        {
+            _absent = absent;
+            _missing.ExceptWith(absent);
+        }
+    }
+
     /// <summary>Ends a complete survey, and starts to collect promises. Does nothing at any other time.</summary>
     public void Propose()
     {
@@ -85,6 +96,6 @@ internal sealed class FoundingRound(long id, NodeId self, IReadOnlyList<NodeId> 
     private void Ask(FoundingRequest request)
     {
         Request = request;
-        _missing.UnionWith(nodes);
+        _missing.UnionWith(nodes.Except(_absent));
     }
 }

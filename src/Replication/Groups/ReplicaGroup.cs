@@ -43,6 +43,7 @@ internal sealed class ReplicaGroup : IDisposable
     private readonly StatusBoard _board;
     private Instant _coreDeadline;
     private volatile bool _hasCalls;
+    private volatile bool _isIsolated;
 
     public ReplicaGroup(
         GroupOrigin origin, GroupSettings settings, TurnContext turn, Func<RecordLocation, LogEntry> read)
@@ -51,6 +52,8 @@ internal sealed class ReplicaGroup : IDisposable
         Slot = new GroupSlot(this, origin.Background ?? turn.Background);
         _log = new GroupLog(origin.Recovered, read, settings.EntryCacheBytesMax);
         _machine = origin.Machine;
+        _isIsolated = origin.Record is { IsSeeded: true, IsPlaced: false, Freed.Count: 0 }
+            && origin.Recovered.LastId == LogId.Zero;
         _applier = GroupApplier.Open(origin, settings, turn.Home);
         Resources = new MemberResources(Id, origin.Config.NodeId, turn);
         Resources.Account(_applier.Worker.Usage, isWriting: false);
@@ -112,6 +115,10 @@ internal sealed class ReplicaGroup : IDisposable
 
     /// <summary>Gets whether this node holds none of the group's data. Thread-safe.</summary>
     public bool IsWitness { get; }
+
+    /// <summary>Gets or sets whether the replica ignores its peers, because it does not know yet that they have the
+    /// same first members; see <see cref="FoundCommand"/>. Thread-safe.</summary>
+    public bool IsIsolated { get => _isIsolated; set => _isIsolated = value; }
 
     public GroupSlot Slot { get; }
 
@@ -260,6 +267,7 @@ internal sealed class ReplicaGroup : IDisposable
         Slot.Wake();
         switch (message)
         {
+            case var _ when _isIsolated:
             case var _ when _duties?.Intercept(this, _turn, from, message) == true:
                 break;
             case RaftPeerMessage { HasCommands: true } when _turn.IsDiskExhausted || Repair?.RefusesCommands() == true:

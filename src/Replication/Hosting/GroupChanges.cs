@@ -1,11 +1,14 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Groups;
 using Replication.Groups.Moving;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
 using Replication.Primitives;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
@@ -123,6 +126,37 @@ internal sealed class GroupChanges
     public Task WriteVoteAsync(CatalogVote vote) => Post(CatalogVote.FileName, () =>
     {
         OrFail(() => vote.Write(_definition.Directory.Files, _definition.Directory.Incarnation));
+        return Task.CompletedTask;
+    });
+
+    /// <summary>Saves the catalog's state. A host that is stopping still does so before it closes its files.</summary>
+    public Task SaveAsync(SavedRecord record)
+    {
+        Change save = new(SavedRecord.FileName, () =>
+        {
+            OrFail(() => record.Write(_definition.Directory.Files, _definition.Directory.Incarnation));
+            return Task.CompletedTask;
+        })
+        { RunsWhileStopping = true };
+        _inbox.Post(save);
+        return save.Task;
+    }
+
+    /// <summary>Gives a group its first members; see <see cref="FoundCommand"/>.</summary>
+    public Task FoundAsync(GroupRecord record, Membership founders) => Post(record.Name, () =>
+    {
+        if (_catalog.Find(record.Name) is { HasReplica: true } known && known.Id == record.Id
+            && _runtime.FindPlace(record.Id) is { } place)
+        {
+            // A log that began without a seed needs the cluster's founders at every start.
+            if (known.IsSeeded != record.IsSeeded && place.Group.Status.Raft.LastLogId == LogId.Zero)
+            {
+                OrFail(() => _catalog.Write(known with { IsSeeded = record.IsSeeded }));
+            }
+
+            place.Loop.Inbox.Post(new FoundCommand(place.Group, founders, record.IsSeeded));
+        }
+
         return Task.CompletedTask;
     });
 
@@ -377,13 +411,19 @@ internal sealed class GroupChanges
 
         public string Name => name;
 
+        public bool RunsWhileStopping { get; init; }
+
         public Task Task => _source.Task.Unwrap();
 
         public void Run(HostRuntime runtime)
         {
             try
             {
-                runtime.ThrowIfStopped();
+                if (!RunsWhileStopping || runtime.Fault is not null)
+                {
+                    runtime.ThrowIfStopped();
+                }
+
                 _source.SetResult(change());
             }
             catch (Exception error)

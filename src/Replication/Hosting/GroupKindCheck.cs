@@ -37,16 +37,21 @@ internal sealed class GroupKindCheck
                 : (evidence ??= new GroupKindEvidence(definition)).KindsOf(group.Id);
             if (found.Count > 0 && !found.Contains(wanted))
             {
-                throw new DataDirectoryException(
-                    $"Group '{group.Name}' is defined as {wanted}, but the data directory holds it as "
-                        + $"{string.Join(" or ", found)}. A group cannot change its kind. Restore its definition, and "
-                        + "use another name for the new group. No data was changed.");
+                throw Refusal(group.Name, wanted, found);
             }
 
             _kinds[group.Id] = new RecordedKind(wanted, IsCertain: found.Count == 1);
             _hasChanged = true;
         }
     }
+
+    public static DataDirectoryException Refusal(string name, GroupKind wanted, IEnumerable<GroupKind> found) => new(
+        $"Group '{name}' is defined as {wanted}, but the data directory holds it as {string.Join(" or ", found)}. A "
+        + "group cannot change its kind. Restore its definition, and use another name for the new group. No data was "
+        + "changed.");
+
+    /// <summary>Tells whether a group's contents have ruled out the other kinds.</summary>
+    public bool IsCertain(HostedGroup group) => _kinds.GetValueOrDefault(group.Id).IsCertain;
 
     /// <summary>Records the kinds. Called after the start has succeeded, so a refused definition binds
     /// nothing.</summary>

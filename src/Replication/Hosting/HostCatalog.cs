@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Replication.Catalog;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Storage.Files;
@@ -33,6 +34,12 @@ internal sealed class HostCatalog
                 GroupCatalog.Write(_files, record);
             }
 
+            if (!isReadOnly && directory.IsRecoveryDue && found is { IsSeeded: true, IsPlaced: false })
+            {
+                record = record with { IsSeeded = false };
+                GroupCatalog.Write(_files, record);
+            }
+
             Note(record);
         }
 
@@ -42,6 +49,7 @@ internal sealed class HostCatalog
         }
 
         Vote = CatalogVote.Read(_files, directory.Incarnation);
+        Saved = SavedRecord.Read(_files, directory.Incarnation);
     }
 
     /// <summary>Gets the group of the replicated catalog; null if this node has none.</summary>
@@ -49,6 +57,9 @@ internal sealed class HostCatalog
 
     /// <summary>Gets this node's vote on founding the replicated catalog, as of the start.</summary>
     public CatalogVote Vote { get; }
+
+    /// <summary>Gets the state of the replicated catalog that this node had saved before its start.</summary>
+    public SavedRecord Saved { get; }
 
     /// <summary>Gets the groups that are there.</summary>
     public IEnumerable<GroupRecord> Groups => _records.Values.Where(record => !record.IsRemoved);

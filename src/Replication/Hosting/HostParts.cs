@@ -109,8 +109,8 @@ internal sealed class HostParts
     private long CheckpointShare(long groups) => Memory.CheckpointLogBytes / Math.Min(groups, CheckpointSharesMax);
 
     // A node that is not among them waits until a leader takes it in.
-    private Membership FoundersOf(GroupRecord group) =>
-        group.Founders is null ? new Membership(Directory.Founders.Select(founder => founder.InGroup()))
+    private Membership FoundersOf(GroupRecord group) => group.IsSeeded ? Membership.None
+        : group.Founders is null ? new Membership(Directory.Founders.Select(founder => founder.InGroup()))
         : group.FoundersOn(NodeId);
 
     // The finalizer of SplitMix64: close numbers in, far ones out.

@@ -352,7 +352,8 @@ internal sealed class HostRuntime : IAsyncDisposable
         }
     }
 
-    private Membership[] Memberships()
+    /// <summary>Lists the distinct memberships of the groups.</summary>
+    public Membership[] Memberships()
     {
         lock (_membersGate)
         {

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Replication.Catalog;
-using Replication.Diagnostics;
+using Replication.Groups.Formats;
 using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Log.Machine;
@@ -29,6 +29,7 @@ internal sealed class HostedGroups : IDisposable
     private readonly ConditionalWeakTable<IStateMachine, string> _machineOwners = [];
     private IReadOnlyList<string>? _names;
     private volatile HostedGroup? _catalog;
+    private int _version;
 
     /// <summary>Opens the state machines of all groups, defined or created, at their newest checkpoints.</summary>
     /// <param name="definition">The defined groups.</param>
@@ -42,7 +43,10 @@ internal sealed class HostedGroups : IDisposable
         _responses = new ResponseBudget(_memory.LimitBytes);
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
-        GroupRecord[] records = RecordsOf(definition, catalog);
+        (Level.Promised, Level.Recorded) = (catalog.Vote.Level, catalog.Saved.Catalog.Level);
+        GroupRecord[] records = DeclaredGroups.RecordsOf(definition, catalog);
+        Dormant = Array.FindAll(records, LacksCode);
+        records = Array.FindAll(records, record => !LacksCode(record));
         foreach (GroupRecord record in records.Where(record => definition.StateMachines.ContainsKey(record.Name)))
         {
             Claim(definition.StateMachines[record.Name], record.Name);
@@ -77,6 +81,14 @@ internal sealed class HostedGroups : IDisposable
     public EpochFloors Floors { get; }
 
     public UpgradedNodes Upgraded { get; }
+
+    public NodeLevel Level { get; } = new();
+
+    /// <summary>Gets the state machines that the directory holds, and whose code this host lacks.</summary>
+    public GroupRecord[] Dormant { get; }
+
+    /// <summary>Gets a number that changes whenever a group is added or removed.</summary>
+    public int Version => Volatile.Read(ref _version);
 
     /// <summary>Gets the checked kinds of the defined groups.</summary>
     public GroupKindCheck Kinds { get; }
@@ -176,6 +188,7 @@ internal sealed class HostedGroups : IDisposable
             {
                 // Disabled revisions keep the whole node readable by release 0.1.
                 HoldsUpgrade = options.HoldUpgrade || !options.StoreDefaults.EnableRevisions,
+                Level = Level,
             },
         };
     }
@@ -222,42 +235,9 @@ internal sealed class HostedGroups : IDisposable
         }
     }
 
-    public static GroupRecord[] RecordsOf(ReplicaHostDefinition definition, HostCatalog catalog)
-    {
-        Dictionary<GroupId, GroupRecord> records = catalog.Groups.ToDictionary(record => record.Id);
-        HashSet<string> defined = new(StringComparer.Ordinal);
-        foreach ((string name, GroupKind kind) in DefinedGroups(definition))
-        {
-            CheckName(name, nameof(definition));
-            GroupRecord record = catalog.Find(name) ?? new GroupRecord(GroupId.FromName(name), name, kind);
-            if (record.IsRemoved)
-            {
-                definition.LoggerFactory.CreateLogger("Replication").RemovedGroupDefined(name);
-            }
-            else if (record.Kind != kind)
-            {
-                throw new ArgumentException(
-                    $"The group '{name}' is defined as {kind}, but was created as {record.Kind}.", nameof(definition));
-            }
-            else if (catalog.Claim(record.Id, name) is var owner && (owner != name || !defined.Add(name)))
-            {
-                throw new ArgumentException(
-                    $"The groups '{owner}' and '{name}' have the same identity {record.Id}; rename one.",
-                    nameof(definition));
-            }
-            else
-            {
-                records[record.Id] = record;
-            }
-        }
-
-        return [.. records.Values.OrderBy(record => record.Name, StringComparer.Ordinal)];
-    }
-
-    private static IEnumerable<(string Name, GroupKind Kind)> DefinedGroups(ReplicaHostDefinition definition) =>
-        definition.KeyValueStores.Select(name => (name, GroupKind.KeyValueStore))
-            .Concat(definition.ReplicatedLogs.Select(name => (name, GroupKind.ReplicatedLog)))
-            .Concat(definition.StateMachines.Keys.Select(name => (name, GroupKind.StateMachine)));
+    private bool LacksCode(GroupRecord record) => record.Kind == GroupKind.StateMachine
+        && !_definition.StateMachines.ContainsKey(record.Name)
+        && !_definition.StateMachineTypes.ContainsKey(record.StateMachineType);
 
     // Some transports never tell a joining node the incarnation. If it began a history with 0, the next leader would
     // take that for a recovery, and start a new epoch.
@@ -282,8 +262,10 @@ internal sealed class HostedGroups : IDisposable
             HistoryCaches = _memory.HistoryCaches,
             Responses = _responses,
         };
-        return new StoreDuties(
+        StoreDuties duties = new(
             store, options.StoreOverrides.TryGetValue(name, out var own) ? own : options.StoreDefaults, environment);
+        duties.Gate.Level = Level;
+        return duties;
     }
 
     private IStateMachine Claim(IStateMachine? machine, string group)
@@ -305,6 +287,7 @@ internal sealed class HostedGroups : IDisposable
         lock (_namesGate)
         {
             _names = null;
+            _version++;
         }
     }
 }

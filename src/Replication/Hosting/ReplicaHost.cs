@@ -1,5 +1,6 @@
 using Replication.Backup;
 using Replication.Backup.Creating;
+using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Encryption;
 using Replication.Errors;
@@ -116,8 +117,11 @@ public sealed class ReplicaHost : IAsyncDisposable
             runtime.Encryption = encryption;
             ReplicaHost host = new(definition, groups, runtime, runtime.Changes, catalog);
             runtime.Faulted.UnsafeRegister(static state => ((ReplicaHost)state!).EndSubscriptions(), host);
+            host._catalog.CheckFounders(groups.All.Where(group => !CatalogContext.HasLog(group)).Select(g => g.Record));
+            DeclaredGroups.Save(groups.All.Where(_ => groups.Level.Promised != ClusterLevel.None), catalog);
             await runtime.StartAsync(cancellationToken).ConfigureAwait(false);
             groups.Kinds.Record();
+            DeclaredGroups.Save(groups.All.Where(groups.Kinds.IsCertain), catalog);
             if (definition.Options.Backup.IsEnabled && !definition.Directory.Self.IsWitness)
             {
                 host._backups = new(definition, host.NodeFor(definition.Options.Backup), runtime);
@@ -235,7 +239,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(group);
         cancellationToken.ThrowIfCancellationRequested();
-        return _changes.CreateAsync(group.ToRecord()).WaitAsync(cancellationToken);
+        return _catalog.CreatePerNodeAsync(group.ToRecord()).WaitAsync(cancellationToken);
     }
 
     /// <summary>Removes a group from this node with all its data, for good. Calls on it end with
@@ -304,6 +308,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     internal Scaling.ClusterCalls ClusterCalls => _catalog.Cluster;
 
     internal CatalogCalls Catalog => _catalog.Calls;
+
+    internal RecordStatus Record => _catalog.Record;
 
     internal Placing.HostPlacement Placement => _catalog.Placement;
 

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Configuration;
 using Replication.Backup;
 using Replication.Encryption;
 using Replication.Kv;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 using Replication.Storage.Engine;
@@ -90,11 +91,15 @@ public sealed class ReplicaHostOptions
     /// it run up to a twelfth fast or slow. From 0 to 0.25; twice of it is taken off each lease.</value>
     public double ClockDriftMax { get; set; } = 0.1;
 
-    /// <summary>Gets or sets whether this node keeps its groups in the formats of release 0.2, so that any node can be
-    /// replaced by one of that release. Features that need newer formats are refused meanwhile.</summary>
-    /// <value>The default is false: a group upgrades once all its members run this release. That cannot be undone.
+    /// <summary>Gets or sets whether the cluster keeps its present formats, so that it can go back to the previous
+    /// release. A new cluster keeps those of release 0.2. Features that need newer formats are refused meanwhile.
+    /// </summary>
+    /// <value>The default is false: the cluster upgrades once all nodes run this release. That cannot be undone.
     /// </value>
     public bool HoldUpgrade { get; set; }
+
+    /// <summary>Gets or sets the highest level, for tests that start a cluster as release 0.3 would.</summary>
+    internal ClusterLevel MaxLevel { get; set; } = ClusterLevel.Record;
 
     /// <summary>Gets or sets whether this node may convert a data directory of release 0.1 or 0.2 although
     /// <see cref="HoldUpgrade"/> is set or revisions are disabled. Those releases cannot open it afterwards.</summary>

@@ -74,7 +74,7 @@ internal sealed class StorageConversion(ReplicaHostDefinition definition, Cancel
     {
         long startedAt = definition.TimeProvider.GetTimestamp();
         HostCatalog catalog = new(definition.Directory, isReadOnly: true);
-        Dictionary<GroupId, GroupRecord> known = HostedGroups.RecordsOf(definition, catalog).ToDictionary(r => r.Id);
+        Dictionary<GroupId, GroupRecord> known = DeclaredGroups.RecordsOf(definition, catalog).ToDictionary(r => r.Id);
 
         // The kind decides the new layout, so a wrong definition must be refused first.
         _ = new GroupKindCheck(definition, known.Values.Where(record => catalog.Find(record.Name) is null));

@@ -53,7 +53,6 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
     public async Task A_placed_store_needs_admin_and_goes_only_to_permitted_regions()
     {
         Assert.True(await ReloadAsync(Policy + "residency: [{stores: [private], placement: [eu]}]"));
-        await Cluster.UntilUpgradedAsync("kv");
         Task<StoreInfo> CreateAsync(string user, int replicas) => As(user).CreateStoreAsync(
             "private", GroupKind.KeyValueStore, new StoreLayout { Replicas = replicas, Partitions = 3 });
 

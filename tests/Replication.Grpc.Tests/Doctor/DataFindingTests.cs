@@ -20,7 +20,6 @@ public sealed class DataFindingTests : DoctorTest
     {
         Define = definition => definition.ReplicatedLogs.Add("log");
         await StartAsync();
-        await Cluster.UntilUpgradedAsync("log");
         await FillAsync();
 
         // The writers change keys on every page, and the set of keys, so hashes of different positions differ.
@@ -74,7 +73,6 @@ public sealed class DataFindingTests : DoctorTest
             definition.ReplicatedLogs.Add("log");
         };
         await StartAsync();
-        await Cluster.UntilUpgradedAsync("log");
         await FillAsync();
         await Store.CommitAsync(new KeyValueTransaction().Then(TxnOperation.Put("ttl", "v", TimeSpan.FromHours(1))));
         await RestartBehindTheLogAsync(

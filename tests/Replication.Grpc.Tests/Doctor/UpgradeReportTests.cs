@@ -11,7 +11,7 @@ public sealed class UpgradeReportTests
     {
         await using LoopbackCluster cluster = new(TestNode.Members(2));
         await cluster.StartAsync(1, 2);
-        await cluster.UntilUpgradedAsync(Store);
+        await cluster[1].ReadBarrierAsync(Store);
         await cluster[1].DisposeAsync();
         await cluster[2].DisposeAsync();
 

@@ -26,7 +26,6 @@ public sealed class ClusterMetricTests
         };
         using Measurements metrics = new(cluster.ClusterId);
         await cluster.StartAsync(1, 2, 3);
-        await cluster.UntilUpgradedAsync("kv");
         KeyValueStore store = cluster[1].KeyValueStore("kv");
         await LeadAsync(cluster, 2);
         await LeadAsync(cluster, 1);

@@ -24,11 +24,7 @@ public abstract class BackupTestBase : IAsyncLifetime
 
     protected IKeyValueStore Store => Source.KeyValueStore("kv");
 
-    public async Task InitializeAsync()
-    {
-        Source = await StartNewAsync();
-        await HostCluster.UntilUpgradedAsync([Source]);
-    }
+    public async Task InitializeAsync() => Source = await StartNewAsync();
 
     public async Task DisposeAsync()
     {

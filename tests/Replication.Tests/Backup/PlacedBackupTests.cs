@@ -173,7 +173,6 @@ public sealed class PlacedBackupTests
     {
         await using HostCluster cluster = await PlacedCluster.StartAsync(3);
         await cluster.CreatePlacedAsync("all", 1, 2);
-        await HostCluster.UntilUpgradedAsync(cluster.Hosts);
         await HostCluster.UntilAsync(() => cluster.Hosts.Count(host => host.NodeFor(new()).IsLeader) == 1);
         ReplicaHost idle = cluster.Hosts.First(host => host.Groups.Count == 0);
         Clock clock = new();

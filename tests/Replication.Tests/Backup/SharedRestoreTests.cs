@@ -315,7 +315,6 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
         HostCluster cluster =
             await PlacedCluster.StartAsync(1, node => node.ReadTimeout = node.WriteTimeout = Patience);
         await cluster.CreatePlacedAsync("data", replicas: null, partitions: 2, kind);
-        await UntilUpgradedAsync(cluster.Hosts);
         return cluster;
     }
 
@@ -402,7 +401,6 @@ public sealed class SharedRestoreTests(SharedRestoreTests.Source source) : IClas
             await cluster.CreatePlacedAsync("items", 2, 6);
             await CreateAsync(host, "plain");
             await PutAsync(host, "plain", "old");
-            await UntilUpgradedAsync(cluster.Hosts);
             await BackUpAsync(host, isIncremental: false);
             EarlyPlan = await PlanAsync(3);
             await RetryAsync(() => host.Links("plain").RaiseEpochAsync(9));

@@ -26,13 +26,6 @@ internal sealed class Sites : IAsyncDisposable
         HostCluster cluster = await HostCluster.StartAsync(
             configure, define + (definition => definition.LinkTransport = new Network(this, name)), time,
             founders: [.. Enumerable.Range(1, nodes).Select(HostCluster.Member)], id: Guid.NewGuid(), wrap);
-
-        // A customized site may stay in an older format.
-        if (configure is null && time is null && wrap is null && define is null)
-        {
-            await HostCluster.UntilUpgradedAsync(cluster.Hosts);
-        }
-
         await cluster.LeaderAsync();
         return _sites[name] = new Site(name, cluster);
     }

@@ -102,7 +102,6 @@ public sealed class DiskReserveTests
     public async Task An_absent_voter_neither_counts_as_having_space_nor_holds_the_log_of_a_full_node()
     {
         await using HostCluster cluster = await StartAsync(options => options.CheckpointLogBytes = 64 << 10);
-        await UntilUpgradedAsync(cluster.Hosts);
         KeyValueStore store = (await cluster.LeaderAsync()).KeyValueStore(Store);
         await cluster.StopNodeAsync(await cluster.FollowerAsync());
         ReplicaHost follower = await cluster.FollowerAsync();

@@ -1,7 +1,6 @@
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
@@ -144,10 +143,6 @@ internal sealed class HostCluster : IAsyncDisposable
             await host.DisposeAsync();
         }
     }
-
-    /// <summary>Waits until new stores and logs have applied their format entry, which needs every member.</summary>
-    public static Task UntilUpgradedAsync(IReadOnlyCollection<ReplicaHost> hosts) => UntilAsync(() => hosts.All(
-        host => host.Groups.All(group => host.FindGroup(group)!.Gate is null or { Format: GroupFormat.Upgraded })));
 
     /// <summary>Polls a condition, and fails the test if it does not come true.</summary>
     public static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));

@@ -183,7 +183,6 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
     {
         await PlaceAsync(1);
         await _leader.Changes.PlaceAsync(_record);
-        await UntilUpgradedAsync(_cluster.Hosts);
     }
 
     private async Task PutAsync(string value, string key = "k") => Assert.Equal(

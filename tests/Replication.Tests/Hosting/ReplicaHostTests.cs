@@ -142,7 +142,6 @@ public sealed class ReplicaHostTests
     public async Task A_leader_that_stops_passes_writes_on_to_the_next_one_and_says_who_it_is()
     {
         await using HostCluster cluster = await HostCluster.StartAsync();
-        await UntilUpgradedAsync(cluster.Hosts);
         ReplicaHost leader = await cluster.LeaderAsync();
         KeyValueStore store = leader.KeyValueStore(HostCluster.Store);
         Task stopping = cluster.StopNodeAsync(leader);

@@ -15,7 +15,6 @@ public sealed class PartitionOutageTests() : PartitionTestBase(nodes: 3)
     {
         await Cluster.CreatePlacedAsync("s", replicas: 3, partitions: 2);
         await Cluster.CreatePlacedAsync("l", replicas: 3, partitions: 2, GroupKind.ReplicatedLog);
-        await HostCluster.UntilUpgradedAsync(Cluster.Hosts);
         PartitionedStore store = await Cluster.Node(1).OpenPartitionedStoreAsync("s");
         PartitionedLog log = await Cluster.Node(1).OpenPartitionedLogAsync("l");
         PartitionedPosition position = await RetryAsync(() => store.GetPositionAsync());

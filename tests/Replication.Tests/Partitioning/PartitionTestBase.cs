@@ -42,14 +42,12 @@ public abstract class PartitionTestBase(int nodes = 1) : IAsyncLifetime, IDispos
     protected async Task<PartitionedStore> CreateStoreAsync(string name, int partitions)
     {
         await Cluster.CreatePlacedAsync(name, replicas: 1, partitions);
-        await HostCluster.UntilUpgradedAsync(Cluster.Hosts);
         return await Cluster.Node(1).OpenPartitionedStoreAsync(name);
     }
 
     protected async Task<PartitionedLog> CreateLogAsync(string name, int partitions)
     {
         await Cluster.CreatePlacedAsync(name, replicas: 1, partitions, GroupKind.ReplicatedLog);
-        await HostCluster.UntilUpgradedAsync(Cluster.Hosts);
         return await Cluster.Node(1).OpenPartitionedLogAsync(name);
     }
 

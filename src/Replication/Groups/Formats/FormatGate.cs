@@ -1,6 +1,7 @@
 using Replication.Diagnostics;
 using Replication.Groups.Proposals;
 using Replication.Groups.Scheduling;
+using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Transport;
@@ -18,6 +19,9 @@ internal abstract class FormatGate(NodeId self)
     private static readonly TimeSpan AgreementLifetime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
+    // A leader that does not upgrade a new group must not block its reads for ever.
+    private static readonly TimeSpan MaxFirstWait = TimeSpan.FromSeconds(4);
+
     private readonly LeaderProposer _proposer = new() { GoesFirst = true };
     private readonly Dictionary<NodeId, (int Format, Instant AskedAt)> _agreements = [];
     private volatile long[] _waitingFor = [];
@@ -26,8 +30,12 @@ internal abstract class FormatGate(NodeId self)
     private Instant _leadsSince;
     private Instant _pollAt;
     private Instant _warnAt;
+    private Instant? _firstWaitEndsAt;
     private int _announced;
     private bool _isHolding;
+
+    /// <summary>Gets or sets what the node knows of the cluster's level. It is set before the group runs.</summary>
+    public NodeLevel Level { get; set; } = new();
 
     /// <summary>Gets the format of the published state. Thread-safe.</summary>
     public abstract int Format { get; }
@@ -69,9 +77,18 @@ internal abstract class FormatGate(NodeId self)
             ? Agrees(turn) || IsRecovered
             : _proposer.IsInFlight || IsNewGroupWaiting(group, turn);
 
+    /// <summary>Reads of a new group wait for its format, so that no backup or link sees an older one.</summary>
+    public bool HoldsReads(ReplicaGroup group, TurnContext turn) => AwaitsLevel(group, turn);
+
     public Instant Run(ReplicaGroup group, TurnContext turn, bool leads)
     {
         int current = Format;
+        if (current >= GroupFormat.Upgraded && !Level.IsPastRevisions)
+        {
+            Level.GroupUpgraded();
+        }
+
+        _firstWaitEndsAt = group.Raft.Leader.IsNone ? null : _firstWaitEndsAt ?? turn.Now + MaxFirstWait;
         if (_listedIn != (group.Raft.CurrentTerm, current))
         {
             // The leader may no longer poll, and the last list would then stay for ever.
@@ -144,8 +161,12 @@ internal abstract class FormatGate(NodeId self)
 
     private bool Agrees(TurnContext turn) => OwnFormat(turn) >= NextFormat;
 
-    private bool IsNewGroupWaiting(ReplicaGroup group, TurnContext turn) =>
-        IsNew && turn.Now < _leadsSince + group.Config.ElectionTimeoutMax && Agrees(turn);
+    private bool AwaitsLevel(ReplicaGroup group, TurnContext turn) =>
+        Format == GroupFormat.First && IsNew && (Level.IsFounding || Level.Promised != ClusterLevel.None)
+        && !group.Raft.Leader.IsNone && turn.Now < (_firstWaitEndsAt ?? Instant.Never) && Agrees(turn);
+
+    private bool IsNewGroupWaiting(ReplicaGroup group, TurnContext turn) => AwaitsLevel(group, turn)
+        || (IsNew && turn.Now < _leadsSince + group.Config.ElectionTimeoutMax && Agrees(turn));
 
     // A leader ignores a learner of an older release, which therefore never becomes a voter.
     private bool Refuses(ReplicaGroup group, TurnContext turn, NodeId peer)
@@ -179,10 +200,12 @@ internal abstract class FormatGate(NodeId self)
             return null;
         }
 
-        if (group.Presence is not null && OwnFormat(turn) == GroupFormat.Upgraded)
+        // The catalog places groups only after every node has agreed.
+        int decided = FormatLevels.GroupFormatOf(
+            group.Presence is not null ? ClusterLevel.Placement : IsNew ? Level.Promised : Level.Recorded);
+        if (decided >= NextFormat && OwnFormat(turn) >= decided)
         {
-            // The catalog places groups only after every node has agreed.
-            return GroupFormat.Upgraded;
+            return decided;
         }
 
         if (turn.Now >= _pollAt)

@@ -3,7 +3,9 @@ using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Hosting.Placing;
 using Replication.Hosting.Scaling;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
 using Replication.Transport;
 
 namespace Replication.Hosting.Cataloging;
@@ -20,6 +22,8 @@ internal sealed class CatalogAgent : IAsyncDisposable
     private readonly CatalogFounder _founder;
     private readonly CatalogFollower _follower;
     private readonly StoreSurvey _survey;
+    private readonly HostRuntime _runtime;
+    private readonly RecordLoop _recording;
     private readonly PlacementLoop _placing;
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationToken _stopping;
@@ -41,6 +45,9 @@ internal sealed class CatalogAgent : IAsyncDisposable
         _follower = new CatalogFollower(host);
         _survey = new StoreSurvey(host, runtime);
         CatalogClient client = new(host, _founder, _stopping);
+        _runtime = runtime;
+        _recording = new RecordLoop(host, runtime, _replica, _founder, client, TryAsync);
+        _founder.Absent = () => Record.Absent;
         PlacementGate gate = new(host, _survey);
         PlacedStores placed = new(host, _replica, client, _follower, _survey, gate);
         Calls = new CatalogCalls(host, _replica, client, _follower, placed);
@@ -62,9 +69,12 @@ internal sealed class CatalogAgent : IAsyncDisposable
 
     public ClusterCalls Cluster { get; }
 
+    public RecordStatus Record => _recording.Status;
+
     private bool IsInUse => _host.Groups.Catalog is not null || _founder.IsUnfinished;
 
     public void Start() => _loops = Task.WhenAll(
+        Task.Run(() => _recording.RunAsync(_stopping)),
         Task.Run(ReceiveAllAsync), Task.Run(MaintainAsync), Task.Run(() => _placing.RunAsync(_stopping)));
 
     public void Received(NodeId from, CatalogMessage message) => _inbox.Writer.TryWrite((from, message));
@@ -73,6 +83,45 @@ internal sealed class CatalogAgent : IAsyncDisposable
     /// failure is logged, and left to the background loop.</summary>
     public Task FollowAsync(CancellationToken token) =>
         TryAsync("change the catalog's members", _follower.SettleAsync).WaitAsync(token);
+
+    /// <summary>Creates a per-node group. Once the founders are no longer the members, it waits for the catalog, where
+    /// a declaration may have given its name other first members.</summary>
+    public async Task CreatePerNodeAsync(GroupRecord record)
+    {
+        bool waits = record.Founders is null && _host.HasPromised && _host.Groups.Catalog is { } catalog
+            && _host.Founders.Members.Count > 0
+            && (!CatalogContext.MembersOf(catalog).Members.SequenceEqual(_host.Founders.Members)
+                || _replica.State.Find(record.Name) is { Group.IsSeeded: true });
+        if ((waits || _host.Groups.Catalog is null) && _host.Groups.Find(record.Name) is null)
+        {
+            CheckFounders([record]);
+        }
+
+        await _host.Changes.CreateAsync(record with { IsSeeded = waits }).ConfigureAwait(false);
+        if (waits)
+        {
+            _recording.Wake();
+        }
+    }
+
+    /// <summary>Logs the new groups that start on founders that are no longer the members.</summary>
+    public void CheckFounders(IEnumerable<GroupRecord> groups)
+    {
+        Membership founders = _host.Founders;
+        if (founders.Members.Count == 0 || _runtime.Memberships().All(HasFounders)
+            || _host.FirstMembers() is not { Members.Count: > 0 } members || HasFounders(members))
+        {
+            return;
+        }
+
+        foreach (GroupRecord group in groups.Where(group => group is { Founders: null, IsSeeded: false }))
+        {
+            _host.Logger.FoundedOnOldMembers(group.Name, founders, members);
+        }
+
+        bool HasFounders(Membership each) => each.Members.Where(member => member.Votes).Select(member => member.Id)
+            .SequenceEqual(founders.Members.Select(member => member.Id));
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -84,6 +133,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
     private void Wake()
     {
         _wake.Writer.TryWrite(true);
+        _recording.Wake();
         _placing.Wake();
     }
 
@@ -94,6 +144,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         if (Interlocked.Exchange(ref _appliedChanges, changes) != changes)
         {
             _wake.Writer.TryWrite(true);
+            _recording.Wake();
         }
 
         _placing.Wake();
@@ -131,6 +182,9 @@ internal sealed class CatalogAgent : IAsyncDisposable
             case FoundingReply reply:
                 _founder.Receive(from, reply);
                 break;
+            case RecordReport report:
+                _recording.Received(from, report);
+                break;
             case StoreQuery query:
                 _host.Send(from, _survey.Answer(query));
                 break;
@@ -148,7 +202,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         }
 
         // Work that waits for a quorum must not delay the reconciling.
-        Task slow = MaintainGroupAsync();
+        Task slow = Task.WhenAll(MaintainGroupAsync(), SaveRecordAsync());
         using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, Interval, Interval);
         try
         {
@@ -156,9 +210,11 @@ internal sealed class CatalogAgent : IAsyncDisposable
             {
                 if (!_replica.IsCatchingUp())
                 {
-                    _replica.Announce();
-                    await TryAsync("create or remove a group of the catalog", _replica.ReconcileAsync)
+                    _replica.Announce(_runtime.Memberships().Where(members => members.Find(_host.Self) is not null)
+                        .SelectMany(members => members.Members.Concat(members.Outgoing)).Select(m => m.Id).Distinct());
+                    await TryAsync("create or remove a group of the catalog", _replica.ReconcileChangesAsync)
                         .ConfigureAwait(false);
+                    _recording.Wake();
                 }
 
                 await _wake.Reader.ReadAsync(_stopping).ConfigureAwait(false);
@@ -180,6 +236,21 @@ internal sealed class CatalogAgent : IAsyncDisposable
                 : TryAsync("change the catalog's members", _follower.FollowAsync)).ConfigureAwait(false);
             await TryAsync("record epoch floors in the catalog", Calls.ShareFloorsAsync).ConfigureAwait(false);
         }
+    }
+
+    private async Task SaveRecordAsync()
+    {
+        do
+        {
+            // A node that stops saves once more.
+            await Task.Delay(Interval / 4, _host.Time, _stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!_runtime.IsDiskFull)
+            {
+                await TryAsync("save the catalog", token => _replica.SaveAsync(Placement.View.Placement, token))
+                    .ConfigureAwait(false);
+            }
+        }
+        while (!_stopping.IsCancellationRequested);
     }
 
     private async Task TryAsync(string work, Func<CancellationToken, Task> run)

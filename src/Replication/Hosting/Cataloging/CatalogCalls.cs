@@ -137,6 +137,11 @@ internal sealed class CatalogCalls(
             }
 
             await replica.ReconcileAsync(name, token).ConfigureAwait(false);
+            if (replica.State.Local.GetValueOrDefault(name) is { Source: GroupSource.Declared })
+            {
+                throw Conflict($"'{name}' already exists as a state machine. Choose another name.");
+            }
+
             if (replica.State.GroupsOf(name) is [])
             {
                 GroupRecord group = FindAdoptable(name, kind)
@@ -154,9 +159,13 @@ internal sealed class CatalogCalls(
             throw Conflict($"'{name}' already exists on node {host.Self} as a {own.Kind}. Choose another name.");
         }
 
-        return own is null || !IsDefined(name) ? own : throw Conflict(
+        return own is null ? null : !IsDefined(name) ? own with { IsSeeded = false } : throw Conflict(
             $"'{name}' already exists: it is in the startup definition of node {host.Self}. Choose another name.");
     }
+
+    private string ExplainDeclared(string name) =>
+        $"'{name}' is in the startup definition of node {host.Self}, so the catalog does not delete it. Deploy "
+        + "without the declaration first.";
 
     private bool IsDefined(string name) => host.Definition.KeyValueStores.Contains(name)
         || host.Definition.ReplicatedLogs.Contains(name) || host.Definition.StateMachines.ContainsKey(name);
@@ -200,6 +209,11 @@ internal sealed class CatalogCalls(
         CatalogState state = replica.State;
         CatalogChange[] groups = state.GroupsOf(name);
         GroupRecord? listed = groups.FirstOrDefault()?.Group;
+        if (groups is [{ Source: GroupSource.Declared }] && IsDefined(name))
+        {
+            throw Conflict(ExplainDeclared(name));
+        }
+
         if (listed is null && state.Groups.ContainsKey(name))
         {
             throw Conflict(ExplainPartitionDeletion(name));
@@ -208,7 +222,7 @@ internal sealed class CatalogCalls(
         if (listed is null && own is not null && !state.Removed.Contains(own.Id) && (id == default || id == own.Id))
         {
             throw Conflict(IsDefined(name)
-                ? $"'{name}' is in the startup definition of node {host.Self}, so the catalog does not delete it."
+                ? ExplainDeclared(name)
                 : $"'{name}' is not in the catalog. Create it once to add it, which keeps its data. Then delete it.");
         }
 

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Replication.Catalog;
 using Replication.Groups.Formats;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -20,10 +21,22 @@ internal sealed record CatalogContext(
     public int Incarnation => Definition.Directory.Incarnation;
 
     /// <summary>Gets whether the catalog has recorded placement, which release 0.2 cannot read.</summary>
-    public bool UsesPlacement => Groups.CatalogMachine.Placement.Version > 0;
+    public bool UsesPlacement => Placement.Version > 0;
+
+    /// <summary>Gets the newer of the applied and the saved placement.</summary>
+    public PlacementState Placement => Groups.CatalogMachine.Placement is var applied
+        && applied.Version >= Records.Saved.Placement.Version ? applied : Records.Saved.Placement;
+
+    /// <summary>Gets whether this node leaves the founding of declared groups to the catalog.</summary>
+    public bool HasPromised => Groups.Level.Promised >= ClusterLevel.Record;
+
+    /// <summary>Gets the cluster's founders; nobody on a node that joined.</summary>
+    public Membership Founders => field ??= new(Definition.Directory.Founders.Select(founder => founder.InGroup()));
 
     /// <summary>Draws a group id. One that depended on the name or a counter could repeat after a recovery.</summary>
     public static GroupId NewId() => new(Random.Shared.NextInt64(1, long.MaxValue));
+
+    public static bool HasLog(HostedGroup group) => group.Client.Status.Raft.LastLogId != LogId.Zero;
 
     public static Membership MembersOf(HostedGroup group) => group.Client.Status.Raft.Membership;
 
@@ -39,21 +52,25 @@ internal sealed record CatalogContext(
     }
 
     /// <summary>Gets the members that the catalog would start with; nobody if this node cannot tell yet.</summary>
-    public Membership FirstMembers() =>
-        CatalogMembers.Choose(ReferenceGroups().Select(MembersOf), MembersWithoutGroups());
+    /// <remarks>Groups that an earlier release founded on too few nodes do not count, however many they are.</remarks>
+    public Membership FirstMembers() => CatalogMembers.Choose(
+        LiveMembers(ReferenceGroups()).GroupBy(members => members.Members.Count(member => member.Votes))
+            .MaxBy(same => same.Key)?.ToArray() ?? [],
+        MembersWithoutGroups());
 
     /// <summary>Gets the members of all groups that this node belongs to, in order.</summary>
     public NodeId[] Nodes() =>
     [
-        .. Groups.WithCatalog.Select(MembersOf).Append(MembersWithoutGroups())
+        .. LiveMembers(Groups.All).Append(Groups.Catalog is { } catalog ? MembersOf(catalog) : MembersWithoutGroups())
             .Where(members => members.Find(Self) is not null)
             .SelectMany(members => members.Members.Concat(members.Outgoing)).Select(member => member.Id)
             .Distinct().Order(),
     ];
 
     /// <summary>Tells whether a node is known to support the catalog. An unreachable one is not.</summary>
-    public bool Speaks(NodeId node) => UsesPlacement
-        ? SpeaksPlacement(node)
+    public bool Speaks(NodeId node) =>
+        Groups.Level.Recorded >= ClusterLevel.Record ? Definition.Transport.Supports(node, ClusterLevel.Record)
+        : UsesPlacement ? SpeaksPlacement(node)
         : node == Self || Definition.Transport.ProtocolVersionOf(node) >= CatalogMessage.ProtocolVersion;
 
     /// <summary>Tells whether a node is known to run release 0.3 or later.</summary>
@@ -69,14 +86,22 @@ internal sealed record CatalogContext(
 
     public void Send(NodeId peer, CatalogPacket packet)
     {
-        if (Speaks(peer))
+        // A founder that turns out to be older must get the catalog, so that it stops with a format error.
+        if (Speaks(peer) || SpeaksPlacement(peer))
         {
             Definition.Transport.Send(peer, new CatalogMessage(CatalogCodec.WritePacket(packet)));
         }
     }
 
+    // A group that was founded on replaced nodes never gets a log, and names nodes that are long gone.
+    private static IEnumerable<Membership> LiveMembers(IEnumerable<HostedGroup> groups)
+    {
+        ILookup<bool, Membership> hasLog = groups.Select(group => group.Client.Status.Raft)
+            .ToLookup(raft => raft.LastLogId != LogId.Zero, raft => raft.Membership);
+        return hasLog[hasLog.Contains(true)];
+    }
+
     /// <summary>Gets the cluster's founders if this node has no group at all; otherwise nobody.</summary>
-    private Membership MembersWithoutGroups() => Groups.Names.Count == 0 && Groups.Catalog is null
-        ? new Membership(Definition.Directory.Founders.Select(founder => founder.InGroup()))
-        : Membership.None;
+    private Membership MembersWithoutGroups() =>
+        Groups.Catalog is null && Groups.All.All(group => group.Record.IsSeeded) ? Founders : Membership.None;
 }

@@ -30,6 +30,9 @@ internal sealed class CatalogFounder(
     /// <summary>Gets whether a founding was interrupted after this node had accepted it.</summary>
     public bool IsUnfinished => _vote.Accepted is not null && host.Groups.Catalog is null;
 
+    /// <summary>Gets or sets what names the founders of a new cluster that a round need not wait for.</summary>
+    public Func<IReadOnlyList<NodeId>> Absent { get; set; } = () => [];
+
     public void Receive(NodeId from, FoundingReply reply) => _replies.Writer.TryWrite((from, reply));
 
     public async Task<FoundingReply> VoteAsync(FoundingRequest request, CancellationToken token)
@@ -47,6 +50,26 @@ internal sealed class CatalogFounder(
             }
 
             return new FoundingReply(request.Round, _vote, catalog, [.. host.Nodes().Select(node => (long)node.Value)]);
+        }
+        finally
+        {
+            _voting.Release();
+        }
+    }
+
+    /// <inheritdoc cref="IRecordNode.Promise"/>
+    public async Task PromiseAsync(bool isFounding, CancellationToken token)
+    {
+        // From now on, a declared group without a record is a new one.
+        await Task.WhenAll(host.Groups.All.Where(group => host.Records.Find(group.Name) is null)
+            .Select(group => host.Changes.CreateAsync(group.Record))).WaitAsync(token).ConfigureAwait(false);
+        await _voting.WaitAsync(token).ConfigureAwait(false);
+        try
+        {
+            CatalogVote vote = _vote with { Level = ClusterLevel.Record, IsFounding = isFounding };
+            await host.Changes.WriteVoteAsync(vote).WaitAsync(stopping).ConfigureAwait(false);
+            (_vote, host.Groups.Level.Promised) = (vote, vote.Level);
+            host.Logger.RecordPromised(host.Self.Value);
         }
         finally
         {
@@ -110,6 +133,7 @@ internal sealed class CatalogFounder(
         while (round is { Decided: null, IsPreempted: false } && host.Groups.Catalog is null
             && (mayFound || !round.FoundNone))
         {
+            round.Excuse(mayFound ? Absent() : []);
             round.Propose();
             FoundingRequest request = round.Request;
             NodeId[] missing = [.. round.Missing];
@@ -126,7 +150,7 @@ internal sealed class CatalogFounder(
             if (!await CollectAsync(round, request, token).ConfigureAwait(false) && (mayFound || !round.FoundNone))
             {
                 ThrowIfOverdue(round, host.Time.GetElapsedTime(start));
-                if (round.Strangers.Count > 0)
+                if (round.Strangers.Count > 0 || (mayFound && round.Missing.Intersect(Absent()).Any()))
                 {
                     return;
                 }
@@ -169,7 +193,7 @@ internal sealed class CatalogFounder(
                     + $"group with {Describe(round.Strangers)}. Send the request to a node that knows all members.");
         }
 
-        if (isOverdue || (silent.Length > 0 && elapsed > GateTimeout))
+        if (isOverdue || (silent.Except(Absent()).Any() && elapsed > GateTimeout && !host.Groups.Level.IsFounding))
         {
             IEnumerable<NodeId> late = isOverdue ? round.Missing : silent;
             throw new CatalogException(

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -17,9 +18,11 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     private const int PageChanges = 16;
 
     private readonly SemaphoreSlim _reconciling = new(1);
-    private volatile CatalogState _heard = CatalogState.Empty;
+    private volatile CatalogState _heard = host.Records.Saved.Catalog;
     private volatile bool _isCatchingUp;
     private IReadOnlyList<string> _conflicts = [];
+    private SavedRecord _saved = host.Records.Saved;
+    private (int Changes, int Groups) _reconciled;
 
     /// <summary>Gets the longer of what this node has applied and what its peers have told it.</summary>
     public CatalogState State
@@ -42,12 +45,12 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     }
 
     /// <summary>Tells every peer how much this node knows. Whichever side is behind then gets a page.</summary>
-    public void Announce()
+    public void Announce(IEnumerable<NodeId> nodes)
     {
         if (host.Groups.Catalog is { Record: var catalog })
         {
             int count = State.Changes.Count;
-            foreach (NodeId peer in host.Nodes().Where(node => node != host.Self && MayTell(node)))
+            foreach (NodeId peer in nodes.Where(node => node != host.Self && MayTell(node)))
             {
                 host.Send(peer, new CatalogSync(catalog, count, count, []));
             }
@@ -79,6 +82,30 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
         {
             int start = Math.Min(count, sync.Count);
             host.Send(from, new CatalogSync(catalog, count, start, state.PageAt(start, PageChanges)));
+        }
+    }
+
+    /// <summary>Saves what this node knows, if that has changed. One call at a time.</summary>
+    public async Task SaveAsync(PlacementState placement, CancellationToken token)
+    {
+        CatalogState state = State;
+        if ((state.HasRecord || state.HasPlaced) && !host.IsRecovering()
+            && (state.Changes.Count, placement.Version) != (_saved.Catalog.Changes.Count, _saved.Placement.Version))
+        {
+            SavedRecord record = new(state, placement);
+            await host.Changes.SaveAsync(record).WaitAsync(token).ConfigureAwait(false);
+            _saved = record;
+        }
+    }
+
+    /// <summary>Reconciles unless nothing has changed since the last time. One call at a time.</summary>
+    public async Task ReconcileChangesAsync(CancellationToken token)
+    {
+        (int, int) present = (State.Changes.Count, host.Groups.Version);
+        if (present != _reconciled)
+        {
+            await ReconcileAsync(token).ConfigureAwait(false);
+            _reconciled = present;
         }
     }
 

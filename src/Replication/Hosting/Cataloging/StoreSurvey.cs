@@ -66,7 +66,9 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
         IEnumerable<HostedGroup> groups = host.Groups.Names.Where(name => PartitionName.StoreOf(name) == query.Store)
             .Select(host.Groups.Find).OfType<HostedGroup>();
         return new StoreReport(
-            query.Round, options.HoldUpgrade || !options.StoreDefaults.EnableRevisions, runtime.IsDiskFull,
+            query.Round,
+            (options.HoldUpgrade && !host.Groups.Level.IsPastRevisions) || !options.StoreDefaults.EnableRevisions,
+            runtime.IsDiskFull,
             [.. groups.Select(ReportOf)]);
     }
 

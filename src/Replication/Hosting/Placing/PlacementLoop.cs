@@ -66,7 +66,7 @@ internal sealed class PlacementLoop : IPlacementNode
 
     public int GroupCount => _host.Groups.Names.Count;
 
-    public PlacementState State => _host.Groups.CatalogMachine.Placement;
+    public PlacementState State => _host.Placement;
 
     public GroupStatus? CatalogStatus => _host.Groups.Catalog?.Client.Status;
 

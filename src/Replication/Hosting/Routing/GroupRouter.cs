@@ -111,7 +111,7 @@ internal sealed class GroupRouter : IGroupAccess
         {
             token.ThrowIfCancellationRequested();
             if (!Knows(name)
-                && (View.Placement.Version > 0 || PartitionName.TryParse(name, out _) || _host.Groups.Any(IsPlaced)))
+                && (View.Catalog.HasPlaced || PartitionName.TryParse(name, out _) || _host.Groups.Any(IsPlaced)))
             {
                 throw Unavailable($"Node {_host.NodeId} cannot read the catalog to look for '{name}'.");
             }

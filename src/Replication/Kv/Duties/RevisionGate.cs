@@ -14,7 +14,7 @@ internal sealed class RevisionGate(
 
     protected override int AllowedFormat =>
         !options.EnableRevisions || !environment.AllowsRevisions || machine.RevisionEngine is null ? GroupFormat.First
-        : environment.HoldsUpgrade ? GroupFormat.Revisions
+        : environment.HoldsUpgrade && !Level.IsPastRevisions ? GroupFormat.Revisions
         : GroupFormat.Upgraded;
 
     protected override int NextFormat => machine.PublishedHead is null ? GroupFormat.Revisions : GroupFormat.Upgraded;

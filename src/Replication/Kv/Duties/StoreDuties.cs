@@ -74,7 +74,7 @@ internal sealed class StoreDuties : IGroupDuties
         Gate.HoldsWrites(group, turn) || _floor.HoldsWrites() || HoldsReads(group, turn);
 
     public bool HoldsReads(ReplicaGroup group, TurnContext turn) =>
-        _deadlines.Holds(group, turn) || _exact?.Holds(group, turn) == true;
+        _deadlines.Holds(group, turn) || _exact?.Holds(group, turn) == true || Gate.HoldsReads(group, turn);
 
     public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
         Gate.Intercept(group, turn, from, message);

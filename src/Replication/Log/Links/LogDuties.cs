@@ -23,8 +23,9 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     public override int Format => machine.PublishedHead?.Format ?? GroupFormat.First;
 
-    protected override int AllowedFormat =>
-        HoldsUpgrade || machine.LinkEngine is null ? GroupFormat.First : GroupFormat.Upgraded;
+    protected override int AllowedFormat => (HoldsUpgrade && !Level.IsPastRevisions) || machine.LinkEngine is null
+        ? GroupFormat.First
+        : GroupFormat.Upgraded;
 
     protected override int NextFormat => GroupFormat.Upgraded;
 

@@ -8,15 +8,22 @@ namespace Replication.Storage.Identity;
 /// <param name="AcceptedBallot">The ballot of <paramref name="Accepted"/>; 0 for none.</param>
 /// <param name="Accepted">The proposed catalog group.</param>
 /// <remarks>The file holds, little-endian: incarnation (4), both ballots (8 each), and if a proposal was accepted its
-/// group id (8) and founders.</remarks>
+/// group id (8) and founders. Version 2 starts with the level and <see cref="IsFounding"/> (1 each).</remarks>
 internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupRecord? Accepted)
 {
     public const string FileName = "catalog-vote";
     private const int FormatVersion = 1;
+    private const int LevelVersion = 2;
 
     public static CatalogVote None { get; } = new(0, 0, null);
 
-    /// <summary>Reads the vote. One from before a quorum recovery is void.</summary>
+    /// <summary>Gets the level that the node has agreed to. With one, earlier releases refuse the file.</summary>
+    public ClusterLevel Level { get; init; }
+
+    /// <summary>Gets whether it agreed as a founder of a new cluster.</summary>
+    public bool IsFounding { get; init; }
+
+    /// <summary>Reads the vote. Of one from before a quorum recovery, only the level counts.</summary>
     /// <exception cref="Errors.StorageCorruptedException">The file is damaged.</exception>
     public static CatalogVote Read(IFileSystem files, int incarnation)
     {
@@ -25,11 +32,19 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             return None;
         }
 
-        byte[] content = AtomicFile.Read(files, FileName, FormatVersion);
+        byte[] content = AtomicFile.Read(files, FileName, out int version, FormatVersion, LevelVersion);
         using BinaryReader reader = new(new MemoryStream(content));
+        CatalogVote vote = version == FormatVersion
+            ? None
+            : None with { Level = (ClusterLevel)reader.ReadByte(), IsFounding = reader.ReadBoolean() };
         (int writtenIn, long promised, long accepted) = (reader.ReadInt32(), reader.ReadInt64(), reader.ReadInt64());
-        return writtenIn != incarnation ? None : new(promised, accepted, accepted == 0 ? null : GroupRecord.OfCatalog(
-            new GroupId(reader.ReadInt64()), MembershipCodec.Read(reader.ReadBytes(content.Length))));
+        return writtenIn != incarnation ? vote : vote with
+        {
+            Promised = promised,
+            AcceptedBallot = accepted,
+            Accepted = accepted == 0 ? null : GroupRecord.OfCatalog(
+                new GroupId(reader.ReadInt64()), MembershipCodec.Read(reader.ReadBytes(content.Length))),
+        };
     }
 
     /// <summary>Replaces the file durably.</summary>
@@ -37,6 +52,12 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
     {
         using MemoryStream stream = new();
         using BinaryWriter writer = new(stream);
+        if (Level != ClusterLevel.None)
+        {
+            writer.Write((byte)Level);
+            writer.Write(IsFounding);
+        }
+
         writer.Write(incarnation);
         writer.Write(Promised);
         writer.Write(AcceptedBallot);
@@ -46,6 +67,6 @@ internal sealed record CatalogVote(long Promised, long AcceptedBallot, GroupReco
             writer.Write(MembershipCodec.Write(Accepted.Founders!));
         }
 
-        AtomicFile.Write(files, FileName, FormatVersion, stream.ToArray());
+        AtomicFile.Write(files, FileName, Level == ClusterLevel.None ? FormatVersion : LevelVersion, stream.ToArray());
     }
 }

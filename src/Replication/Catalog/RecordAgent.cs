@@ -1,0 +1,176 @@
+using Replication.Groups;
+using Replication.Groups.Formats;
+using Replication.Primitives;
+using Replication.Raft;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Catalog;
+
+/// <summary>Takes a node through the gate to the cluster's record, and has the catalog decide about the node's
+/// declared groups. Stepped, with one owner. It sends nothing once both are done.</summary>
+internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSettings settings)
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FastInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan FastFor = TimeSpan.FromSeconds(5);
+
+    private readonly RecordGate _gate = new(node, settings);
+    private readonly HeldGroups _held = new(node);
+    private volatile RecordStatus _status = new([], [], []);
+    private byte[] _sent = [];
+    private Instant? _steppedAt;
+    private TimeSpan _clock;
+    private TimeSpan _changedAt;
+    private TimeSpan _sendAt;
+    private TimeSpan? _mayFoundSince;
+
+    /// <summary>Gets the status as of the last step. Thread-safe.</summary>
+    public RecordStatus Status => _status;
+
+    private bool HasPromised => level.Promised >= ClusterLevel.Record;
+
+    private TimeSpan Pause => _clock - _changedAt < FastFor ? FastInterval : Interval;
+
+    /// <summary>Handles a peer's report. A step should follow.</summary>
+    public void Received(NodeId from, RecordReport report)
+    {
+        if (_gate.ReportOf(from)?.Stage != report.Stage)
+        {
+            (_changedAt, _sendAt) = (_clock, _clock);
+        }
+
+        _gate.Received(from, report, _clock);
+    }
+
+    /// <summary>Observes, decides and acts. Returns when it wants the next step; an earlier one does no harm.</summary>
+    public Instant Step(Instant now)
+    {
+        // A pause of this process does not count against an absent founder.
+        _clock += new TimeSpan(Math.Min((now - (_steppedAt ?? now)).Ticks, 4 * Pause.Ticks));
+        _steppedAt = now;
+        CatalogState catalog = node.Catalog;
+        level.Recorded = catalog.Level;
+        _gate.Expire(_clock);
+        if (HasPromised)
+        {
+            _held.Step();
+        }
+
+        if (!catalog.HasRecord || _held.Open.Count > 0)
+        {
+            Report(catalog);
+        }
+
+        if (!HasPromised && (catalog.HasRecord || (settings.IsWilling && IsAgreed())))
+        {
+            node.Promise(_gate.IsFounding);
+        }
+
+        level.IsFounding = !HasPromised && _gate.IsFounding;
+        NodeId[] waitingFor = catalog.HasRecord ? []
+            : _gate.Missing(HasPromised ? GateStage.Promised : GateStage.Willing);
+        _status = new RecordStatus(waitingFor, _gate.Absent, _held.Conflicts);
+        if (node.CatalogStatus is { } status)
+        {
+            Decide(catalog, status);
+        }
+        else
+        {
+            FoundCatalog();
+        }
+
+        return now + (catalog.HasRecord && _held.IsSettled ? Interval : Pause);
+    }
+
+    // A node that has promised has seen that all were willing. That reaches the nodes that know only some others.
+    private bool IsAgreed() =>
+        _gate.HaveAllReached(GateStage.Willing) || _gate.Reports.Any(report => report.Stage >= GateStage.Promised);
+
+    private void Report(CatalogState catalog)
+    {
+        NodeId[] nodes = node.ListNodes();
+        RecordReport report = CreateReport(catalog, nodes);
+        _gate.Received(node.Id, report, _clock);
+        _gate.Observe(nodes, _clock);
+        byte[] packet = CatalogCodec.WritePacket(report);
+        if (!packet.AsSpan().SequenceEqual(_sent))
+        {
+            (_sent, _changedAt, _sendAt) = (packet, _clock, _clock);
+        }
+
+        if (_clock < _sendAt)
+        {
+            return;
+        }
+
+        _sendAt = _clock + Pause;
+        foreach (NodeId peer in nodes.Union(_gate.Senders.Where(id => _gate.ReportOf(id)!.Nodes.Contains(node.Id))))
+        {
+            if (peer != node.Id && node.Transport.Supports(peer, ClusterLevel.Record))
+            {
+                node.Transport.Send(peer, new CatalogMessage(packet));
+            }
+        }
+    }
+
+    private RecordReport CreateReport(CatalogState catalog, NodeId[] nodes)
+    {
+        if (!_held.HasRun || node.CatalogStatus is not { Raft.Membership: var cluster })
+        {
+            GateStage stage =
+                HasPromised ? GateStage.Promised : settings.IsWilling ? GateStage.Willing : GateStage.Holding;
+            return new(stage, _gate.IsFounding, nodes, [], []);
+        }
+
+        IEnumerable<ReportedGroup> groups = _held.Open.Select(group => Declarations.Describe(group, nodes))
+            .OrderBy(group => (!group.IsFounded, group.Source)).Take(Declarations.MaxBatch);
+        GroupId[] pinned = catalog.HasRecord ? [] : Declarations.FindPinned(node.ListGroups(), node.Id, cluster);
+        return new(GateStage.Reporting, _gate.IsFounding, nodes, [.. groups], pinned);
+    }
+
+    // The nodes take turns, because two proposers would delay each other.
+    private void FoundCatalog()
+    {
+        _mayFoundSince = _gate.HaveAllReached(GateStage.Promised) ? _mayFoundSince ?? _clock : null;
+        if (_clock - _mayFoundSince >= Interval * _gate.Senders.TakeWhile(id => id != node.Id).Count())
+        {
+            node.FoundCatalog();
+        }
+    }
+
+    private void Decide(CatalogState catalog, GroupStatus status)
+    {
+        RaftStatus raft = status.Raft;
+        if (!IsProposer(catalog, raft) || status.AppliedId.Term != raft.CurrentTerm || raft.Membership.IsJoint
+            || raft.CommitIndex < raft.MembershipIndex
+            || !(catalog.HasRecord || _gate.HaveAllReached(GateStage.Reporting)))
+        {
+            return;
+        }
+
+        RecordReport[] reports = [.. _gate.Reports];
+        Membership cluster = new(raft.Membership.Members);
+        if (Declarations.Decide(node, reports, cluster) is { Length: > 0 } changes)
+        {
+            node.Propose(changes);
+        }
+        else if (!catalog.HasRecord && !reports.Any(report => report.Groups.Any(group => group.IsFounded)))
+        {
+            GroupId[] pinned = [.. reports.SelectMany(report => report.Pinned).Distinct()];
+            node.Propose([CatalogChange.OfLevel(ClusterLevel.Record, cluster) with { Pinned = pinned }]);
+        }
+    }
+
+    // The leader may share no group with some node, and then cannot hear from all.
+    private bool IsProposer(CatalogState catalog, in RaftStatus raft) => raft.Role == RaftRole.Leader
+        || (!catalog.HasRecord && _gate.ReportOf(raft.Leader)?.Nodes.Count < _gate.ReportOf(node.Id)?.Nodes.Count);
+}
+
+/// <summary>What a <see cref="RecordAgent"/> shows to other threads.</summary>
+/// <param name="WaitingFor">The nodes that keep the gate closed.</param>
+/// <param name="Absent">The founders that the gate does not wait for.</param>
+/// <param name="Conflicts">The names under which the catalog has another group than this node.</param>
+internal sealed record RecordStatus(
+    IReadOnlyList<NodeId> WaitingFor, IReadOnlyList<NodeId> Absent, IReadOnlyList<string> Conflicts);

@@ -1,0 +1,38 @@
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Catalog;
+
+/// <summary>What a node tells the others until the cluster has its record, and afterwards while it has a group that
+/// the catalog lacks.</summary>
+/// <param name="Stage">How far the sender is.</param>
+/// <param name="IsFounding">Whether it takes the cluster for new, and has met no founder that objects.</param>
+/// <param name="Nodes">The members of its groups.</param>
+/// <param name="Groups">Some of its groups that the catalog lacks. Those that may have a history come first.</param>
+/// <param name="Pinned">Its groups whose members differ from the catalog's.</param>
+internal sealed record RecordReport(
+    GateStage Stage,
+    bool IsFounding,
+    IReadOnlyList<NodeId> Nodes,
+    IReadOnlyList<ReportedGroup> Groups,
+    IReadOnlyList<GroupId> Pinned) : CatalogPacket;
+
+/// <summary>A group in a <see cref="RecordReport"/>. Only a founded one can have or get a history.</summary>
+internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, bool IsFounded);
+
+/// <summary>A node's progress through the gate. The numbers are sent between nodes.</summary>
+internal enum GateStage : byte
+{
+    /// <summary>Its settings or its engine keep the level down.</summary>
+    Holding = 0,
+
+    /// <summary>It would agree, and has written nothing.</summary>
+    Willing = 1,
+
+    /// <summary>It founds no declared group by itself any more, and no older release opens its directory.</summary>
+    Promised = 2,
+
+    /// <summary>It also has the catalog, and reports its groups.</summary>
+    Reporting = 3,
+}

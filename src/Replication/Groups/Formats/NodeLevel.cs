@@ -1,0 +1,26 @@
+using Replication.Primitives;
+
+namespace Replication.Groups.Formats;
+
+/// <summary>What a node's format gates know of the cluster's level. Thread-safe.</summary>
+internal sealed class NodeLevel
+{
+    private volatile ClusterLevel _recorded;
+    private volatile ClusterLevel _promised;
+    private volatile bool _isFounding;
+    private volatile bool _hasUpgradedGroup;
+
+    /// <summary>Gets or sets the level in the catalog. Every group may take its format without asking.</summary>
+    public ClusterLevel Recorded { get => _recorded; set => _recorded = value; }
+
+    /// <summary>Gets or sets the level that this node has durably agreed to. New groups start in its format.</summary>
+    public ClusterLevel Promised { get => _promised; set => _promised = value; }
+
+    /// <summary>Gets or sets whether a new cluster is about to agree on its level.</summary>
+    public bool IsFounding { get => _isFounding; set => _isFounding = value; }
+
+    /// <summary>Gets whether release 0.2 is ruled out, so that holding the upgrade keeps the formats of 0.3.</summary>
+    public bool IsPastRevisions => _hasUpgradedGroup || _promised > ClusterLevel.Revisions;
+
+    public void GroupUpgraded() => _hasUpgradedGroup = true;
+}

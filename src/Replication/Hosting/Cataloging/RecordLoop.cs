@@ -1,0 +1,204 @@
+using System.Threading.Channels;
+using Replication.Catalog;
+using Replication.Groups;
+using Replication.Groups.Formats;
+using Replication.Groups.Shell;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using Replication.Transport;
+
+namespace Replication.Hosting.Cataloging;
+
+/// <summary>Steps a host's <see cref="RecordAgent"/>, and carries out its actions in the background.</summary>
+internal sealed class RecordLoop : IRecordNode
+{
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
+    private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(15);
+
+    private readonly CatalogContext _host;
+    private readonly HostRuntime _runtime;
+    private readonly CatalogReplica _replica;
+    private readonly CatalogFounder _founder;
+    private readonly CatalogClient _client;
+    private readonly Func<string, Func<CancellationToken, Task>, Task> _try;
+    private readonly RecordAgent _agent;
+    private readonly HashSet<string> _declared;
+    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
+
+    // Senders repeat themselves, so a full queue may drop reports.
+    private readonly Channel<(NodeId From, RecordReport Report)> _inbox =
+        Channel.CreateBounded<(NodeId, RecordReport)>(256);
+
+    // Only the loop uses these.
+    private readonly Dictionary<string, Task> _work = new(StringComparer.Ordinal);
+    private bool _hasWarned;
+
+    /// <summary>Creates the loop. <paramref name="tryAsync"/> runs named work, and logs its failure.</summary>
+    public RecordLoop(
+        CatalogContext host,
+        HostRuntime runtime,
+        CatalogReplica replica,
+        CatalogFounder founder,
+        CatalogClient client,
+        Func<string, Func<CancellationToken, Task>, Task> tryAsync)
+    {
+        (_host, _runtime, _replica, _founder, _client, _try) = (host, runtime, replica, founder, client, tryAsync);
+        _declared = new(DeclaredGroups.List(host.Definition).Select(group => group.Name), StringComparer.Ordinal);
+        RecordSettings settings = HostLevel.SettingsOf(
+            host.Definition, host.Records.Vote, host.Groups.WithCatalog.Any(CatalogContext.HasLog));
+        host.Groups.Level.IsFounding = settings.IsFounding;
+        _agent = new RecordAgent(this, host.Groups.Level, settings);
+    }
+
+    /// <inheritdoc cref="RecordAgent.Status"/>
+    public RecordStatus Status => _agent.Status;
+
+    public NodeId Id => _host.Self;
+
+    public ITransport Transport => _host.Definition.Transport;
+
+    public int Incarnation => _host.Incarnation;
+
+    public Membership Founders => _host.Founders;
+
+    public CatalogState Catalog => _replica.State;
+
+    public GroupStatus? CatalogStatus => _host.Groups.Catalog?.Client.Status;
+
+    public int GroupsVersion => _host.Groups.Version;
+
+    /// <summary>Asks for a step. Thread-safe.</summary>
+    public void Wake() => _wake.Writer.TryWrite(true);
+
+    /// <summary>Queues a report. Thread-safe.</summary>
+    public void Received(NodeId from, RecordReport report)
+    {
+        _inbox.Writer.TryWrite((from, report));
+        Wake();
+    }
+
+    /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        if (!Transport.Supports(Id, ClusterLevel.Record) && !_host.HasPromised)
+        {
+            _host.Groups.Level.IsFounding = false;
+            return;
+        }
+
+        try
+        {
+            MonotonicClock clock = new(_host.Time);
+            TimeSpan never = Timeout.InfiniteTimeSpan;
+            using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
+            while (_runtime.Fault is null)
+            {
+                timer.Change(clock.Until(Step(clock.Now)) + MinDelay, never);
+                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (!stopping.IsCancellationRequested)
+        {
+            _runtime.Failed(error);
+        }
+        finally
+        {
+            await Task.WhenAll(_work.Values).ConfigureAwait(false);
+        }
+    }
+
+    public IReadOnlyList<HeldGroup> ListGroups() =>
+    [
+        .. from record in _host.Records.Groups
+           let replica = _runtime.FindPlace(record.Id)?.Group
+           where !record.IsPlaced && replica is not null
+           orderby record.Id.Value
+           select new HeldGroup(record, _declared.Contains(record.Name), replica.Status, replica.IsIsolated),
+        .. _host.Groups.Dormant.Where(record => !record.IsSeeded)
+            .Select(record => new HeldGroup(record, IsDeclared: false, Status: null, IsIsolated: false)),
+    ];
+
+    public NodeId[] ListNodes() => _host.Nodes();
+
+    public bool Allows(string store, NodeId node) => _host.Allows(store, node);
+
+    public void Promise(bool isFounding)
+    {
+        // The catalog must be able to follow, or new declarations would wait for ever.
+        if (!_runtime.IsDiskFull && (CatalogStatus is not null || _host.FirstMembers().Members is not [_, ..] members
+            || _host.Definition.Options.CommitRule.Obstacle(members) is null))
+        {
+            Run("agree to the upgrade", token => _founder.PromiseAsync(isFounding, token));
+        }
+    }
+
+    public void FoundCatalog() => Run("found the catalog", token => _founder.FindAsync(mayFound: true, token));
+
+    public void Propose(IReadOnlyList<CatalogChange> changes)
+    {
+        if (!_host.IsRecovering())
+        {
+            // An accepted change wakes the loop. Another waits for the timer, so that repeating it does not spin.
+            Run("record its groups", token => _client.ChangeAsync(changes[0].Group.Name, [.. changes], token), false);
+        }
+    }
+
+    public void Found(GroupRecord record, Membership founders) =>
+        Run($"start '{record.Name}'", token => _host.Changes.FoundAsync(record, founders).WaitAsync(token), false);
+
+    public void Discard(GroupRecord record) => Run($"replace '{record.Name}'", async token =>
+    {
+        await _host.Changes.RemoveAsync(record.Name, record.Id).WaitAsync(token).ConfigureAwait(false);
+        await _replica.ReconcileAsync(record.Name, token).ConfigureAwait(false);
+    });
+
+    private Instant Step(Instant now)
+    {
+        foreach (string done in _work.Where(work => work.Value.IsCompleted).Select(work => work.Key))
+        {
+            _work.Remove(done);
+        }
+
+        for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
+        {
+            _agent.Received(arrival.From, arrival.Report);
+        }
+
+        Instant next = _agent.Step(now);
+        if (!_hasWarned && _runtime.Uptime >= WarnAfter)
+        {
+            _hasWarned = true;
+            WarnOfWaitingGroups();
+        }
+
+        return next;
+    }
+
+    private void WarnOfWaitingGroups()
+    {
+        string need = Status.WaitingFor.Count > 0
+            ? $"node {string.Join(", ", Status.WaitingFor)} to run release 0.4 without HoldUpgrade"
+            : "a majority with free disk space, a node that the residency rules allow, and the same kind on all nodes";
+        foreach (HeldGroup group in ListGroups().Where(group => group is { IsIsolated: true, HasLog: false }))
+        {
+            _host.Logger.DeclarationWaits(group.Record.Name, need);
+        }
+    }
+
+    private void Run(string name, Func<CancellationToken, Task> work, bool wakes = true)
+    {
+        if (!_work.ContainsKey(name))
+        {
+            _work[name] = _try(name, async token =>
+            {
+                await work(token).ConfigureAwait(false);
+                if (wakes)
+                {
+                    Wake();
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,32 @@
+using Replication.Catalog;
+using Replication.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting;
+
+/// <summary>Derives a host's part in the upgrade gate from its definition.</summary>
+internal static class HostLevel
+{
+    // Long enough for a founder that was started with the others to connect and object.
+    private static readonly TimeSpan FounderWait = TimeSpan.FromSeconds(2);
+
+    /// <summary>Gets the highest level that a new node with these settings agrees to.</summary>
+    public static ClusterLevel Allowed(ReplicaHostOptions options, IKeyValueEngineFactory engines) =>
+        engines is not LsmEngineFactory || !options.StoreDefaults.EnableRevisions ? ClusterLevel.First
+        : options.HoldUpgrade ? ClusterLevel.Revisions
+        : options.MaxLevel;
+
+    /// <param name="definition">The host's definition, after its directory has recorded this start.</param>
+    /// <param name="vote">The node's vote.</param>
+    /// <param name="hasLog">Whether any group has an entry.</param>
+    public static RecordSettings SettingsOf(ReplicaHostDefinition definition, CatalogVote vote, bool hasLog)
+    {
+        bool isWilling = Allowed(definition.Options, definition.Engines) == ClusterLevel.Record;
+        bool isNew = vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1;
+        return new(
+            isWilling,
+            isWilling && isNew && definition.FoundingLevel is ClusterLevel.None or ClusterLevel.Record,
+            definition.FoundingLevel == ClusterLevel.Record ? TimeSpan.Zero : FounderWait);
+    }
+}

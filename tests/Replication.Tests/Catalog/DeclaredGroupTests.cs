@@ -1,0 +1,240 @@
+using Replication.Errors;
+using Replication.Groups.Formats;
+using Replication.Hosting;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Tests.Hosting;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Catalog;
+
+/// <summary>Deploys of a service whose next version declares one more store.</summary>
+public sealed class DeclaredGroupTests : IAsyncLifetime
+{
+    private const string Added = "invoices";
+
+    private HostCluster _cluster = new();
+    private bool _isNextVersion;
+    private bool _holds;
+
+    public Task InitializeAsync() => Task.CompletedTask;
+
+    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+
+    [Fact]
+    public async Task A_store_that_is_declared_after_growth_survives_the_founder()
+    {
+        await StartGrownAsync();
+
+        ReplicaHost founder = await DeployAsync(1, isNextVersion: true);
+        await founder.KeyValueStore(Added).PutStringAsync("1", "paid");
+        Assert.Equal([1, 2, 3], VotersOf(founder));
+        await _cluster.StopNodeAsync(founder);
+
+        Assert.Equal("paid", await (await _cluster.LeaderAsync(Added)).KeyValueStore(Added).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task Nodes_that_declare_a_name_at_once_share_one_history()
+    {
+        await StartGrownAsync();
+        await StopAllAsync();
+
+        _isNextVersion = true;
+        foreach (int id in Enumerable.Range(1, 3))
+        {
+            await _cluster.StartNodeAsync(id);
+        }
+
+        await _cluster.LeaderAsync(Added);
+        await Node(1).KeyValueStore(Added).PutStringAsync("1", "paid");
+        Assert.Equal("paid", await Node(3).KeyValueStore(Added).GetStringAsync("1"));
+        Assert.All(_cluster.Hosts, host => Assert.Equal([1, 2, 3], VotersOf(host)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_rollback_keeps_the_new_store(bool holds)
+    {
+        _holds = holds;
+        await StartAsync(1);
+        await (await DeployAsync(1, isNextVersion: true)).KeyValueStore(Added).PutStringAsync("1", "paid");
+
+        ReplicaHost previous = await DeployAsync(1, isNextVersion: false);
+
+        Assert.Equal("paid", await previous.KeyValueStore(Added).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task A_new_store_has_every_feature_while_a_node_is_down()
+    {
+        await StartAsync(3);
+        await _cluster.StopNodeAsync(Node(3));
+
+        ReplicaHost host = await DeployAsync(2, isNextVersion: true);
+        await host.CreateStoreAsync("created");
+
+        await _cluster.LeaderAsync(Added);
+        await host.ReadBarrierAsync(Added);
+        Assert.Equal(GroupFormat.Upgraded, host.FindGroup(Added)!.Gate!.Format);
+        Assert.Equal(GroupFormat.Upgraded, host.FindGroup("created")!.Gate!.Format);
+    }
+
+    [Fact]
+    public async Task A_majority_of_founders_starts_with_every_feature_and_the_late_one_follows()
+    {
+        await StartFounderAsync(1);
+        await StartFounderAsync(2);
+
+        ReplicaHost leader = await _cluster.LeaderAsync();
+        await leader.KeyValueStore(Store).PutStringAsync("1", "new");
+        Assert.Equal(GroupFormat.Upgraded, leader.FindGroup(Store)!.Gate!.Format);
+        await UntilRecordedAsync();
+
+        await StartFounderAsync(3);
+        await UntilRecordedAsync();
+        Assert.Equal("new", await Node(3).KeyValueStore(Store).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task A_declaration_does_not_bring_back_a_deleted_store()
+    {
+        _isNextVersion = true;
+        await StartAsync(1);
+        await Assert.ThrowsAsync<CatalogException>(() => Node(1).DeleteStoreAsync(Added));
+        Assert.True(await (await DeployAsync(1, isNextVersion: false)).DeleteStoreAsync(Added));
+
+        await DeployAsync(1, isNextVersion: true);
+        ReplicaHost joiner = await AddAsync(2);
+
+        await UntilAsync(() => !joiner.Groups.Contains(Added));
+        Assert.DoesNotContain(await Node(1).ListStoresAsync(), store => store.Name == Added);
+    }
+
+    [Fact]
+    public async Task A_node_that_joins_with_a_declaration_gets_the_store_that_was_created_under_its_name()
+    {
+        await StartAsync(1);
+        StoreInfo created = await Node(1).CreateStoreAsync(Added);
+        await Node(1).KeyValueStore(Added).PutStringAsync("1", "paid");
+
+        _isNextVersion = true;
+        ReplicaHost joiner = await AddAsync(2);
+
+        await UntilAsync(() => joiner.FindGroup(Added)?.Id == created.Id);
+        Assert.Equal("paid", await joiner.OpenStore(Added).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task A_declaration_adopts_a_per_node_group_of_another_node()
+    {
+        await StartGrownAsync();
+        await Node(1).CreateGroupAsync(new GroupDefinition(Added, GroupKind.KeyValueStore));
+        await Node(1).KeyValueStore(Added).PutStringAsync("1", "paid");
+
+        ReplicaHost other = await DeployAsync(2, isNextVersion: true);
+
+        await UntilAsync(() => other.Placement.View.FindStore(Added) is not null);
+        Assert.Null(other.Placement.View.Catalog.Find(Added)!.Seed);
+        Assert.Equal("paid", await Node(1).KeyValueStore(Added).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task The_gate_waits_for_the_last_node_and_adopts_a_one_copy_store_as_pinned()
+    {
+        _holds = true;
+        await StartGrownAsync();
+        await (await DeployAsync(1, isNextVersion: true)).KeyValueStore(Added).PutStringAsync("1", "paid");
+
+        _holds = false;
+        await DeployAsync(1, isNextVersion: true);
+        await DeployAsync(2, isNextVersion: true);
+        await UntilAsync(() => Node(1).Record.WaitingFor is [{ Value: 3 }]);
+        Assert.Equal(ClusterLevel.None, CatalogVote.Read(_cluster.DiskOf(1), incarnation: 1).Level);
+        await DeployAsync(3, isNextVersion: true);
+        await UntilRecordedAsync();
+
+        Assert.Equal(
+            [Added],
+            Node(1).Placement.View.Placement.Roster.Groups.Values.Where(group => group.IsPinned).Select(g => g.Name));
+        Assert.Equal([1], VotersOf(Node(1)));
+        Assert.Equal("paid", await Node(1).KeyValueStore(Added).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task A_node_starts_from_its_saved_record_without_a_majority()
+    {
+        await StartAsync(3);
+        await Node(1).CreateStoreAsync(
+            "parts", GroupKind.KeyValueStore, new StoreLayout { Partitions = 3, Replicas = 1 });
+        await StopAllAsync();
+
+        ReplicaHost alone = await _cluster.StartNodeAsync(1);
+
+        Assert.Equal(3, alone.Placement.View.Placement.Count);
+        Assert.Equal(3, alone.Placement.View.FindStore("parts")?.Groups.Count);
+    }
+
+    private static IEnumerable<int> VotersOf(ReplicaHost host) =>
+        host.Status(Added).Raft.Membership.Members.Where(member => member.Votes).Select(member => member.Id.Value);
+
+    private ReplicaHost Node(int id) => _cluster.Hosts.Single(host => host.NodeId.Value == id);
+
+    private Task UntilRecordedAsync() => UntilAsync(() => _cluster.Hosts.All(
+        host => host.Placement.View.Placement.HasRecord));
+
+    private async Task StartAsync(int founders)
+    {
+        _cluster = await HostCluster.StartAsync(
+            options => options.HoldUpgrade = _holds, Define, founders: [.. Enumerable.Range(1, founders).Select(Member)]);
+        await (_holds ? _cluster.LeaderAsync() : UntilRecordedAsync());
+    }
+
+    private void Define(ReplicaHostDefinition definition)
+    {
+        if (_isNextVersion)
+        {
+            definition.KeyValueStores.Add(Added);
+        }
+    }
+
+    private async Task StartFounderAsync(int id)
+    {
+        InMemoryFileSystem disk = new();
+        DataDirectory.Initialize(disk, ClusterId, new NodeId(id), [Member(1), Member(2), Member(3)], Guid.NewGuid());
+        await _cluster.StartNodeAsync(id, disk);
+    }
+
+    private async Task StartGrownAsync()
+    {
+        await StartAsync(1);
+        await AddAsync(2);
+        await AddAsync(3);
+    }
+
+    private async Task<ReplicaHost> AddAsync(int id)
+    {
+        ReplicaHost joiner = await _cluster.StartJoinerAsync(id);
+        await Node(1).Cluster.AddNodeAsync(Member(id)).WaitAsync(Patience);
+        return joiner;
+    }
+
+    private async Task<ReplicaHost> DeployAsync(int id, bool isNextVersion)
+    {
+        await _cluster.StopNodeAsync(Node(id));
+        _isNextVersion = isNextVersion;
+        return await _cluster.StartNodeAsync(id);
+    }
+
+    private async Task StopAllAsync()
+    {
+        foreach (ReplicaHost host in _cluster.Hosts.ToArray())
+        {
+            await _cluster.StopNodeAsync(host);
+        }
+    }
+}
