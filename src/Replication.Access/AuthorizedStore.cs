@@ -1,6 +1,7 @@
 using Replication.Access.Binding;
 using Replication.Access.Filtering;
 using Replication.Access.Rules;
+using Replication.Hosting.Routing;
 using Replication.Kv;
 using Replication.Sessions;
 
@@ -182,7 +183,7 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         AccessCheck check = Check("OpenSession");
         check.Any(AccessRights.Write, KeyRange.All);
         return !check.Binds ? store.OpenSessionAsync(timeout, cancellationToken)
-            : store is not KeyValueStore local ? throw Owners.NeedsNode(check, "a session")
+            : RoutedStore.LocalOf(store) is not { } local ? throw Owners.NeedsNode(check, "a session")
             : SessionBinding.OpenAsync(check, local.OpenBoundSessionAsync, timeout, cancellationToken);
     }
 

@@ -1,4 +1,5 @@
 using Replication.Access.Rules;
+using Replication.Hosting.Routing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -38,7 +39,7 @@ internal static class LeaseBinding
     }
 
     private static KeyValueStore Local(in AccessCheck check, IKeyValueStore store) =>
-        store as KeyValueStore ?? throw Owners.NeedsNode(check, "a lease");
+        RoutedStore.LocalOf(store) ?? throw Owners.NeedsNode(check, "a lease");
 
     private static bool Read(in AccessCheck check, IKeyValueStore store, Func<EngineSnapshot, bool> read)
     {

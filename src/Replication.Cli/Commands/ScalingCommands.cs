@@ -220,9 +220,7 @@ internal static class ScalingCommands
             "An accepted request continues. Follow it with 'replication rebalance --status', or repeat this command "
             + "with --cancel.");
         long before = (await cluster.GetPlacementAsync()).CompletedMoves;
-        using ProgressLine<ClusterPlacement> progress = new(now =>
-            $"Moves: {now.CompletedMoves - before} done, {now.Moves.Count} running, {now.Pending.Count} waiting"
-            + (now.Blocked.Count > 0 ? $", {now.Blocked.Count} blocked" : ""));
+        using ProgressLine<ClusterPlacement> progress = new(now => PlacementText.ProgressOf(now, before));
         ClusterPlacement end = await run(progress);
         return (end, end.CompletedMoves - before);
     }

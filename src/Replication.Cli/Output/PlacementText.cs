@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Replication.Grpc.Doctor;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
 
@@ -9,7 +10,7 @@ namespace Replication.Cli.Output;
 internal static class PlacementText
 {
     public const string NothingPlaced =
-        "Every store is on every node. Only those created with --replicas or --partitions can move.";
+        "Every store is on every node. To let one move, run 'replication store update NAME --replicas N'.";
 
     public static void WriteNodes(ClusterPlacement placement, bool isJson)
     {
@@ -37,7 +38,10 @@ internal static class PlacementText
         }
 
         WriteMoves(("planned", plan.Moves), ("blocked", plan.Blocked));
-        Console.WriteLine($"Planned moves: {plan.Moves.Count}. Nothing was changed.");
+        long bytes = plan.Moves.Sum(move => move.Bytes);
+        Console.WriteLine(
+            $"Planned moves: {plan.Moves.Count}. Nothing was changed."
+            + (bytes > 0 ? $" They would copy {Amounts.Bytes(bytes)}." : ""));
     }
 
     public static void WritePlacement(ClusterPlacement placement, bool isJson)
@@ -59,6 +63,8 @@ internal static class PlacementText
                 ["moves"] = JsonOf(placement.Moves),
                 ["pending"] = JsonOf(placement.Pending),
                 ["blocked"] = JsonOf(placement.Blocked),
+                ["remainingBytes"] = placement.RemainingBytes,
+                ["secondsLeft"] = placement.EstimatedTimeLeft?.TotalSeconds,
             });
         }
         else if (placement.Groups.Count == 0)
@@ -73,9 +79,20 @@ internal static class PlacementText
                     group => new[] { group.Group, group.Nodes.Count > 0 ? string.Join(',', group.Nodes) : "-" }));
             Console.WriteLine();
             WriteMoves(("running", placement.Moves), ("waiting", placement.Pending), ("blocked", placement.Blocked));
+            if (placement.RemainingBytes > 0)
+            {
+                Console.WriteLine($"{RemainderOf(placement)}.");
+            }
+
             Console.WriteLine(placement.IsRebalancing ? "A rebalance is running." : "No rebalance is running.");
         }
     }
+
+    /// <summary>Describes the moves since a number of them had completed.</summary>
+    public static string ProgressOf(ClusterPlacement now, long before) =>
+        $"Moves: {now.CompletedMoves - before} done, {now.Moves.Count} running, {now.Pending.Count} waiting"
+        + (now.Blocked.Count > 0 ? $", {now.Blocked.Count} blocked" : "")
+        + (now.RemainingBytes > 0 ? $"; {RemainderOf(now)}" : "");
 
     public static JsonObject JsonOf(ClusterNode node) => new()
     {
@@ -86,6 +103,7 @@ internal static class PlacementText
         ["role"] = NameOf(node.Role),
         ["state"] = StateOf(node),
         ["reachable"] = node.IsReachable,
+        ["diskFull"] = node.IsDiskFull,
         ["replicas"] = node.Replicas,
     };
 
@@ -96,6 +114,9 @@ internal static class PlacementText
         ["to"] = IdOf(move.To),
         ["reason"] = NameOf(move.Reason),
         ["obstacle"] = move.Obstacle,
+        ["bytes"] = move.Bytes,
+        ["copiedBytes"] = move.CopiedBytes,
+        ["secondsLeft"] = move.EstimatedTimeLeft?.TotalSeconds,
     });
 
     private static void WriteMoves(params (string State, IReadOnlyList<MoveInfo> Moves)[] lists)
@@ -103,14 +124,30 @@ internal static class PlacementText
         if (lists.Any(list => list.Moves.Count > 0))
         {
             Terminal.WriteTable(
-                ["Group", "From", "To", "Reason", "State"],
+                ["Group", "From", "To", "Reason", "Data", "State"],
                 lists.SelectMany(list => list.Moves, (list, move) => new[]
                 {
                     move.Group, move.From.IsNone ? "-" : $"{move.From}", move.To.IsNone ? "-" : $"{move.To}",
-                    NameOf(move.Reason), move.Obstacle is null ? list.State : $"{list.State}: {move.Obstacle}",
+                    NameOf(move.Reason), DataOf(move),
+                    move.Obstacle is null ? list.State : $"{list.State}: {move.Obstacle}",
                 }));
         }
     }
+
+    private static string DataOf(MoveInfo move) => move.Bytes == 0 ? "-"
+        : move.CopiedBytes == 0 ? Amounts.Bytes(move.Bytes)
+        : $"{Amounts.Bytes(move.CopiedBytes)} of {Amounts.Bytes(move.Bytes)}{EstimateOf(move.EstimatedTimeLeft)}";
+
+    private static string RemainderOf(ClusterPlacement placement) =>
+        $"{Amounts.Bytes(placement.RemainingBytes)} to copy{EstimateOf(placement.EstimatedTimeLeft)}";
+
+    private static string EstimateOf(TimeSpan? left) => left switch
+    {
+        null => "",
+        { TotalMinutes: < 2 } time => $", about {(long)time.TotalSeconds} s left",
+        { TotalHours: < 3 } time => $", about {(long)time.TotalMinutes} min left",
+        { } time => $", about {(long)time.TotalHours} h left",
+    };
 
     private static int? IdOf(NodeId node) => node.IsNone ? null : node.Value;
 

@@ -62,6 +62,7 @@ internal static class PlacementConversions
         Member = MemberConversions.ToApi(node.Member.InGroup(node.Role)),
         Draining = node.IsDraining,
         Reachable = node.IsReachable,
+        DiskFull = node.IsDiskFull,
         Replicas = node.Replicas,
     };
 
@@ -76,6 +77,9 @@ internal static class PlacementConversions
         Reason = (Report.Reason)move.Reason,
         Obstacle = move.Obstacle ?? "",
         Copying = move.IsCopying,
+        Bytes = move.Bytes,
+        CopiedBytes = move.CopiedBytes,
+        BytesPerSecond = move.BytesPerSecond,
     };
 
     private static ClusterNode Read(Report.Node node) =>
@@ -83,6 +87,7 @@ internal static class PlacementConversions
         {
             IsDraining = node.Draining,
             IsReachable = node.Reachable,
+            IsDiskFull = node.DiskFull,
             Replicas = node.Replicas,
         };
 
@@ -95,5 +100,8 @@ internal static class PlacementConversions
     {
         Obstacle = move.Obstacle is "" ? null : move.Obstacle,
         IsCopying = move.Copying,
+        Bytes = move.Bytes,
+        CopiedBytes = move.CopiedBytes,
+        BytesPerSecond = move.BytesPerSecond,
     };
 }

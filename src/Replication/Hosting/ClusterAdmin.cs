@@ -134,7 +134,7 @@ public sealed class ClusterAdmin
                 throw new ClusterException(ClusterError.Canceled, "The rebalance was canceled.");
             }
 
-            if ((await PlanRebalanceAsync(cancellationToken).ConfigureAwait(false)).Moves is not [var left, ..])
+            if (await _watcher.CheckBalanceAsync(cancellationToken).ConfigureAwait(false) is not [var left, ..])
             {
                 return placement;
             }
@@ -167,6 +167,10 @@ public sealed class ClusterAdmin
     public Task<ClusterPlacement> WaitForMovesAsync(
         IProgress<ClusterPlacement>? progress = null, CancellationToken cancellationToken = default) =>
         _watcher.WaitAsync(NodeId.None, progress, cancellationToken);
+
+    internal Task WaitForReplicasAsync(
+        string store, int replicas, IProgress<ClusterPlacement>? progress, CancellationToken token) =>
+        _watcher.WaitAsync(MoveGoal.Replicas(store, replicas), progress, token);
 
     internal static NodeId Checked(NodeId node) => node.Value > 0
         ? node

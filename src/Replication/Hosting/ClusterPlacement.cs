@@ -32,6 +32,14 @@ public sealed record ClusterPlacement
     /// <summary>Gets whether a majority confirmed this state. Otherwise it is one node's last known copy.</summary>
     public bool IsCurrent { get; init; }
 
+    /// <summary>Gets about how many bytes the running and pending moves have yet to copy, as far as that is known.
+    /// </summary>
+    public long RemainingBytes => Moves.Concat(Pending).Sum(move => move.RemainingBytes);
+
+    /// <summary>Gets how long <see cref="RemainingBytes"/> take at the present rate; null if there is no rate yet.
+    /// </summary>
+    public TimeSpan? EstimatedTimeLeft => MoveInfo.TimeFor(RemainingBytes, Moves.Sum(move => move.BytesPerSecond));
+
     internal bool WasRebalanceCanceled { get; init; }
 
     /// <summary>Gets a number that orders the copies of different nodes.</summary>
@@ -52,6 +60,9 @@ public sealed record ClusterNode(ClusterMember Member, MemberRole Role)
     /// <summary>Gets whether the responding node is in contact with it.</summary>
     public bool IsReachable { get; init; }
 
+    /// <summary>Gets whether its disk is below the reserve, or a copy did not fit in the last five minutes.</summary>
+    public bool IsDiskFull { get; init; }
+
     /// <summary>Gets the number of its placed replicas, including those that are arriving or leaving.</summary>
     public int Replicas { get; init; }
 }
@@ -71,7 +82,7 @@ public sealed record GroupPlacement(string Group, IReadOnlyList<NodeId> Nodes)
 /// <summary>The replacement of one replica.</summary>
 /// <param name="Group">The name of the group.</param>
 /// <param name="From">The node that gives it up; none if the group only gains a replica.</param>
-/// <param name="To">The node that receives it; none if no node can.</param>
+/// <param name="To">The node that receives it; none if no node can, or if the group only loses a replica.</param>
 /// <param name="Reason">Why it moves.</param>
 public sealed record MoveInfo(string Group, NodeId From, NodeId To, MoveReason Reason)
 {
@@ -80,6 +91,23 @@ public sealed record MoveInfo(string Group, NodeId From, NodeId To, MoveReason R
 
     /// <summary>Gets whether the new replica is receiving the data.</summary>
     public bool IsCopying { get; init; }
+
+    /// <summary>Gets about how many bytes the move copies; 0 if none, or if the size is not known yet.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>Gets how many of the <see cref="Bytes"/> have arrived.</summary>
+    public long CopiedBytes { get; init; }
+
+    /// <summary>Gets the mean rate of the copy; 0 unless it runs and has been measured.</summary>
+    public long BytesPerSecond { get; init; }
+
+    /// <summary>Gets how long the rest of the copy takes at that rate; null without one.</summary>
+    public TimeSpan? EstimatedTimeLeft => TimeFor(RemainingBytes, BytesPerSecond);
+
+    internal long RemainingBytes => Math.Max(0, Bytes - CopiedBytes);
+
+    internal static TimeSpan? TimeFor(long bytes, long rate) =>
+        rate > 0 ? TimeSpan.FromSeconds(Math.Min(Math.Ceiling((double)bytes / rate), int.MaxValue)) : null;
 }
 
 /// <summary>Why a replica moves.</summary>
@@ -105,6 +133,15 @@ public enum MoveReason
 
     /// <summary>The group has fewer replicas than it should, as after a restore.</summary>
     MissingReplica = 6,
+
+    /// <summary>Its node's disk is below the reserve.</summary>
+    DiskFull = 7,
+
+    /// <summary>The group has more replicas than it should, because its count was lowered.</summary>
+    SurplusReplica = 8,
+
+    /// <summary>The group was on every node and is becoming placed. No data moves in this step.</summary>
+    Placing = 9,
 }
 
 /// <summary>What a rebalance would do after the moves in progress.</summary>

@@ -171,5 +171,5 @@ internal sealed class PlacementView(
 
     private string NoMajority(PlacedGroup group) =>
         $"The group has no majority. Start its unreachable nodes: {string.Join(", ", Unreachable(group))}. If they are "
-        + "lost, save the store's remaining data and delete it; see 'Recovery' in the manual.";
+        + $"lost for good, run 'replication recover --lost-nodes {string.Join(',', Unreachable(group))}'.";
 }

@@ -52,7 +52,7 @@ internal sealed class GroupRouter : IGroupAccess
 
     public bool IsPlaced(string group) => _host.FindGroup(group)?.Record.IsPlaced ?? _host.Placement.IsPlaced(group);
 
-    /// <summary>Tells whether this node hosts a group that never moves.</summary>
+    /// <summary>Tells whether this node hosts a group that is not placed.</summary>
     public bool IsUnplaced(string group) => _host.FindGroup(group) is { Record.IsPlaced: false };
 
     /// <summary>Tells whether another node may have to serve a name.</summary>
@@ -119,10 +119,10 @@ internal sealed class GroupRouter : IGroupAccess
     }
 
     public IKeyValueStore OpenStore(string group) =>
-        IsRouted(group) ? new RoutedStore(new(this, group)) : _host.KeyValueStore(group);
+        new RoutedStore(CallsOf(group, GroupKind.KeyValueStore, "key-value store"));
 
     public IReplicatedLog OpenLog(string group) =>
-        IsRouted(group) ? new RoutedLog(new(this, group), default) : _host.ReplicatedLog(group);
+        new RoutedLog(CallsOf(group, GroupKind.ReplicatedLog, "replicated log"), default);
 
     public GroupLinks Links(string group) => !IsPlaced(group)
         ? ((IGroupAccess)this).Links(group)
@@ -191,9 +191,16 @@ internal sealed class GroupRouter : IGroupAccess
     private HostedGroup? Hosted(string group) =>
         _host.FindGroup(group) ?? (IsPlaced(group) ? throw GroupRemovedException.Moved(group) : null);
 
-    private bool IsRouted(string group)
+    // An unplaced group may be placed while its handle is in use.
+    private RoutedCalls CallsOf(string group, GroupKind kind, string kindName)
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
-        return _host.FindGroup(group)?.Record.IsPlaced ?? PartitionCountOf(group) is null;
+        return _host.FindGroup(group) switch
+        {
+            { Record.IsPlaced: true } => new(this, group),
+            null when PartitionCountOf(group) is null => new(this, group),
+            { } own when own.Record.Kind == kind => new(this, group, new OwnGroup(own, this)),
+            _ => throw Missing(kindName, group),
+        };
     }
 }

@@ -6,34 +6,21 @@ using Replication.Sessions;
 namespace Replication.Hosting.Routing;
 
 /// <summary>Runs a host's calls on a replica of one group, and on another if that one leaves. Thread-safe.</summary>
-internal sealed class RoutedCalls(GroupRouter router, string group)
+/// <param name="router">The host's router.</param>
+/// <param name="group">The group's name.</param>
+/// <param name="own">The group, if it is unplaced so far. It gets all calls, without retries, until it is placed.</param>
+internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? own = null)
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));
 
     public string Group => group;
 
-    /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
-    public async ValueTask<T> RunAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token)
-    {
-        long start = router.Time.GetTimestamp();
-        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
-        for (int attempt = 0; ; attempt++)
-        {
-            if (router.Find(group, attempt) is { } replica)
-            {
-                try
-                {
-                    return await call(replica).ConfigureAwait(false);
-                }
-                catch (Exception e) when (HasLeft(replica, e))
-                {
-                    // Another replica is next.
-                }
-            }
+    /// <summary>Gets the group while it is unplaced.</summary>
+    public OwnGroup? Unplaced => own is { IsPlaced: false } ? own : null;
 
-            await PauseAsync(IsLate(start) ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
-        }
-    }
+    /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
+    public ValueTask<T> RunAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token) =>
+        Unplaced is { } local ? call(local) : RouteAsync(call, token);
 
     public async ValueTask ExecuteAsync(Func<IGroupAccess, ValueTask> call, CancellationToken token) =>
         await RunAsync<bool>(
@@ -93,7 +80,7 @@ internal sealed class RoutedCalls(GroupRouter router, string group)
         (long start, bool hasBegun) = (router.Time.GetTimestamp(), false);
         for (int attempt = 0; ; attempt++)
         {
-            if (router.Find(group, attempt) is { } replica)
+            if ((Unplaced ?? router.Find(group, attempt)) is { } replica)
             {
                 IAsyncEnumerator<T>? items = null;
                 bool wasOpen = false;
@@ -109,8 +96,8 @@ internal sealed class RoutedCalls(GroupRouter router, string group)
                                 yield break;
                             }
                         }
-                        catch (Exception e) when (
-                            HasLeft(replica, e) || (waits && hasBegun && e is QuorumUnavailableException))
+                        catch (Exception e) when (Unplaced is null
+                            && (HasLeft(replica, e) || (waits && hasBegun && e is QuorumUnavailableException)))
                         {
                             // An idle stream ends without an item when its replica leaves.
                             wasOpen |= items is not null && e is not QuorumUnavailableException;
@@ -138,10 +125,32 @@ internal sealed class RoutedCalls(GroupRouter router, string group)
     private static bool IsHandover(RejectReason reason) =>
         reason is RejectReason.NotLeader or RejectReason.TransferInProgress or RejectReason.Stopping;
 
+    private async ValueTask<T> RouteAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token)
+    {
+        long start = router.Time.GetTimestamp();
+        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
+        for (int attempt = 0; ; attempt++)
+        {
+            if (router.Find(group, attempt) is { } replica)
+            {
+                try
+                {
+                    return await call(replica).ConfigureAwait(false);
+                }
+                catch (Exception e) when (HasLeft(replica, e))
+                {
+                    // Another replica is next.
+                }
+            }
+
+            await PauseAsync(IsLate(start) ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
+        }
+    }
+
     private bool HasLeft(IGroupAccess replica, Exception error) => error switch
     {
         GroupRemovedException removed => removed.IsMoved,
-        ObjectDisposedException => replica != router,
+        ObjectDisposedException => replica != router && replica != own,
         QuorumUnavailableException refused => IsHandover(refused.Reason),
         WriteFailedException { Outcome: WriteOutcome.Rejected } refused => IsHandover(refused.Reason),
         SessionRefusedException refused => IsHandover(refused.Reason),

@@ -15,20 +15,19 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Waits until a node is empty, or for all moves if it is none.</summary>
+    public Task<ClusterPlacement> WaitAsync(NodeId node, IProgress<ClusterPlacement>? progress, CancellationToken token) =>
+        WaitAsync(node.IsNone ? MoveGoal.AllMoves : MoveGoal.Drain(node), progress, token);
+
     public async Task<ClusterPlacement> WaitAsync(
-        NodeId node, IProgress<ClusterPlacement>? progress, CancellationToken token)
+        MoveGoal goal, IProgress<ClusterPlacement>? progress, CancellationToken token)
     {
         (long completed, TimeSpan standstill, long seenAt) = (-1, TimeSpan.Zero, time.GetTimestamp());
         for (long movableAt = time.GetTimestamp(); ; await Task.Delay(Interval, time, token).ConfigureAwait(false))
         {
             ClusterPlacement now = await ReadCurrentAsync(balance: false, token).ConfigureAwait(false);
             progress?.Report(now);
-            MoveInfo[] left =
-            [
-                .. now.Moves.Concat(now.Pending).Concat(BlockedOf(now))
-                    .Where(move => node.IsNone || move.From == node || move.To == node),
-            ];
-            if (node.IsNone ? left.Length == 0 && !now.IsRebalancing : IsDrained(now, node))
+            MoveInfo[] left = [.. now.Moves.Concat(now.Pending).Concat(BlockedOf(now)).Where(goal.Needs)];
+            if (goal.IsMet(now, left))
             {
                 return now;
             }
@@ -39,7 +38,7 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
             (completed, seenAt) = (now.CompletedMoves, time.GetTimestamp());
             if (standstill >= MaxStandstill)
             {
-                throw Blocked(left, node);
+                throw goal.Blocked(left);
             }
 
             // Each read runs the planner, so a large cluster is asked less often.
@@ -48,14 +47,37 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
             // Stuck moves may occupy the slots that the pending ones wait for.
             MoveInfo[] stuck = AreStuck(left) ? left : AreStuck(now.Moves) ? [.. now.Moves] : [];
             bool isCertain = now is { Moves: [], Pending: [] } && now.Nodes.All(n => n.IsReachable || n.IsDraining)
-                && stuck.All(move => move.To.IsNone);
+                && stuck.All(move => move.To.IsNone) && !now.Nodes.Any(n => n.IsDiskFull);
             if (stuck.Length == 0)
             {
                 movableAt = time.GetTimestamp();
             }
             else if (time.GetElapsedTime(movableAt) >= (isCertain ? 5 * Interval : Patience))
             {
-                throw Blocked(stuck, node);
+                throw goal.Blocked(stuck);
+            }
+        }
+    }
+
+    /// <summary>Checks the result of a rebalance, and returns the moves that another one would make.</summary>
+    /// <exception cref="ClusterException">There are none, but a replica is blocked or a disk stays full.</exception>
+    public async Task<IReadOnlyList<MoveInfo>> CheckBalanceAsync(CancellationToken token)
+    {
+        for (long start = time.GetTimestamp(); ; await Task.Delay(Interval, time, token).ConfigureAwait(false))
+        {
+            ClusterPlacement now = await ReadCurrentAsync(balance: true, token).ConfigureAwait(false);
+            MoveInfo[] blocked = [.. BlockedOf(now)];
+            ClusterNode? full = now.Nodes.FirstOrDefault(node =>
+                node is { IsDiskFull: true, IsReachable: true, IsDraining: false, Member.IsWitness: false });
+            if (now.Pending.Count > 0 || now.Groups.Count == 0 || (full is null && blocked is []))
+            {
+                return now.Pending;
+            }
+
+            // A node frees its space a little after the last move.
+            if (full is null || time.GetElapsedTime(start) >= Patience)
+            {
+                throw blocked is [] ? MoveGoal.StillFull(full!) : MoveGoal.AllMoves.Blocked(blocked);
             }
         }
     }
@@ -81,31 +103,10 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
         NodeId[] nodes = [.. placement.Nodes.Where(node => !node.Member.IsWitness).Select(node => node.Id)];
         HashSet<string> everywhere =
             [.. placement.Groups.Where(group => nodes.All(group.Nodes.Contains)).Select(group => group.Group)];
-        return placement.Blocked.Where(move => !move.From.IsNone || !everywhere.Contains(move.Group));
+        return placement.Blocked.Where(move =>
+            !move.From.IsNone || move.Reason == MoveReason.SurplusReplica || !everywhere.Contains(move.Group));
     }
 
     private static bool AreStuck(IReadOnlyList<MoveInfo> moves) =>
         moves.Count > 0 && moves.All(move => move.Obstacle is not null);
-
-    private static bool IsDrained(ClusterPlacement placement, NodeId node) =>
-        placement.Nodes.FirstOrDefault(each => each.Id == node) switch
-        {
-            null => !placement.Groups.Any(group => group.Nodes.Contains(node)),
-            { Replicas: 0 } => true,
-            { IsDraining: true } => false,
-            _ => throw new ClusterException(ClusterError.Canceled, $"The drain of node {node} was canceled."),
-        };
-
-    private static ClusterException Blocked(MoveInfo[] stuck, NodeId node)
-    {
-        IEnumerable<string> causes = stuck.Where(move => move.Obstacle is not null).DistinctBy(move => move.Group)
-            .GroupBy(move => move.Obstacle, move => move.Group).Take(3)
-            .Select(same => $"'{same.First()}'{(same.Count() > 1 ? $" and {same.Count() - 1} more" : "")}: {same.Key}")
-            .DefaultIfEmpty("No move makes progress. Run 'replication doctor' to find the cause.");
-        return new(ClusterError.Blocked, node.IsNone
-            ? $"Some replicas cannot move. {string.Join(' ', causes)}"
-                + (stuck.Any(move => !move.To.IsNone) ? " The planned moves continue when they can." : "")
-            : $"Node {node} cannot be drained now. {string.Join(' ', causes)} The drain continues when it can, unless "
-                + "you cancel it.");
-    }
 }

@@ -32,6 +32,7 @@ internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostP
                 {
                     IsDraining = state.Draining.Contains(member.Id),
                     IsReachable = IsReachable(view, member.Id),
+                    IsDiskFull = view.HealthOf(member.Id).IsDiskFull,
                     Replicas = replicas.GetValueOrDefault(member.Id),
                 }),
             ],
@@ -44,10 +45,8 @@ internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostP
             [
                 .. from running in view.Moves
                    let move = running.Group.Move!
-                   select Describe(running.Group.Id, move.From, move.To, move.Cause, running.Obstacle) with
-                   {
-                       IsCopying = running is { Phase: MovePhase.Copying, Obstacle: null },
-                   },
+                   let info = Describe(running.Group.Id, move.From, move.To, move.Cause, running.Obstacle)
+                   select WithProgress(info, running, ReplicaSizes.CopyOf(running.Group.Id, view.HealthOf(move.To))),
             ],
             Pending = [.. plan.Moves.Select(m => Describe(m.Group, m.From, m.To, m.Cause, view.ObstacleOf(m)))],
             Blocked = [.. plan.Blocked.Select(m => Describe(m.Group, m.From, NodeId.None, m.Cause, m.Obstacle))],
@@ -58,13 +57,31 @@ internal sealed class PlacementDescription(Cataloging.CatalogContext host, HostP
         };
 
         MoveInfo Describe(GroupId id, NodeId source, NodeId target, MoveCause cause, string? obstacle) =>
-            new(state.Find(id)!.Name, source, target, ReasonOf(source, cause)) { Obstacle = obstacle };
+            new(state.Find(id)!.Name, source, target, ReasonOf(source, cause))
+            {
+                Obstacle = obstacle,
+                Bytes = target.IsNone ? 0 : view.Sizes.Of(id) ?? 0,
+            };
+    }
+
+    private static MoveInfo WithProgress(MoveInfo move, MoveProgress running, CopyProgress? copy)
+    {
+        bool isCopying = running is { Phase: MovePhase.Copying, Obstacle: null };
+        return move with
+        {
+            IsCopying = isCopying,
+            CopiedBytes = running.Phase == MovePhase.Switching ? move.Bytes : Math.Min(move.Bytes, copy?.Bytes ?? 0),
+            BytesPerSecond = isCopying ? copy?.BytesPerSecond ?? 0 : 0,
+        };
     }
 
     private static int IndexOf(PlacedGroup group) => PartitionName.TryParse(group.Name, out var name) ? name.Index : 0;
 
     private static MoveReason ReasonOf(NodeId source, MoveCause cause) => cause switch
     {
+        MoveCause.Placing => MoveReason.Placing,
+        MoveCause.Surplus => MoveReason.SurplusReplica,
+        MoveCause.DiskFull => MoveReason.DiskFull,
         _ when source.IsNone => MoveReason.MissingReplica,
         MoveCause.DeadNode => MoveReason.DeadNode,
         MoveCause.Drain => MoveReason.Drain,
