@@ -11,7 +11,8 @@ namespace Replication;
 public sealed class ReplicationNode
 {
     internal const string NotStarted = "The replication node has not started. It starts with the application; an "
-        + "empty node then waits for 'replication bootstrap', and an upgraded one converts its data directory.";
+        + "empty node then waits for 'replication bootstrap', 'node add' or 'node replace', and an upgraded one "
+        + "converts its data directory.";
 
     private readonly TaskCompletionSource<ReplicaHost> _host = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly LeadershipWatch _leadership;
@@ -22,7 +23,7 @@ public sealed class ReplicationNode
     internal ReplicationNode(TimeProvider time, TimeSpan startWait) =>
         (_time, _startWait, _leadership) = (time, startWait, new LeadershipWatch(time));
 
-    /// <summary>Gets whether the node has started. An empty node starts when its cluster is founded.</summary>
+    /// <summary>Gets whether the node has started. An empty node starts when it is bootstrapped or added.</summary>
     public bool IsStarted => _host.Task.IsCompletedSuccessfully;
 
     /// <summary>Gets the host, for status, membership changes and state machines.</summary>

@@ -17,18 +17,21 @@ public sealed class ReplicationNodeOptions
     /// derived from it. A name that is a UUID is the cluster id itself.</summary>
     public string? ClusterName { get; set; }
 
-    /// <summary>Gets or sets this node's id, from 1.</summary>
+    /// <summary>Gets or sets this node's id in <see cref="Members"/>, from 1. By default the host name decides.
+    /// </summary>
+    /// <remarks>A node that is added later may get another id, which <see cref="ReplicaHost.NodeId"/> gives.</remarks>
     public int NodeId { get; set; }
 
-    /// <summary>Gets the founding members, including this node. Later changes are made on the running cluster; after
+    /// <summary>Gets the founding members. Later changes are made on the running cluster; after
     /// the first start, only this node's entry is used.</summary>
     public IList<ClusterMember> Members { get; } = [];
 
     /// <summary>Gets or sets the data directory, relative to the content root. The default is <c>data</c>.</summary>
     public string DataDirectory { get; set; } = "data";
 
-    /// <summary>Gets or sets whether an empty node waits to be added to an existing cluster, instead of waiting for a
-    /// bootstrap. It needs an id that the cluster has never used. The default is false.</summary>
+    /// <summary>Gets or sets whether an empty node joins an existing cluster under <see cref="NodeId"/>, which that
+    /// cluster must never have used. The default is false: <c>replication node add ADDRESS</c> does not need it.
+    /// </summary>
     public bool Join { get; set; }
 
     /// <summary>Gets or sets whether a fault stops the application with exit code 1. The default is true.</summary>

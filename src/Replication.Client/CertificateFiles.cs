@@ -4,7 +4,8 @@ namespace Replication.Grpc;
 
 /// <summary>The files from which a node or a client loads its TLS certificates, and reloads them after a renewal.
 /// </summary>
-/// <remarks>Formats are detected from the content. Null or empty means that a setting is not used.</remarks>
+/// <remarks>Formats are detected from the content. Null or empty means that a setting is not used. On a node,
+/// <c>{id}</c> in the path of the certificate, the key or the password stands for the node id.</remarks>
 public sealed class CertificateFiles
 {
     private readonly ConcurrentDictionary<string, byte[]> _pipes = new(StringComparer.Ordinal);
@@ -25,6 +26,26 @@ public sealed class CertificateFiles
     public string? AuthorityPath { get; set; }
 
     internal CertificateFiles Copy() => (CertificateFiles)MemberwiseClone();
+
+    /// <summary>Gets a copy whose paths have a node's id in place of <c>{id}</c>.</summary>
+    internal CertificateFiles ForNode(int id)
+    {
+        const string Placeholder = "{id}";
+        if (id == 0 && CertificatePath?.Contains(Placeholder, StringComparison.Ordinal) == true)
+        {
+            throw new ArgumentException(
+                $"Certificate path '{CertificatePath}' needs a node id. List this host among the members, or set "
+                + "NodeId to an id that has a certificate.");
+        }
+
+        CertificateFiles copy = Copy();
+        copy.CertificatePath = Fill(CertificatePath);
+        copy.KeyPath = Fill(KeyPath);
+        copy.PasswordPath = Fill(PasswordPath);
+        return copy;
+
+        string? Fill(string? path) => path?.Replace(Placeholder, $"{id}", StringComparison.Ordinal);
+    }
 
     /// <summary>Reads a file. A pipe can be read only once, so its content is remembered.</summary>
     internal byte[] Read(string path)

@@ -61,7 +61,8 @@ public sealed class ReplicationClient : IDisposable
         // A node waits for elections and for the upgrade gate, which takes longer than an ordinary attempt.
         TimeSpan patient = TimeSpan.FromTicks(Math.Max(options.AttemptTimeout.Ticks, options.CallTimeout.Ticks / 2));
         _catalog = new RemoteCatalog(new RemoteCaller(_endpoints, _selector, options.CallTimeout, patient, clock));
-        Cluster = new(new RemoteCluster(new(_endpoints, _selector, options.CallTimeout, patient, clock)), clock);
+        RemoteCluster cluster = new(new(_endpoints, _selector, options.CallTimeout, patient, clock));
+        Cluster = new(cluster, cluster, clock);
         _callTimeout = options.CallTimeout;
         _time = clock;
     }

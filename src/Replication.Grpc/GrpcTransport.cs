@@ -20,7 +20,9 @@ using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Surveys;
 using Replication.Hosting;
+using Replication.Hosting.Enrolling;
 using Replication.Hosting.Routing;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
@@ -38,10 +40,13 @@ namespace Replication.Grpc;
 /// any thread.
 /// </remarks>
 public sealed class GrpcTransport
-    : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer, IRoutingTransport
+    : ITransport, ILinkTransport, ILinkDirectory, IFallbackTransport, IPlacementPolicy, ILivenessServer,
+    IRoutingTransport, IEnrollingTransport
 {
     private readonly GrpcTransportOptions _options;
     private readonly IPeerJudge _judge;
+    private readonly DataDirectory? _directory;
+    private readonly WaitingNode? _waiting;
     private readonly QueuedLoggerFactory _loggers;
     private readonly ILogger _logger;
     private readonly TimeProvider _time;
@@ -82,26 +87,25 @@ public sealed class GrpcTransport
     public GrpcTransport(
         GrpcTransportOptions options, DataDirectory directory, ILoggerFactory? loggers = null,
             TimeProvider? time = null)
-        : this(options, JudgeOf(directory), directory.Members, loggers, time)
-    {
-    }
+        : this(options, JudgeOf(directory), directory.Members, loggers, time) => _directory = directory;
 
     internal GrpcTransport(
         GrpcTransportOptions options,
         IPeerJudge judge,
         IReadOnlyList<ClusterMember> members,
         ILoggerFactory? loggers,
-        TimeProvider? time)
+        TimeProvider? time, WaitingNode? waiting = null)
     {
         ArgumentNullException.ThrowIfNull(options);
         NodeIdentity identity = judge.Hello.Identity;
         GrpcTransportOptionsValidation.Validate(options, identity, members);
-        (_options, _judge) = (options, judge);
+        (_options, _judge, _waiting) = (options, judge, waiting);
         _loggers = new QueuedLoggerFactory(loggers ?? NullLoggerFactory.Instance);
         _logger = _loggers.CreateLogger("Replication.Grpc");
         _time = time ?? TimeProvider.System;
         TlsCredentials configured = new(options.Certificate, options.IntermediateCertificates, options.Authorities);
-        _certificates = new CertificateSource(configured, options.CertificateFiles, ValidateCertificate, _logger);
+        CertificateFiles? files = options.CertificateFiles?.ForNode(identity.NodeId.Value);
+        _certificates = new CertificateSource(configured, files, ValidateCertificate, _logger);
         _tls = new TlsSettings(() => _certificates.Current, _time, _logger);
         _connections = new ConnectionLimiter(
             open => ConnectionBudget.OfProcess(options.MaxClientConnections, open), _time, _logger);
@@ -177,28 +181,33 @@ public sealed class GrpcTransport
         LogStart();
     }
 
-    /// <summary>Listens until a bootstrap starts the node. Meanwhile peers are neither dialed nor accepted, and clients
-    /// are rejected so that they try another node.</summary>
-    internal static async Task WaitForBootstrapAsync(
-        GrpcTransportOptions options, FoundingDirectory directory, ILoggerFactory loggers, TimeProvider time,
-        Action listening, CancellationToken cancellationToken)
+    /// <summary>Listens until a bootstrap or an existing cluster starts the node. Meanwhile peers are neither dialed
+    /// nor accepted, and clients are rejected so that they try another node.</summary>
+    /// <returns>The level that all founders allow, if a bootstrap has heard from them all.</returns>
+    internal static async Task<ClusterLevel> WaitForBootstrapAsync(
+        GrpcTransportOptions options, FoundingDirectory directory, ClusterLevel allowed, ILoggerFactory loggers,
+        TimeProvider time, Action listening, CancellationToken cancellationToken)
     {
-        GrpcTransport transport = new(options, directory.Planned, loggers, time);
+        WaitingNode node = new(directory, options, loggers.CreateLogger("Replication.Grpc"), time);
+        ExistingClusterDetector detector = new(directory.Identity, options.ReconnectDelayMax, time);
+        GrpcTransport transport = new(options, detector, directory.Members, loggers, time, node);
         await using (transport.ConfigureAwait(false))
         {
-            ExistingClusterDetector detector = new(transport._judge.Hello, options.ReconnectDelayMax, time);
-
             // The detector refuses every peer, so nothing reaches a handler.
-            PeerListener peers = new(transport.ListenerSettings(handler: null!) with { Judge = detector });
-            BootstrapService service = new(directory, detector, transport.AuthorizeChange);
-            transport._errors.StartPhase =
-                "empty: run 'replication bootstrap' for a new cluster, or replace the node if it lost its data";
+            PeerListener peers = new(transport.ListenerSettings(handler: null!));
+            BootstrapService service = new(node, allowed, detector, transport.AuthorizeChange);
+            transport._errors.StartPhase = "empty: run 'replication bootstrap' for a new cluster, or else "
+                + "'replication node add' or 'node replace' with the endpoints of running members";
             await transport.ListenAsync(new ServiceTable().Add(service), peers.RunAsync, cancellationToken)
                 .ConfigureAwait(false);
+            detector.Listening();
             listening();
-            await service.StartRequested.WaitAsync(cancellationToken).ConfigureAwait(false);
+            return await node.Start.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
+
+    ICandidateChannel IEnrollingTransport.Dial(Uri address, NodeId member) =>
+        new CandidateChannel(new(member, address), _judge.Hello.Identity.ClusterId, _options, _tls, _time);
 
     async Task ILivenessServer.ServeDuringAsync(string phase, Func<Task> work, CancellationToken cancellationToken)
     {
@@ -257,6 +266,7 @@ public sealed class GrpcTransport
             .Add(new LinkAdminService(new LinkService(_keyValue.Calls, AuthorizeChange)))
             .Add(new CatalogService(() => _host?.Catalog, _errors, AuthorizeChange, _membership.Placement))
             .Add(new ImportService(_keyValue.Calls, _judge.Hello.Identity.ClusterId, needsOperator))
+            .Add(new EnrollmentService(_judge.Hello.Identity, _directory, _waiting, AuthorizeChange))
             .Add(new LeaseService(_keyValue))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
@@ -431,6 +441,7 @@ public sealed class GrpcTransport
             () => _reporter.Host?.Router.StoreNames ?? _host?.Groups, new(group => _host?.FindLinks(group)?.Status))
         {
             IsMember = certificate => !DiagnosticsService.MemberOf(_reporter, certificate).IsNone,
+            IsNode = shown => !OperatorCertificate.Authorize(shown, _judge.Hello.Identity.ClusterId).Node.IsNone,
         };
         AccessGate gate = new(_options.Access, $"{_judge.Hello.Identity.NodeId}", rules, _loggers, _time);
         gate.SetCertificate(_certificates.Current.Certificate);
@@ -463,7 +474,8 @@ public sealed class GrpcTransport
         if (_options.UsesTls)
         {
             NodeIdentity self = _judge.Hello.Identity;
-            OwnCertificate.ValidateNode(credentials, new(self.ClusterId, self.NodeId), _time.GetUtcNow());
+            NodeId id = _waiting?.CertifiedId(credentials) ?? self.NodeId;
+            OwnCertificate.ValidateNode(credentials, new(self.ClusterId, id), _time.GetUtcNow());
             _gate?.SetCertificate(credentials.Certificate);
         }
     }

@@ -58,16 +58,17 @@ internal static class GrpcTransportOptionsValidation
     public static string? RefusalOf(GrpcTransportOptions options, ClusterMember member)
     {
         Uri address = AddressOf(options, member);
+        string node = member.NodeId.IsNone ? "the new node" : $"node {member.NodeId}";
         string scheme = options.UsesTls ? "https" : "http";
         if (!address.IsAbsoluteUri || address.Scheme != scheme || address.Port <= 0)
         {
-            return $"The address {address} of node {member.NodeId} must be {scheme}://host:port, "
+            return $"The address {address} of {node} must be {scheme}://host:port, "
                 + $"because {nameof(options.Certificate)} is {(options.UsesTls ? "set" : "not set")}.";
         }
 
         return options.UsesTls || options.AllowPlaintextBeyondLoopback || Loopback.Contains(address)
             ? null
-            : $"The address {address} of node {member.NodeId} isn't a loopback address: set "
+            : $"The address {address} of {node} isn't a loopback address: set "
                 + $"{nameof(options.Certificate)}, or {nameof(options.AllowPlaintextBeyondLoopback)} to allow "
                 + $"unencrypted, unauthenticated access.";
     }

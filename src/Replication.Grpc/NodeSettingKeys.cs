@@ -34,6 +34,8 @@ internal static class NodeSettingKeys
         SettingKey.Text("TokenAudience", "Transport:Access:TokenAudience"),
     ];
 
+    public static IPAddress AllInterfaces => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
+
     /// <summary>Completes a listen address from the node's member address.</summary>
     public static IPEndPoint ListenAddress(IPEndPoint? configured, Uri member) =>
         configured is { Port: > 0 } ? configured : new(configured?.Address ?? InterfaceOf(member), member.Port);
@@ -47,6 +49,5 @@ internal static class NodeSettingKeys
     private static IPAddress InterfaceOf(Uri address) =>
         IPAddress.TryParse(address.DnsSafeHost, out IPAddress? ip) ? ip
         : address.IsLoopback ? IPAddress.Loopback
-        : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any
-        : IPAddress.Any;
+        : AllInterfaces;
 }

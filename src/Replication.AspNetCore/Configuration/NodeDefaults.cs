@@ -1,4 +1,6 @@
+using System.Net;
 using Microsoft.Extensions.Hosting;
+using Replication.Grpc.Founding;
 using Replication.Hosting;
 using Replication.Lifetime;
 using Replication.Raft.Quorums;
@@ -39,16 +41,16 @@ internal static class NodeDefaults
         else
         {
             Require(!string.IsNullOrWhiteSpace(options.ClusterName), "ClusterName is missing.");
-            Require(options.NodeId > 0, "NodeId is missing. Set it to this node's id in Members.");
+            Require(options.NodeId >= 0, $"NodeId is {options.NodeId}; it must be at least 1.");
             Require(
                 options.Members.DistinctBy(member => member.NodeId).Count() == options.Members.Count
                     && options.Members.DistinctBy(member => member.Address).Count() == options.Members.Count,
                 "Members repeats an id or an address: "
                 + $"{string.Join(", ", options.Members.Select(member => $"{member.NodeId}={member.Address}"))}.");
-            ClusterMember? self = options.Members.FirstOrDefault(member => member.NodeId.Value == options.NodeId);
-            Require(self is not null, $"Members has no entry for this node, whose NodeId is {options.NodeId}.");
+            string? problem = Locate(options);
+            Require(problem is null, problem!);
             options.Host.ClusterId = Grpc.NodeSettingKeys.ClusterIdOf(options.ClusterName!);
-            options.Host.NodeId = self!.NodeId;
+            options.Host.NodeId = new(options.NodeId);
             foreach (ClusterMember member in options.Members)
             {
                 Require(
@@ -57,12 +59,9 @@ internal static class NodeDefaults
                     + "Transport:CertificateFiles, or http addresses without. Beyond loopback, http also needs "
                     + "Transport:AllowPlaintextBeyondLoopback, which lets anyone on the network change everything.");
             }
-
-            options.Transport.Listen = Grpc.NodeSettingKeys.ListenAddress(
-                options.HasListenAddress ? options.Transport.Listen : null, self.Address);
         }
 
-        List<string> failures = ReplicaHostOptionsValidator.Check(options.Host);
+        List<string> failures = ReplicaHostOptionsValidator.Check(options.Host, needsNodeId: false);
         Require(failures.Count == 0, string.Join(' ', failures));
 
         string? Resolve(string? path) =>
@@ -75,6 +74,37 @@ internal static class NodeDefaults
                 throw new InvalidOperationException($"Configuration section '{section}' is invalid. {message}");
             }
         }
+    }
+
+    // Sets the node id and the listen address, or returns why it cannot. A node that is not listed needs no id.
+    private static string? Locate(ReplicationNodeOptions options)
+    {
+        IPEndPoint? listen = options.HasListenAddress ? options.Transport.Listen : null;
+        ClusterMember? self;
+        try
+        {
+            self = options.NodeId > 0
+                ? options.Members.FirstOrDefault(member => member.NodeId.Value == options.NodeId)
+                : SharedSettings.FindSelf(options.Members, Dns.GetHostName(), listen);
+        }
+        catch (ArgumentException e)
+        {
+            return e.Message;
+        }
+
+        listen = self is not null ? Grpc.NodeSettingKeys.ListenAddress(listen, self.Address)
+            : options.Join ? null
+            : SharedSettings.ListenAddress(options.Members, listen);
+        if (listen is null)
+        {
+            return (options.NodeId > 0
+                    ? $"Members has no entry for this node, whose NodeId is {options.NodeId}."
+                    : $"NodeId is missing, and Members has no entry for host '{Dns.GetHostName()}'.")
+                + " A node that waits for 'replication node add' needs only Transport:Listen, and no Join.";
+        }
+
+        (options.NodeId, options.Transport.Listen) = (self?.NodeId.Value ?? options.NodeId, listen);
+        return null;
     }
 
     private static void Isolate(ReplicationNodeOptions options)

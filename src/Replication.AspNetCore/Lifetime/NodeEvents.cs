@@ -8,15 +8,21 @@ internal static partial class NodeEvents
     [LoggerMessage(4001, LogLevel.Warning,
         "Node {Node} of cluster {Cluster} has no data in '{Directory}' and is waiting for bootstrap. For a new "
         + "cluster, start all members and run once: replication bootstrap --endpoints {Endpoint} . If the cluster "
-        + "exists, check the directory, or replace this node with one that has a new NodeId and Join set.")]
+        + "exists, check the directory, then run 'replication node replace ID ADDRESS' for a member that lost its "
+        + "data, or 'replication node add ADDRESS' for a new one.")]
     public static partial void WaitingForBootstrap(
         this ILogger logger, int node, Guid cluster, string directory, Uri endpoint);
+
+    [LoggerMessage(5682, LogLevel.Warning,
+        "This node of cluster {Cluster} has no data in '{Directory}' and is not a founding member. It waits on port "
+        + "{Port} for 'replication node add ADDRESS' or 'replication node replace ID ADDRESS'.")]
+    public static partial void WaitingToBeAdded(this ILogger logger, Guid cluster, string directory, int port);
 
     [LoggerMessage(4002, LogLevel.Information, "No cluster is configured. Running a single node in '{Directory}'.")]
     public static partial void RunningStandalone(this ILogger logger, string directory);
 
     [LoggerMessage(4003, LogLevel.Warning,
-        "Node {Node} is new. Add it to the cluster with 'replication members --add ID=ADDRESS'.")]
+        "Node {Node} is new. Add it to the cluster with 'replication node add ID=ADDRESS'.")]
     public static partial void WaitingToJoin(this ILogger logger, int node);
 
     [LoggerMessage(4004, LogLevel.Critical, "The replication node has failed and needs a restart.")]

@@ -5,6 +5,8 @@ using Microsoft.Extensions.Options;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Primitives;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Migration;
@@ -27,6 +29,7 @@ internal sealed class NodeLifetime(
     private Task _waiting = Task.CompletedTask;
     private Task? _stopped;
     private ReplicaHost? _host;
+    private ClusterLevel _foundingLevel;
 
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -76,6 +79,7 @@ internal sealed class NodeLifetime(
     private FoundingDirectory? OpenDirectory()
     {
         IFileSystem files = services.GetRequiredService<IFileSystem>();
+        _options.Host.NodeId = FoundingDirectory.NodeIdOf(files, _options.Host.NodeId);
         NodeIdentity identity = new(_options.Host.ClusterId, _options.Host.NodeId, Guid.NewGuid());
         if (_options.IsStandalone)
         {
@@ -104,8 +108,13 @@ internal sealed class NodeLifetime(
         {
             using (directory)
             {
-                await GrpcTransport.WaitForBootstrapAsync(
-                    _options.Transport, directory, loggers, time, OnListening, _stopping.Token).ConfigureAwait(false);
+                ClusterLevel allowed = HostLevel.Allowed(
+                    _options.Host,
+                    services.GetService<IKeyValueEngineFactory>() ?? ReplicaHostDefinition.DefaultEngines);
+                _foundingLevel = await GrpcTransport.WaitForBootstrapAsync(
+                    _options.Transport, directory, allowed, loggers, time, OnListening, _stopping.Token)
+                    .ConfigureAwait(false);
+                _options.Host.NodeId = directory.Identity.NodeId;
             }
 
             await StartHostAsync(_stopping.Token).ConfigureAwait(false);
@@ -120,8 +129,16 @@ internal sealed class NodeLifetime(
 
         void OnListening()
         {
-            _logger.WaitingForBootstrap(
-                _options.NodeId, _options.Host.ClusterId, _options.DataDirectory, directory.Planned.Self.Address);
+            (Guid cluster, string path) = (_options.Host.ClusterId, _options.DataDirectory);
+            if (directory.Founder is { } self)
+            {
+                _logger.WaitingForBootstrap(_options.NodeId, cluster, path, self.Address);
+            }
+            else
+            {
+                _logger.WaitingToBeAdded(cluster, path, _options.Transport.Listen.Port);
+            }
+
             listening.SetResult();
         }
     }
@@ -156,6 +173,7 @@ internal sealed class NodeLifetime(
     private async Task StartHostAsync(CancellationToken cancellationToken)
     {
         ReplicaHostDefinition definition = ReplicationServices.Define(services, _options.Host);
+        definition.FoundingLevel = _foundingLevel;
         GrpcTransport transport = (GrpcTransport)definition.Transport;
         _host = await ReplicaHost.StartAsync(definition, cancellationToken).ConfigureAwait(false);
         node.SetStarted(_host, transport);

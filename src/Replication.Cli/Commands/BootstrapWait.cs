@@ -2,19 +2,22 @@ using Microsoft.Extensions.Logging;
 using Replication.Cli.Settings;
 using Replication.Grpc;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>Keeps a node that has never run waiting until <c>replication bootstrap</c> founds its cluster.</summary>
+/// <summary>Keeps a node that has never run waiting until a bootstrap or an existing cluster starts it.</summary>
 internal static partial class BootstrapWait
 {
     /// <summary>Returns true when the node may start, and false if a signal ended the wait.</summary>
     public static async Task<bool> RunAsync(NodeSettings settings, ILoggerFactory loggers, StopSignals signals)
     {
-        IReadOnlyList<ClusterMember> members = RequiredSettings.Members(settings, "--wait-for-bootstrap");
-        if (ReplicaHostOptionsValidator.Check(settings.Host) is [_, ..] failures)
+        IReadOnlyList<ClusterMember> members = OwnIdentity.MayBeUnlisted(settings)
+            ? settings.Ranked(settings.Members.Values)
+            : RequiredSettings.Members(settings, "without --listen, --wait-for-bootstrap");
+        if (ReplicaHostOptionsValidator.Check(settings.Host, needsNodeId: false) is [_, ..] failures)
         {
             // The host checks them too, but only after the cluster has been founded.
             throw new ArgumentException($"The host's settings are invalid: {string.Join(' ', failures)}");
@@ -29,11 +32,13 @@ internal static partial class BootstrapWait
         }
 
         int node = identity.NodeId.Value;
-        settings.Network.Listen = settings.Listen ?? ListenAddress.Of(directory.Planned, identity.NodeId);
+        settings.Network.Listen = settings.Listen ??= ListenAddress.Of(directory.Founder!.Address);
         try
         {
-            await GrpcTransport.WaitForBootstrapAsync(
-                settings.Network, directory, loggers, TimeProvider.System, OnListening, signals.Requested);
+            ClusterLevel allowed = HostLevel.Allowed(settings.Host, ReplicaHostDefinition.DefaultEngines);
+            settings.FoundingLevel = await GrpcTransport.WaitForBootstrapAsync(
+                settings.Network, directory, allowed, loggers, TimeProvider.System, OnListening, signals.Requested);
+            settings.Host.NodeId = directory.Identity.NodeId;
             return true;
         }
         catch (OperationCanceledException) when (signals.Requested.IsCancellationRequested)
@@ -53,7 +58,16 @@ internal static partial class BootstrapWait
 
         void OnListening()
         {
-            LogWaiting(loggers.CreateLogger("Replication"), node, identity.ClusterId, path);
+            ILogger logger = loggers.CreateLogger("Replication");
+            if (directory.Founder is null)
+            {
+                LogUnlisted(logger, identity.ClusterId, path, settings.Network.Listen.Port);
+            }
+            else
+            {
+                LogWaiting(logger, node, identity.ClusterId, path);
+            }
+
             ReportLine.Waiting(node);
         }
     }
@@ -61,6 +75,12 @@ internal static partial class BootstrapWait
     [LoggerMessage(5500, LogLevel.Warning,
         "Node {Node} of cluster {Cluster} has no data in '{Directory}' and is waiting for bootstrap. For a new "
         + "cluster, start all members and run 'replication bootstrap' once. If the cluster exists, check the "
-        + "directory, or join it with a new node id.")]
+        + "directory, then run 'replication node replace ID ADDRESS' for a member that lost its data, or "
+        + "'replication node add ADDRESS' for a new one.")]
     private static partial void LogWaiting(ILogger logger, int node, Guid cluster, string directory);
+
+    [LoggerMessage(5683, LogLevel.Warning,
+        "This node of cluster {Cluster} has no data in '{Directory}' and is not a founding member. It waits on port "
+        + "{Port} for 'replication node add ADDRESS' or 'replication node replace ID ADDRESS'.")]
+    private static partial void LogUnlisted(ILogger logger, Guid cluster, string directory, int port);
 }

@@ -7,9 +7,11 @@ namespace Replication.Cli.Commands;
 /// <summary>Where a node listens that was not told so: at its own member's address.</summary>
 internal static class ListenAddress
 {
-    public static IPEndPoint Of(DataDirectory directory, NodeId node)
+    public static IPEndPoint Of(DataDirectory directory, NodeId node) =>
+        Of(directory.Members.First(m => m.NodeId == node).Address);
+
+    public static IPEndPoint Of(Uri address)
     {
-        Uri address = directory.Members.First(m => m.NodeId == node).Address;
         string host = address.Host.Trim('[', ']');
         if (host.Equals("localhost", StringComparison.OrdinalIgnoreCase))
         {

@@ -6,9 +6,9 @@ namespace Replication.Cli.Commands;
 /// <summary>Names what nobody can guess, when it is missing.</summary>
 internal static class RequiredSettings
 {
-    public static void Check(NodeSettings settings)
+    public static void Check(NodeSettings settings, bool needsNodeId = true)
     {
-        Need(settings.Host.NodeId.IsNone, "--node-id");
+        Need(needsNodeId && settings.Host.NodeId.IsNone, "--node-id");
         Need(settings.Host.ClusterId == Guid.Empty, "--cluster-id");
         Need(settings.DataDirectory.Length == 0, "--data-directory");
     }

@@ -27,7 +27,8 @@ internal static partial class RunCommand
             ThreadSettings.Apply();
         }
 
-        RequiredSettings.Check(settings);
+        OwnIdentity.Resolve(settings);
+        RequiredSettings.Check(settings, needsNodeId: !OwnIdentity.MayBeUnlisted(settings));
         AccessSettings.RequireAuditLog(settings);
         settings.Etcd.Validate(settings);
         using ReloadSignal reload = new();
@@ -98,7 +99,8 @@ internal static partial class RunCommand
         if (!Directory.Exists(path))
         {
             throw new NodeException(ExitCode.BadDirectory, $"--data-directory {path} does not exist: it was never "
-                + $"initialized. Check the path; if the node is new: {Tool.Name} init.");
+                + $"initialized. Check the path; for a new cluster: {Tool.Name} init. To join an existing one, add "
+                + "--wait-for-bootstrap true and --listen, then run 'replication node add' or 'node replace'.");
         }
 
         DataDirectory directory =
@@ -137,6 +139,7 @@ internal static partial class RunCommand
             Records = new FasterRecordLogFactory(),
             Transport = transport,
             LoggerFactory = loggers,
+            FoundingLevel = settings.FoundingLevel,
         };
         foreach (string store in settings.Stores)
         {

@@ -12,13 +12,20 @@ using Replication.Storage.Identity;
 
 namespace Replication.Cli.Commands;
 
-/// <summary>Adds, drains, removes and lists a cluster's nodes, and balances its replicas.</summary>
+/// <summary>Adds, replaces, drains, removes and lists a cluster's nodes, and balances its replicas.</summary>
 internal static class ScalingCommands
 {
-    private static readonly Argument<string> Member = CommandLine.Argument("NODE", SettingText.LearnerForm, text =>
+    // The default scheme depends on other options, so these texts are read again later.
+    private static readonly Argument<string> Member = CommandLine.Argument(
+        "NODE", $"{SettingText.NewNodeForm}; with ID= in front for a node from 'init --join true'", text =>
+        {
+            _ = HasId(text) ? SettingText.Member(text).Address : SettingText.NewNode(text).Address;
+            return text;
+        });
+
+    private static readonly Argument<string> Empty = CommandLine.Argument("NODE", SettingText.NewNodeForm, text =>
     {
-        // The default scheme depends on other options, so the text is read again later.
-        _ = SettingText.Member(text);
+        _ = SettingText.NewNode(text);
         return text;
     });
 
@@ -32,9 +39,11 @@ internal static class ScalingCommands
     private static readonly Option<bool> Status =
         CommandLine.Flag("--status", "show where the replicas are and which ones move, and change nothing");
 
-    public static Command Node() => new("node", "Add, drain, remove and list the nodes of a cluster.")
+    public static Command Node() => new("node", "Add, replace, drain, remove and list the nodes of a cluster.")
     {
-        Define(new("add", "Add a running node that was initialized with --join true.") { Member }, AddAsync)
+        Define(new("add", "Add an empty, waiting node under a new id.") { Member }, AddAsync)
+            .WithSettings("ChangeTimeout", "RegionPriorities"),
+        Define(new("replace", "Replace a dead or live node with an empty, waiting one.") { Id, Empty }, ReplaceAsync)
             .WithSettings("ChangeTimeout", "RegionPriorities"),
         Define(new("drain", "Move all placed replicas off a live or dead node.") { Id, Cancel, NoWait }, DrainAsync),
         Define(new("remove", "Remove a drained node.") { Id }, RemoveAsync).WithSettings("ChangeTimeout"),
@@ -60,10 +69,18 @@ internal static class ScalingCommands
         },
         hasStore: false);
 
+    private static bool HasId(string text) => text.Split(',')[0].Contains('=', StringComparison.Ordinal);
+
     private static async Task AddAsync(ClientContext context)
     {
         NodeSettings settings = context.Settings;
         string text = context.Arguments.GetRequiredValue(Member);
+        if (!HasId(text))
+        {
+            await EnrollAsync(context, text, NodeId.None);
+            return;
+        }
+
         ClusterMember member = settings.Ranked([SettingText.Member(text, settings.DefaultScheme)])[0];
         if (!context.IsJson)
         {
@@ -71,8 +88,34 @@ internal static class ScalingCommands
         }
 
         await ChangeAsync(context, $"Adding node {member.NodeId}", cluster => cluster.AddNodeAsync(member));
+        await PrintAddedAsync(context, member.NodeId, NodeId.None);
+    }
+
+    private static Task ReplaceAsync(ClientContext context) =>
+        EnrollAsync(context, context.Arguments.GetRequiredValue(Empty), new(context.Arguments.GetValue(Id)));
+
+    private static async Task EnrollAsync(ClientContext context, string text, NodeId old)
+    {
+        (Uri address, string? region, int? priority) = SettingText.NewNode(text, context.Settings.DefaultScheme);
+        if (context.Settings.RegionPriorities is not null && (region is not null || priority is not null))
+        {
+            ClusterMember given = new(old, address, priority ?? 1) { Region = region ?? "" };
+            priority = context.Settings.Ranked([given])[0].Priority;
+        }
+
+        NodeId id = default;
+        await ChangeAsync(
+            context, old.IsNone ? $"Adding {address.Authority}" : $"Replacing node {old}",
+            async cluster => id = old.IsNone
+                ? await cluster.AddNodeAsync(address, region, priority)
+                : await cluster.ReplaceNodeAsync(old, address, region, priority));
+        await PrintAddedAsync(context, id, old);
+    }
+
+    private static async Task PrintAddedAsync(ClientContext context, NodeId id, NodeId old)
+    {
         ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
-        ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == member.NodeId);
+        ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == id);
         string voters = IdsOf(placement.Nodes.Where(each => each.Role != MemberRole.Learner));
         string advice = node is { IsDraining: true }
             ? $" It is draining; 'replication node drain {node.Id} --cancel' lets it hold replicas."
@@ -80,9 +123,10 @@ internal static class ScalingCommands
             : node is { Replicas: 0 } && placement.Groups.Count > 0
                 ? " Run 'replication rebalance' to give it replicas."
             : "";
+        string result = old.IsNone ? "is in the cluster" : $"has replaced node {old}";
         context.Print(
-            $"Node {member.NodeId} is in the cluster. The voters are {voters}.{advice}",
-            node is null ? new() { ["node"] = member.NodeId.Value } : PlacementText.JsonOf(node));
+            $"Node {id} {result}. The voters are {voters}.{advice}",
+            node is null ? new() { ["node"] = id.Value } : PlacementText.JsonOf(node));
     }
 
     private static async Task RemoveAsync(ClientContext context)
@@ -135,8 +179,8 @@ internal static class ScalingCommands
         {
             throw new NodeException(
                 ExitCode.NotDone,
-                $"{work} did not finish. {e.Message} A new voter must define the same --stores and --logs as the "
-                    + "others, and catch up. Run the command again to continue.",
+                $"{work} did not finish. {e.Message} A new node may still be catching up; see 'replication doctor'. "
+                    + "Run the command again to continue.",
                 e);
         }
     }

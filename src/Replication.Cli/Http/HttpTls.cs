@@ -19,8 +19,8 @@ internal static class HttpTls
             ExitCode.BadSetting, "--http is an https address, but there is no --certificate. Use IP:PORT instead.");
 
         // The transport validates the same files, and logs their reloads.
-        CertificateSource source =
-            Tls.Create(() => new CertificateSource(new(null, [], []), files, _ => { }, NullLogger.Instance));
+        int node = settings.Host.NodeId.Value;
+        CertificateSource source = Tls.Create(() => Load(node));
 
         // Probes have no certificate, so none is ever required here.
         TlsHandshakeCallbackOptions grpc =
@@ -35,7 +35,7 @@ internal static class HttpTls
                     Volatile.Write(ref loadedAt, Stopwatch.GetTimestamp());
 
                     // A hanging disk must not fail the probes.
-                    await ((Task)source.ReloadAsync(CancellationToken.None)).WaitAsync(TimeSpan.FromMilliseconds(250))
+                    await ReloadAsync().WaitAsync(TimeSpan.FromMilliseconds(250))
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 }
 
@@ -44,5 +44,17 @@ internal static class HttpTls
                 return options;
             },
         };
+
+        CertificateSource Load(int id) => new(new(null, [], []), files.ForNode(id), _ => { }, NullLogger.Instance);
+
+        // An empty node may get another id, and with it other files.
+        async Task ReloadAsync()
+        {
+            await source.ReloadAsync(CancellationToken.None);
+            if (settings.Host.NodeId.Value is var id && id != node)
+            {
+                (source, node) = (await Task.Run(() => Load(id)), id);
+            }
+        }
     }
 }

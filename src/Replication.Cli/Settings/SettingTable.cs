@@ -13,7 +13,8 @@ internal static class SettingTable
 {
     public static readonly IReadOnlyList<Setting> All =
     [
-        new("NodeId", "ID", "id of this node, at least 1", (s, t) => s.Host.NodeId = Node(t)),
+        new("NodeId", "ID", "id of this node, at least 1 (run: by default, the --member with this host name)",
+            (s, t) => s.Host.NodeId = Node(t)),
         new("ClusterId", "UUID", "cluster id, the same on all nodes", (s, t) => s.Host.ClusterId = ClusterId(t)),
         new("DataDirectory", "PATH", "where the node keeps its files", (s, t) => s.DataDirectory = Path(t)),
         new("Listen", "IP:PORT", "where to listen; port 0 takes a free one (default: the member's address)", (s, t) =>
@@ -31,8 +32,8 @@ internal static class SettingTable
             + "priority then ranks it within its region", (s, t) => s.RegionPriorities = Priorities(t)),
         new("Join", "BOOL", "init only: join an existing cluster; --member names this node and some of its "
             + "members (false)", (s, t) => s.Join = Flag(t)),
-        new("WaitForBootstrap", "BOOL", "run only: a node that has never run waits for 'replication bootstrap'; needs "
-            + "--member (false)", (s, t) => s.WaitForBootstrap = Flag(t)),
+        new("WaitForBootstrap", "BOOL", "run only: an empty node waits for 'replication bootstrap', 'node add' or "
+            + "'node replace'; needs --member or --listen (false)", (s, t) => s.WaitForBootstrap = Flag(t)),
         new("Endpoints", "ADDRESSES", "addresses of running nodes, comma-separated", (s, t) =>
             s.Change.Endpoints = [.. Names(t).Select(name => Address(name, s.DefaultScheme))]),
         new("Add", SettingText.MemberForm, "members only: add a voter or promote a learner; once "

@@ -1,5 +1,6 @@
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Founding;
 
@@ -47,6 +48,15 @@ internal static class BootstrapRules
 
         return empty.Length > 0 ? empty : waiting;
     }
+
+    /// <summary>Gets the level to found the cluster at; none leaves it to the nodes, as after <c>init</c>.</summary>
+    /// <param name="allowed">Each member's level: none from a release before 0.4, and null if it is unknown.</param>
+    public static ClusterLevel LevelOf(IReadOnlyCollection<ClusterLevel?> allowed) => allowed.Min() switch
+    {
+        ClusterLevel.None => ClusterLevel.First,
+        { } lowest when lowest < ClusterLevel.Record || !allowed.Contains(null) => lowest,
+        _ => ClusterLevel.None,
+    };
 
     private static string Describe(BootstrapState state) =>
         $"Node {state.NodeId} has cluster {state.ClusterId} and members {state.Members}.";

@@ -4,6 +4,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Remote;
+using Replication.Primitives;
 
 namespace Replication.Grpc.Founding;
 
@@ -15,6 +16,9 @@ internal sealed class BootstrapRun(
 
     // A running node reports advertised addresses, which this caller may not reach.
     private readonly Dictionary<int, string> _foundingAddresses = [];
+
+    // The level of a node that was already running is unknown.
+    private readonly Dictionary<int, ClusterLevel?> _levels = [];
 
     // The nodes that have yet to confirm their start; null until all are prepared.
     private HashSet<int>? _unstarted;
@@ -98,11 +102,12 @@ internal sealed class BootstrapRun(
             _began = time.GetTimestamp();
         }
 
+        ClusterLevel level = BootstrapRules.LevelOf(_levels.Values);
         foreach ((Uri address, int id, BootstrapState? state) in nodes)
         {
             await CallAsync(
                 address,
-                new BootstrapRequest { DirectoryId = state!.DirectoryId },
+                new BootstrapRequest { DirectoryId = state!.DirectoryId, Level = (uint)level },
                 (channel, request, options) => state.Prepared
                     ? channel.Bootstrap.StartAsync(request, options)
                     : channel.Bootstrap.PrepareAsync(request, options)).ConfigureAwait(false);
@@ -148,6 +153,7 @@ internal sealed class BootstrapRun(
                 _foundingAddresses.TryAdd(member.NodeId, member.Address);
             }
 
+            _levels[state.NodeId] = (ClusterLevel)Math.Min(state.Level, byte.MaxValue);
             return new ObservedNode(address, state.NodeId, state);
         }
         catch (CallException e) when (e.StatusCode == StatusCode.Unimplemented)
@@ -156,6 +162,7 @@ internal sealed class BootstrapRun(
                 await CallAsync(address, new StatusRequest(), KeyValueMethods.Status).ConfigureAwait(false);
             members.AddRange(status.Members.Select(member => (member.NodeId, member.Address)));
             _unstarted?.Remove(status.NodeId);
+            _levels.TryAdd(status.NodeId, null);
             _hasSeenElection |= status.Groups.Count == 0 || status.Groups.Any(group => group.Term > 0);
             return new ObservedNode(address, status.NodeId, null);
         }

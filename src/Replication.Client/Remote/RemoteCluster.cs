@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
+using Replication.Hosting.Enrolling;
 using Replication.Hosting.Scaling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -10,13 +11,16 @@ using Replication.Storage.Identity;
 namespace Replication.Grpc.Remote;
 
 /// <summary>Calls <c>replication.v1.ClusterNodes</c>. Thread-safe.</summary>
-internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls
+internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls, INodeEnrollment
 {
     private static readonly RemoteMethod<GetPlacementRequest, PlacementReport> Read = new(
         static (node, request, options) => node.Cluster.GetPlacementAsync(request, options), static _ => null);
 
     private static readonly RemoteMethod<AddNodeRequest, AddNodeResponse> Add = new(
         static (node, request, options) => node.Cluster.AddNodeAsync(request, options), static _ => null);
+
+    private static readonly RemoteMethod<EnrollNodeRequest, EnrollNodeResponse> Enroll = new(
+        static (node, request, options) => node.Cluster.EnrollNodeAsync(request, options), static _ => null);
 
     private static readonly RemoteMethod<RemoveNodeRequest, RemoveNodeResponse> Remove = new(
         static (node, request, options) => node.Cluster.RemoveNodeAsync(request, options), static _ => null);
@@ -39,6 +43,22 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls
     public Task AddAsync(ClusterMember node, CancellationToken token) =>
         CallAsync(Add, new() { Node = MemberConversions.ToApi(node) }, token);
 
+    public async Task<NodeId> EnrollAsync(NewNode node, CancellationToken token)
+    {
+        EnrollNodeRequest request = new() { Address = node.Address.AbsoluteUri, Replaces = node.Replaces.Value };
+        if (node.Region is { } region)
+        {
+            request.Region = region;
+        }
+
+        if (node.Priority is { } priority)
+        {
+            request.Priority = priority;
+        }
+
+        return new((await CallAsync(Enroll, request, token).ConfigureAwait(false)).NodeId);
+    }
+
     public async Task<bool> RemoveAsync(NodeId node, CancellationToken token) =>
         (await CallAsync(Remove, new() { NodeId = node.Value }, token).ConfigureAwait(false)).Removed;
 
@@ -56,7 +76,7 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls
         where TResponse : class
     {
         // A node that waits for a new member must get the time to say why it gave up.
-        RemoteCaller chosen = request is AddNodeRequest ? caller.WithoutAttemptTimeout() : caller;
+        RemoteCaller chosen = request is AddNodeRequest or EnrollNodeRequest ? caller.WithoutAttemptTimeout() : caller;
         RemoteResult<TResponse> result =
             await chosen.CallAsync(method, request, CallKind.Read, token).ConfigureAwait(false);
         return result.Response ?? throw result switch
@@ -66,7 +86,8 @@ internal sealed class RemoteCluster(RemoteCaller caller) : IClusterCalls
                 result.Failure!.Status.Detail),
             { Failure.StatusCode: StatusCode.Unimplemented } => new ClusterException(
                 ClusterError.Refused,
-                $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before 0.3. "
+                $"The server at {result.Endpoint?.Address.Authority} is a gateway or runs a release before "
+                    + (request is EnrollNodeRequest ? "0.4. " : "0.3. ")
                     + "Upgrade all nodes, and send the request to one of them."),
             _ => RemoteOutcomes.OfFailedRead(result, "the cluster", token),
         };

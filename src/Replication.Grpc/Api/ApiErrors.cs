@@ -90,7 +90,7 @@ internal sealed class ApiErrors(NodeId self, NodeAddresses addresses)
 
     /// <summary>Makes the error of a node that has no host yet.</summary>
     public RpcException Starting(string group, WriteOutcome outcome) =>
-        Of(group, RejectReason.Starting, outcome, $"Node {self} is {StartPhase}.");
+        Of(group, RejectReason.Starting, outcome, $"{(self.IsNone ? "The node" : $"Node {self}")} is {StartPhase}.");
 
     /// <summary>Makes an error.</summary>
     public RpcException Of(

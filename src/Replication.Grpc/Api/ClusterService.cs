@@ -4,6 +4,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 using Replication.Hosting;
+using Replication.Hosting.Enrolling;
 using Replication.Hosting.Scaling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
@@ -28,14 +29,23 @@ internal sealed class ClusterService(MembershipApi membership, ApiErrors errors)
         ChangeAsync(context, async cluster =>
         {
             ClusterMember node = errors.Validate("", WriteOutcome.Unspecified, () => NodeOf(request));
-            TimeSpan patience = (context.Deadline - TimeProvider.System.GetUtcNow().UtcDateTime) * 0.7;
-            await cluster.AddAsync(node, ApproveAsync, patience, context.WorkToken()).ConfigureAwait(false);
+            await cluster.AddAsync(node, ApproveAsync, PatienceOf(context), context.WorkToken()).ConfigureAwait(false);
             return new AddNodeResponse();
 
-            Task ApproveAsync(string group, Members members) => Caller.Of(context) is { } admin
-                ? membership.Placement.DemandAsync(
-                    admin, group, members, new() { Learners = [node] }, "ClusterNodes/AddNode", context.WorkToken())
-                : Task.CompletedTask;
+            Task ApproveAsync(string group, Members members) =>
+                DemandResidencyAsync(context, "ClusterNodes/AddNode", node, group, members);
+        });
+
+    public override Task<EnrollNodeResponse> EnrollNode(EnrollNodeRequest request, ServerCallContext context) =>
+        ChangeAsync(context, async _ =>
+        {
+            NewNode empty = errors.Validate("", WriteOutcome.Unspecified, () => NodeOf(request));
+            NodeId id = await membership.Host!.Enrollment!
+                .EnrollAsync(empty, ApproveAsync, PatienceOf(context), context.WorkToken()).ConfigureAwait(false);
+            return new EnrollNodeResponse { NodeId = id.Value };
+
+            Task ApproveAsync(ClusterMember node, string group, Members members) =>
+                DemandResidencyAsync(context, "ClusterNodes/EnrollNode", node, group, members);
         });
 
     public override Task<RemoveNodeResponse> RemoveNode(RemoveNodeRequest request, ServerCallContext context) =>
@@ -79,6 +89,21 @@ internal sealed class ClusterService(MembershipApi membership, ApiErrors errors)
             return new RebalanceResponse();
         });
 
+    private static TimeSpan PatienceOf(ServerCallContext context) =>
+        (context.Deadline - TimeProvider.System.GetUtcNow().UtcDateTime) * 0.7;
+
+    private static NewNode NodeOf(EnrollNodeRequest request)
+    {
+        if (!Uri.TryCreate(request.Address, UriKind.Absolute, out Uri? address))
+        {
+            throw new ArgumentException($"The address '{request.Address}' must be like https://node4.example:7001.");
+        }
+
+        return new NewNode(
+            address, request.Replaces == 0 ? NodeId.None : ClusterAdmin.Checked(new(request.Replaces)),
+            request.HasRegion ? request.Region : null, request.HasPriority ? request.Priority : null).Checked();
+    }
+
     private NodeId IdOf(int id) => errors.Validate("", WriteOutcome.Unspecified, () => ClusterAdmin.Checked(new(id)));
 
     private ClusterMember NodeOf(AddNodeRequest request)
@@ -98,6 +123,13 @@ internal sealed class ClusterService(MembershipApi membership, ApiErrors errors)
             change.Voters.Concat(change.Learners).Select(membership.RefusalOf).FirstOrDefault(text => text is not null);
         return refusal is null ? change : throw new ArgumentException(refusal);
     }
+
+    private Task DemandResidencyAsync(
+        ServerCallContext context, string operation, ClusterMember node, string group, Members members) =>
+        Caller.Of(context) is { } admin && !node.IsWitness
+            ? membership.Placement.DemandAsync(
+                admin, group, members, new() { Learners = [node] }, operation, context.WorkToken())
+            : Task.CompletedTask;
 
     // A node takes its replicas to its new address.
     private async Task DemandResidencyAsync(

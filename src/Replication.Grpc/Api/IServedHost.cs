@@ -30,6 +30,9 @@ internal interface IServedHost
 
     Hosting.Scaling.ClusterCalls? Cluster => null;
 
+    /// <summary>Gets what adds empty nodes; null if the host cannot.</summary>
+    Hosting.Enrolling.NodeEnrollment? Enrollment => null;
+
     /// <summary>Finds a store; null if this host has none of that name.</summary>
     IServedStore? FindStore(string group);
 

@@ -49,6 +49,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public Hosting.Scaling.ClusterCalls Cluster => host.ClusterCalls;
 
+    public Hosting.Enrolling.NodeEnrollment Enrollment => host.Enrollment;
+
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 
     public IServedStore? FindStore(string group) =>

@@ -60,6 +60,9 @@ internal sealed class RouteRules
     /// <summary>Gets what tells whether a certificate is that of a current member of the server's cluster.</summary>
     public Func<X509Certificate2?, bool> IsMember { get; init; } = _ => false;
 
+    /// <summary>Gets what tells whether a certificate names any node of the server's cluster.</summary>
+    public Func<X509Certificate2?, bool> IsNode { get; init; } = _ => false;
+
     public static bool IsPublic(string route) => HealthMethods.HasRoute(route);
 
     /// <summary>Tells whether a stream checks each of its calls. Ending it would lose the results of writes.</summary>
@@ -176,6 +179,10 @@ internal sealed class RouteRules
     {
         Add<object>("ClusterNodes/GetPlacement", (call, _) => DemandStatus(call, ""));
         Change<AddNodeRequest>("AddNode", r => $" +{r.Node?.NodeId}");
+        Change<EnrollNodeRequest>(
+            "EnrollNode", r => $" +{DisplayText.Of(r.Address, 128)}{(r.Replaces == 0 ? "" : $" -{r.Replaces}")}");
+        Add<object>("Enrollment/Describe", (call, _) => DemandNodeOrAdmin(call));
+        Add<object>("Enrollment/Assign", (call, _) => DemandNodeOrAdmin(call));
         Change<RemoveNodeRequest>("RemoveNode", r => $" -{r.NodeId}");
         Change<DrainNodeRequest>("DrainNode", r => $" {r.NodeId}{(r.Cancel ? " cancel" : "")}");
         Change<RebalanceRequest>("Rebalance", r => r.Cancel ? " cancel" : "");
@@ -202,6 +209,15 @@ internal sealed class RouteRules
 
         // The handler checks the group of each request.
         Add<object>("NodeDiagnostics/HashData", (call, _) => DemandStatus(call, ""));
+    }
+
+    // The member that enrolls a node has checked the operator's rights.
+    private void DemandNodeOrAdmin(RouteCall call)
+    {
+        if (!IsNode(call.Certificate))
+        {
+            call.Demand(Admin, AccessPolicy.AllStores);
+        }
     }
 
     // Without a name, any group will do. A node that is starting only says so, and its client tries another.

@@ -2,20 +2,18 @@ using Grpc.Core;
 using Replication.Errors;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 
 namespace Replication.Grpc.Founding;
 
 /// <summary>Serves <c>replication.v1.Bootstrap</c> on a node that has never run.</summary>
 internal sealed class BootstrapService(
-    FoundingDirectory directory, ExistingClusterDetector detector,
+    WaitingNode node, ClusterLevel allowed, ExistingClusterDetector detector,
     Func<ServerCallContext, (string? Refusal, NodeId Node)> authorize)
     : Bootstrap.BootstrapBase
 {
-    private readonly TaskCompletionSource _start = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-    /// <summary>Gets a task that completes when the node may start, and fails if its disk does.</summary>
-    public Task StartRequested => _start.Task;
+    private readonly FoundingDirectory _directory = node.Directory;
 
     public override Task<BootstrapState> GetState(GetBootstrapStateRequest request, ServerCallContext context)
     {
@@ -28,23 +26,29 @@ internal sealed class BootstrapService(
         Authorize(context);
         RequireSameDirectory(request);
         NodeId member = await detector.FindMemberAsync(context.CancellationToken).ConfigureAwait(false);
-        if (!member.IsNone && !directory.IsPrepared)
+        if (!member.IsNone && !_directory.IsPrepared)
         {
             throw new RpcException(new Status(
                 StatusCode.FailedPrecondition,
-                $"The cluster already exists on node {member}. Replace this node with one that has a new NodeId and "
-                + "Join set. If that cluster was deleted on purpose, restart this node."));
+                $"The cluster already exists on node {member}. Run 'replication node replace ID ADDRESS' to bring "
+                + "this node back. If that cluster was deleted on purpose, restart this node."));
         }
 
         try
         {
             // The caller may be a socket thread, which must not wait for the disk.
-            await Task.Run(directory.Prepare).ConfigureAwait(false);
+            await Task.Run(() => node.CheckSettings(_directory.Identity.NodeId, _directory.Members))
+                .ConfigureAwait(false);
+            await Task.Run(_directory.Prepare).ConfigureAwait(false);
             return State();
+        }
+        catch (ArgumentException e)
+        {
+            throw new RpcException(new Status(StatusCode.FailedPrecondition, e.Message));
         }
         catch (ReplicationException e)
         {
-            _start.TrySetException(e);
+            node.Start.TrySetException(e);
             throw new RpcException(new Status(StatusCode.FailedPrecondition, e.Message));
         }
     }
@@ -53,29 +57,42 @@ internal sealed class BootstrapService(
     {
         Authorize(context);
         RequireSameDirectory(request);
-        if (!directory.IsPrepared)
+        if (!_directory.IsPrepared)
         {
             throw new RpcException(new Status(StatusCode.FailedPrecondition, "The node is not prepared."));
         }
 
-        _start.TrySetResult();
+        if (request.Level > (uint)allowed)
+        {
+            throw new RpcException(new Status(StatusCode.Aborted, "The node restarted with other settings."));
+        }
+
+        node.Start.TrySetResult((ClusterLevel)request.Level);
         return Task.FromResult(State());
     }
 
     private void Authorize(ServerCallContext context)
     {
         (string? refusal, NodeId caller) = authorize(context);
-        if (refusal is not null || (!caller.IsNone && directory.Members.All(member => member.NodeId != caller)))
+        if (refusal is not null || (!caller.IsNone && _directory.Members.All(member => member.NodeId != caller)))
         {
             throw new RpcException(new Status(
                 StatusCode.PermissionDenied,
                 refusal ?? $"Node {caller} is not a member. Use the certificate of an operator or a member."));
         }
+
+        if (_directory.Founder is null)
+        {
+            throw new RpcException(new Status(
+                StatusCode.FailedPrecondition,
+                "This node is not one of the founding members in its settings. If it should be, set its NodeId. "
+                + "Otherwise add it after the bootstrap, with 'replication node add ADDRESS'."));
+        }
     }
 
     private void RequireSameDirectory(BootstrapRequest request)
     {
-        if (request.DirectoryId != directory.Identity.DirectoryId.ToString())
+        if (request.DirectoryId != _directory.Identity.DirectoryId.ToString())
         {
             throw new RpcException(new Status(StatusCode.Aborted, "The node restarted with an empty directory."));
         }
@@ -83,13 +100,14 @@ internal sealed class BootstrapService(
 
     private BootstrapState State() => new()
     {
-        ClusterId = directory.Identity.ClusterId.ToString(),
-        NodeId = directory.Identity.NodeId.Value,
-        DirectoryId = directory.Identity.DirectoryId.ToString(),
-        Prepared = directory.IsPrepared,
+        ClusterId = _directory.Identity.ClusterId.ToString(),
+        NodeId = _directory.Identity.NodeId.Value,
+        DirectoryId = _directory.Identity.DirectoryId.ToString(),
+        Prepared = _directory.IsPrepared,
+        Level = (uint)allowed,
         Members =
         {
-            directory.Members.Select(member => new FoundingMember
+            _directory.Members.Select(member => new FoundingMember
             {
                 NodeId = member.NodeId.Value,
                 Address = member.Address.AbsoluteUri,

@@ -1,11 +1,13 @@
+using System.Runtime.CompilerServices;
 using Replication.Errors;
+using Replication.Hosting.Enrolling;
 using Replication.Hosting.Scaling;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>Adds, drains and removes a cluster's nodes, and balances its placed replicas. Thread-safe.</summary>
+/// <summary>Adds, replaces and removes a cluster's nodes, and balances its placed replicas. Thread-safe.</summary>
 /// <remarks>Every call is idempotent: after a <see cref="QuorumUnavailableException"/> or a cancellation, repeat it at
 /// any node. A drain or a rebalance continues without its caller, so a cancellation token stops only the wait.
 /// </remarks>
@@ -14,9 +16,50 @@ public sealed class ClusterAdmin
     private const int MaxRounds = 5;
 
     private readonly IClusterCalls _calls;
+    private readonly INodeEnrollment _enrollment;
     private readonly MoveWatcher _watcher;
 
-    internal ClusterAdmin(IClusterCalls calls, TimeProvider time) => (_calls, _watcher) = (calls, new(calls, time));
+    internal ClusterAdmin(IClusterCalls calls, INodeEnrollment enrollment, TimeProvider time) =>
+        (_calls, _enrollment, _watcher) = (calls, enrollment, new(calls, time));
+
+    /// <summary>Adds an empty, waiting node under an id that the cluster has never used.</summary>
+    /// <remarks>The node keeps that id in its data directory, so its settings need no change. Placed replicas move to
+    /// it in the next rebalance.</remarks>
+    /// <param name="address">Where the other nodes reach it.</param>
+    /// <param name="region">Its region; by default the one in its own settings.</param>
+    /// <param name="priority">Its priority as a leader, from 0; by default the one in its own settings, or 1.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The id of the new node.</returns>
+    /// <exception cref="ArgumentException">An argument is invalid.</exception>
+    /// <exception cref="ClusterException">No empty node of this cluster responds at that address, the node lacks the
+    /// certificate for its new id, or the cluster has not completed its upgrade to release 0.4.</exception>
+    [OverloadResolutionPriority(-1)] // Keeps AddNodeAsync(new(id, address)) unambiguous.
+    public Task<NodeId> AddNodeAsync(
+        Uri address, string? region = null, int? priority = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(address);
+        return _enrollment.EnrollAsync(new NewNode(address, default, region, priority).Checked(), cancellationToken);
+    }
+
+    /// <summary>Replaces a dead or live node with an empty, waiting one, which gets a new id.</summary>
+    /// <remarks>The empty node may have the old one's address and settings, as after the loss of a disk.</remarks>
+    /// <param name="node">The node that leaves.</param>
+    /// <param name="address">Where the other nodes reach the empty node.</param>
+    /// <param name="region">Its region; by default the one in its own settings, or else the old node's.</param>
+    /// <param name="priority">Its priority as a leader, from 0; by default the old node's.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The id of the new node, once the old one is removed.</returns>
+    /// <exception cref="ArgumentException">An argument is invalid.</exception>
+    /// <exception cref="ClusterException">The old node is unknown, its replicas cannot move, or the empty node cannot
+    /// be added.</exception>
+    public Task<NodeId> ReplaceNodeAsync(
+        NodeId node, Uri address, string? region = null, int? priority = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(address);
+        NewNode request = new(address, Checked(node), region, priority);
+        return _enrollment.EnrollAsync(request.Checked(), cancellationToken);
+    }
 
     /// <summary>Adds a node to the catalog and to the groups that are on every node. It joins as a learner. Learners
     /// are promoted if that gives three or five voters and makes no region's loss worse.</summary>

@@ -4,27 +4,41 @@ using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>The locked data directory of a founding member that has never run. It is either empty or prepared:
-/// initialized, but without a recorded start. Thread-safe.</summary>
+/// <summary>The locked data directory of a node that has never run. An empty one takes one identity: a bootstrap
+/// prepares it as a founder, or an existing cluster enrolls it under a new id. Thread-safe.</summary>
 internal sealed class FoundingDirectory : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly IFileSystem _files;
-    private readonly IDisposable? _emptyLock;
-    private volatile bool _isPrepared;
+    private readonly IDisposable _lock;
+    private readonly IdentityContent _configured;
+    private volatile IdentityContent? _written;
     private bool _isDisposed;
 
-    private FoundingDirectory(IFileSystem files, DataDirectory planned, IDisposable? emptyLock) =>
-        (_files, Planned, _emptyLock, _isPrepared) = (files, planned, emptyLock, emptyLock is null);
+    private FoundingDirectory(IFileSystem files, IdentityContent configured, IDisposable heldLock) =>
+        (_files, _configured, _lock) = (files, configured, heldLock);
 
-    /// <summary>Gets the directory as it is once prepared. It is in memory if the real one was empty.</summary>
-    public DataDirectory Planned { get; }
+    /// <summary>Gets the identity. While the directory is empty, its node id is the configured one, if any.</summary>
+    public NodeIdentity Identity => (_written ?? _configured).Identity;
 
-    public NodeIdentity Identity => Planned.Identity;
+    /// <summary>Gets the founding members.</summary>
+    public IReadOnlyList<ClusterMember> Members => _configured.Members;
 
-    public IReadOnlyList<ClusterMember> Members => Planned.Founders;
+    /// <summary>Gets this node's entry among the founding members; null if it can only join.</summary>
+    public ClusterMember? Founder => Members.FirstOrDefault(member => member.NodeId == _configured.Identity.NodeId);
 
-    public bool IsPrepared => _isPrepared;
+    public bool IsEmpty => _written is null;
+
+    /// <summary>Gets whether it is initialized as a founder, but has no recorded start.</summary>
+    public bool IsPrepared => _written is { Founders.Count: > 0 };
+
+    /// <summary>Gets the id to run under. The directory decides if none is configured, or if the settings are those
+    /// that the node was enrolled with. Any other difference is left for opening the directory to refuse.</summary>
+    public static NodeId NodeIdOf(IFileSystem files, NodeId configured) =>
+        DataDirectory.IsInitialized(files) && IdentityFile.Read(files) is var found
+            && (configured.IsNone || configured == found.ConfiguredId)
+            ? found.Identity.NodeId
+            : configured;
 
     /// <summary>Opens the directory. Returns null if the node has run before or joins an existing cluster.</summary>
     /// <param name="files">The directory.</param>
@@ -33,39 +47,39 @@ internal sealed class FoundingDirectory : IDisposable
     public static FoundingDirectory? Open(
         IFileSystem files, NodeIdentity identity, IReadOnlyList<ClusterMember> members)
     {
-        (Guid cluster, NodeId node, Guid directoryId) = identity;
         if (!DataDirectory.IsInitialized(files))
         {
             DirectoryInitializer.CheckEmpty(files);
-            InMemoryFileSystem memory = new();
-            DataDirectory.Initialize(memory, cluster, node, members, directoryId);
-            return new(files, DataDirectory.Open(memory, cluster, node), files.Lock(DirectoryLayout.Lock));
+            IdentityContent configured = members.Any(member => member.NodeId == identity.NodeId)
+                ? Plan(identity, members, isFounder: true)
+                : new(identity, [], members, BootHistory.None);
+            return new(files, configured, files.Lock(DirectoryLayout.Lock));
         }
 
         // A node records its start before it talks to any peer.
-        DataDirectory found = DataDirectory.Open(files, cluster, node);
+        DataDirectory found = DataDirectory.Open(files, identity.ClusterId, identity.NodeId);
         if (found is { Boots.Count: 0, Founders.Count: > 0 })
         {
-            return new(files, found, emptyLock: null);
+            IdentityContent prepared = new(found.Identity, found.Founders, found.Members, found.Boots);
+            return new(files, prepared, found) { _written = prepared };
         }
 
         found.Dispose();
         return null;
     }
 
-    /// <summary>Initializes the directory durably, unless that is done.</summary>
-    public void Prepare()
+    /// <summary>Durably initializes the directory as that of <see cref="Founder"/>, if it is empty.</summary>
+    public void Prepare() => Write(_configured);
+
+    /// <summary>Durably initializes the directory to join, if it is empty.</summary>
+    /// <param name="id">The id that the cluster has reserved for this directory.</param>
+    /// <param name="members">This node and its first contacts.</param>
+    /// <returns>Whether it was empty.</returns>
+    /// <exception cref="Errors.DataDirectoryException">The members are invalid. Nothing was changed.</exception>
+    public bool TryEnroll(NodeId id, IReadOnlyList<ClusterMember> members)
     {
-        lock (_gate)
-        {
-            ObjectDisposedException.ThrowIf(_isDisposed, this);
-            if (!_isPrepared)
-            {
-                DirectoryInitializer.CheckEmpty(_files);
-                IdentityFile.Write(_files, IdentityFile.Read(Planned.Files));
-                _isPrepared = true;
-            }
-        }
+        IdentityContent joining = Plan(_configured.Identity with { NodeId = id }, members, isFounder: false);
+        return Write(joining with { ConfiguredId = _configured.Identity.NodeId });
     }
 
     public void Dispose()
@@ -73,8 +87,31 @@ internal sealed class FoundingDirectory : IDisposable
         lock (_gate)
         {
             _isDisposed = true;
-            _emptyLock?.Dispose();
-            Planned.Dispose();
+            _lock.Dispose();
+        }
+    }
+
+    private static IdentityContent Plan(NodeIdentity identity, IReadOnlyList<ClusterMember> members, bool isFounder)
+    {
+        InMemoryFileSystem memory = new();
+        DirectoryInitializer.Write(memory, identity, members, isFounder);
+        return IdentityFile.Read(memory);
+    }
+
+    private bool Write(IdentityContent content)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            if (!IsEmpty)
+            {
+                return false;
+            }
+
+            DirectoryInitializer.CheckEmpty(_files);
+            IdentityFile.Write(_files, content);
+            _written = content;
+            return true;
         }
     }
 }

@@ -303,7 +303,9 @@ public sealed class ReplicaHost : IAsyncDisposable
         Catalog.DeleteAsync(name, id, cancellationToken);
 
     /// <summary>Gets the calls that add, drain and remove nodes, and balance the placed replicas.</summary>
-    public ClusterAdmin Cluster => field ??= new(ClusterCalls, _definition.TimeProvider);
+    public ClusterAdmin Cluster => field ??= new(ClusterCalls, Enrollment, _definition.TimeProvider);
+
+    internal Enrolling.NodeEnrollment Enrollment => field ??= new(_definition, _catalog.Placement, ClusterCalls);
 
     internal Scaling.ClusterCalls ClusterCalls => _catalog.Cluster;
 

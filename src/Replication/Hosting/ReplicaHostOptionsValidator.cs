@@ -19,8 +19,9 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
 
     /// <summary>Lists what is wrong.</summary>
     /// <param name="options">The settings.</param>
+    /// <param name="needsNodeId">False for an empty node, which may get its id later.</param>
     /// <returns>A sentence per fault; empty if all is well.</returns>
-    internal static List<string> Check(ReplicaHostOptions options)
+    internal static List<string> Check(ReplicaHostOptions options, bool needsNodeId = true)
     {
         List<string> failures = [];
         if (options.ClusterId == Guid.Empty)
@@ -29,7 +30,7 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
                 + $"nodes.");
         }
 
-        if (options.NodeId.Value < 1)
+        if (needsNodeId && options.NodeId.Value < 1)
         {
             failures.Add($"NodeId is {options.NodeId}; it must be at least 1.");
         }

@@ -18,6 +18,9 @@ internal static partial class SettingText
     /// <summary>What a learner looks like.</summary>
     public const string LearnerForm = "ID=ADDRESS[,PRIORITY][,region=NAME]";
 
+    /// <summary>What an empty node looks like, before it has an id.</summary>
+    public const string NewNodeForm = "ADDRESS[,PRIORITY][,region=NAME]";
+
     private const string RegionPrefix = "region=";
 
     public static bool Flag(string text) => text.Trim().ToLowerInvariant() switch
@@ -103,6 +106,25 @@ internal static partial class SettingText
         }
 
         return member;
+    }
+
+    public static (Uri Address, string? Region, int? Priority) NewNode(string text, string defaultScheme = "http")
+    {
+        string[] parts = text.Split(',', StringSplitOptions.TrimEntries);
+        if (parts[0].Contains('=', StringComparison.Ordinal) || parts.Contains("witness"))
+        {
+            throw new FormatException($"{NewNodeForm} is expected: the cluster chooses the id and the role");
+        }
+
+        (string? region, int? priority) = (null, null);
+        foreach (string part in parts[1..])
+        {
+            (region, priority) = part.StartsWith(RegionPrefix, StringComparison.Ordinal)
+                ? (part[RegionPrefix.Length..], priority)
+                : (region, Quantities.Count(part));
+        }
+
+        return (Address(parts[0], defaultScheme), region, priority);
     }
 
     public static ClusterMember Learner(string text, string scheme) =>

@@ -131,6 +131,10 @@ internal static class PlacementCodec
                 WriteNumbers(ref writer, StartMovesTag, start.Decisions);
                 WriteList(ref writer, start.Moves, WriteStart);
                 break;
+            case NodeReservation reservation:
+                writer.Write(NodeReservation.Tag);
+                NodeReservation.Write(ref writer, reservation);
+                break;
             case EndSpread end:
                 writer.Write(EndSpreadTag);
                 writer.WriteText(end.Store);
@@ -171,6 +175,7 @@ internal static class PlacementCodec
         CancelRebalanceTag => new CancelRebalance(),
         EndRebalanceTag => new EndRebalance(ReadNumber(ref reader)),
         StartMovesTag => new StartMoves(ReadNumber(ref reader), ReadList(ref reader, ReadStart)),
+        NodeReservation.Tag => NodeReservation.Read(ref reader),
         EndSpreadTag => new EndSpread(ReadName(ref reader), ReadNumber(ref reader)),
         RecoverTag => new RecoverPlacement(ReadNode(ref reader), ReadList(ref reader, ReadKept)),
         StartRepairTag => new StartRepair(ReadGroupId(ref reader), ReadNumber(ref reader), ReadTerm(ref reader)),

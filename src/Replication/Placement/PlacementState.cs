@@ -114,6 +114,7 @@ internal sealed record PlacementState
             EndRebalance end when IsRebalancing && end.Decisions == Decisions => this with { IsRebalancing = false },
             StartMoves start when start.Decisions == Decisions =>
                 start.Moves.Aggregate(this with { Decisions = Decisions + 1 }, (state, move) => state.Start(move)),
+            NodeReservation reservation => reservation.ApplyTo(this),
             EndSpread end when Unspread.Contains(new(end.Store, end.Since)) =>
                 this with { Unspread = Unspread.Remove(end.Store) },
             RecoverPlacement recovery => Recover(recovery.Node, recovery.Kept.ToLookup(k => k.Id, k => k.AloneAt)),

@@ -32,6 +32,10 @@ internal sealed record Roster
     public ImmutableSortedDictionary<long, NodeId> Leaders { get; init; } =
         ImmutableSortedDictionary<long, NodeId>.Empty;
 
+    /// <summary>Gets the ids that were given to empty nodes, whether or not those then joined.</summary>
+    public ImmutableSortedDictionary<NodeId, NodeReservation> Reserved { get; init; } =
+        ImmutableSortedDictionary<NodeId, NodeReservation>.Empty;
+
     /// <summary>Creates the roster of a cluster that passes the gate with these members of its catalog.</summary>
     public static Roster Of(Membership nodes) => new()
     {

@@ -16,6 +16,7 @@ internal static class RosterCodec
         WriteNumbers(ref writer, roster.Generation, roster.Incarnation);
         WriteNodes(ref writer, roster.Edited);
         WriteList(ref writer, roster.Leaders, static (ref w, led) => WriteNumbers(ref w, led.Key, led.Value.Value));
+        WriteList(ref writer, roster.Reserved.Values.ToList(), NodeReservation.Write);
     }
 
     public static Roster Read(ref StrictReader reader) => new()
@@ -28,6 +29,8 @@ internal static class RosterCodec
         Edited = [.. ReadNodes(ref reader)],
         Leaders = Roster.Empty.Leaders.SetItems(
             ReadList(ref reader, static (ref r) => KeyValuePair.Create(r.ReadInt64(), ReadNode(ref r)))),
+        Reserved = ReadList(ref reader, NodeReservation.Read).DistinctBy(node => node.Id)
+            .ToImmutableSortedDictionary(node => node.Id, node => node),
     };
 
     public static void WriteMember(ref MessagePackWriter writer, RaftMember member)

@@ -41,8 +41,8 @@ public sealed class RouteTests : GuardedNodeTest
         using CancellationTokenSource stop = new();
         TaskCompletionSource listening = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Task waiting = GrpcTransport.WaitForBootstrapAsync(
-            Secure(new() { Listen = { Port = members[0].Address.Port } }), directory, NullLoggerFactory.Instance,
-            Issuer, listening.SetResult, stop.Token);
+            Secure(new() { Listen = { Port = members[0].Address.Port } }), directory, allowed: default,
+            NullLoggerFactory.Instance, Issuer, listening.SetResult, stop.Token);
         await await Task.WhenAny(listening.Task, waiting);
         await CheckAsync(members[0].Address, founding);
         await stop.CancelAsync();

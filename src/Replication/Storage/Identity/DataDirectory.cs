@@ -251,6 +251,7 @@ public sealed class DataDirectory : IDisposable
             Rewrite(new IdentityContent(Identity, self, self, Boots, Incarnation + 1, IsRecoveryDue: true)
             {
                 Version = _content.Version,
+                ConfiguredId = _content.ConfiguredId,
             });
         }
     }
@@ -322,6 +323,15 @@ public sealed class DataDirectory : IDisposable
         if (log is not null || Files.List(logDirectory).Count == 0)
         {
             RequireOpenings(log?.State.BootCount ?? 0);
+        }
+    }
+
+    /// <summary>Lists the nodes that this one has met or was initialized with. It may wait for the disk.</summary>
+    internal NodeId[] KnownIds()
+    {
+        lock (_gate)
+        {
+            return [.. _peers.Keys.Union(Members.Select(member => member.NodeId))];
         }
     }
 

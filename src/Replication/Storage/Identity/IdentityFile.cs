@@ -15,6 +15,7 @@ namespace Replication.Storage.Identity;
 /// it is a witness (1). Peers: count (4), then of each node id (4),
 /// directory id (16); then of each, in the same order, count (4) and id (4) of its last start that was met, without
 /// which none was. The identity of a node that was restored with a plan ends with its id: length (4), UTF-8.
+/// That of an enrolled node has an empty plan, and then the node id in its settings (4).
 /// </remarks>
 internal static class IdentityFile
 {
@@ -58,9 +59,14 @@ internal static class IdentityFile
             writer.Write(id);
         }
 
-        if (content.RestorePlan is { } plan)
+        if (content.RestorePlan is not null || !content.ConfiguredId.IsNone)
         {
-            WriteText(writer, plan);
+            WriteText(writer, content.RestorePlan ?? "");
+        }
+
+        if (!content.ConfiguredId.IsNone)
+        {
+            writer.Write(content.ConfiguredId.Value);
         }
 
         AtomicFile.Write(files, Name, content.Version, stream.ToArray());
@@ -86,7 +92,13 @@ internal static class IdentityFile
             found = found with { IsRolledBack = TakeBoolean(ref content), Boots = TakeBoots(ref content) };
         }
 
-        return content.IsEmpty ? found : found with { RestorePlan = TakeText(ref content) };
+        if (!content.IsEmpty)
+        {
+            string plan = TakeText(ref content);
+            found = found with { RestorePlan = plan.Length > 0 ? plan : null };
+        }
+
+        return content.IsEmpty ? found : found with { ConfiguredId = new(TakeInt32(ref content)) };
     }
 
     public static void WritePeers(IFileSystem files, SortedDictionary<NodeId, KnownPeer> peers)
@@ -240,4 +252,7 @@ internal sealed record IdentityContent(
 
     /// <summary>Gets the id of the plan with which all founders must have been restored; null for none.</summary>
     public string? RestorePlan { get; init; }
+
+    /// <summary>Gets the id that the node's settings had when the cluster enrolled it; otherwise none.</summary>
+    public NodeId ConfiguredId { get; init; }
 }

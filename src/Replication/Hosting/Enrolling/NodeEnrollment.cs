@@ -1,0 +1,186 @@
+using Replication.Errors;
+using Replication.Hosting.Placing;
+using Replication.Hosting.Scaling;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting.Enrolling;
+
+/// <summary>Gives an empty node an id, and then adds it like any joining node. Thread-safe.</summary>
+/// <remarks>The record binds an id to one directory before the node takes it, and a directory takes only one id.
+/// Each step starts from what the two say, so calls may overlap and be repeated at any member.</remarks>
+internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement placement, ClusterCalls cluster)
+    : INodeEnrollment
+{
+    private static readonly TimeSpan MaxStart = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
+
+    private TimeProvider Time => host.TimeProvider;
+
+    private IEnrollingTransport Network => host.Transport as IEnrollingTransport ?? throw new ClusterException(
+        ClusterError.Refused,
+        "This transport cannot reach an empty node. Use DataDirectory.InitializeToJoin, and add the node by its id.");
+
+    public Task<NodeId> EnrollAsync(NewNode node, CancellationToken token) =>
+        EnrollAsync(node, (_, _, _) => Task.CompletedTask, TimeSpan.MaxValue, token);
+
+    /// <param name="request">The node.</param>
+    /// <param name="approve">Is given each group that the node is to join, and may refuse by throwing.</param>
+    /// <param name="patience">How long the caller can wait for the node to respond.</param>
+    /// <param name="token">Stops the call between two steps.</param>
+    public async Task<NodeId> EnrollAsync(
+        NewNode request, Func<ClusterMember, string, Membership, Task> approve, TimeSpan patience,
+        CancellationToken token)
+    {
+        long began = Time.GetTimestamp();
+        using ICandidateChannel channel = Network.Dial(request.Address, NodeId.None);
+        (await ReadAsync(request, token).ConfigureAwait(false)).CheckReplaced();
+        ClusterMember node = await StartAsync(request, channel, patience, token).ConfigureAwait(false);
+        EnrollmentRules now = await ReadAsync(request, token).ConfigureAwait(false);
+        patience -= Time.GetElapsedTime(began);
+        Task change = now.IsReplacement(node.NodeId)
+            ? cluster.ReplaceAsync(request.Replaces, node, ApproveAsync, patience, token)
+            : cluster.AddAsync(node, ApproveAsync, patience, token);
+        await change.ConfigureAwait(false);
+        return node.NodeId;
+
+        Task ApproveAsync(string group, Membership members) => approve(node, group, members);
+    }
+
+    // Returns once the node runs under its new id.
+    private async Task<ClusterMember> StartAsync(
+        NewNode request, ICandidateChannel channel, TimeSpan patience, CancellationToken token)
+    {
+        bool hasResponded = false;
+        for (long began = Time.GetTimestamp(); ;)
+        {
+            string problem = "It is still empty.";
+            try
+            {
+                // In this order, the record includes the reservation of a node that has its id.
+                Candidate found = await channel.DescribeAsync(token).ConfigureAwait(false);
+                EnrollmentRules rules = await ReadAsync(request, token).ConfigureAwait(false);
+                hasResponded = true;
+                if (found.Identity.ClusterId != host.Options.ClusterId)
+                {
+                    throw rules.Refusal(
+                        $"belongs to cluster {found.Identity.ClusterId}, not to {host.Options.ClusterId}. Nothing was "
+                        + "changed. Check the address, and that node's ClusterName or --cluster-id.");
+                }
+
+                if (!found.IsEmpty)
+                {
+                    return rules.Resume(found);
+                }
+
+                await AssignAsync(found, rules, channel, token).ConfigureAwait(false);
+            }
+            catch (IOException e)
+            {
+                problem = e.Message;
+            }
+
+            TimeSpan waited = Time.GetElapsedTime(began);
+            if (waited >= patience || waited >= (hasResponded ? MaxStart : host.Options.WriteTimeout))
+            {
+                throw Silent(request.Address, hasResponded, problem);
+            }
+
+            await Task.Delay(Pause, Time, token).ConfigureAwait(false);
+        }
+    }
+
+    private static ReplicationException Silent(Uri address, bool hasResponded, string problem) => hasResponded
+        ? new QuorumUnavailableException(
+            $"The node at {address.Authority} has not started yet. Check its log, and repeat the call. {problem}",
+            RejectReason.NoQuorum, NodeId.None)
+        : new ClusterException(
+            ClusterError.Refused,
+            $"No node responds at {address.Authority}. Check the address, and start an empty node there: the "
+                + $"application, or 'replication run --wait-for-bootstrap true'. {problem}");
+
+    private async Task AssignAsync(
+        Candidate empty, EnrollmentRules rules, ICandidateChannel channel, CancellationToken token)
+    {
+        IReadOnlyList<NodeId>[] met =
+            await Task.WhenAll(rules.Nodes.Select(member => KnownIdsOfAsync(member, token))).ConfigureAwait(false);
+
+        // If another call has enrolled the node since, the rules would take it for a member that lost its data.
+        if (!(await channel.DescribeAsync(token).ConfigureAwait(false)).IsEmpty)
+        {
+            return;
+        }
+
+        NodeReservation reservation = rules.Reserve(empty, met.SelectMany(ids => ids));
+        ClusterMember node = rules.Describe(empty, reservation.Id);
+        NodeIdentity identity = empty.Identity with { NodeId = node.NodeId };
+        ClusterMember[] members = [node, .. rules.Nodes.Where(member => member.Address != node.Address)];
+
+        // A node that lacks the certificate uses up no id, so the one in its error is still free afterwards.
+        await channel.AssignAsync(identity, members, isDryRun: true, token).ConfigureAwait(false);
+        await placement.ProposeAsync(reservation, token).ConfigureAwait(false);
+        if (placement.View.Placement.Roster.Reserved.GetValueOrDefault(node.NodeId) == reservation)
+        {
+            await channel.AssignAsync(identity, members, isDryRun: false, token).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<IReadOnlyList<NodeId>> KnownIdsOfAsync(ClusterMember member, CancellationToken token)
+    {
+        if (member.NodeId == host.Options.NodeId)
+        {
+            return await Task.Run(host.Directory.KnownIds, token).ConfigureAwait(false);
+        }
+
+        if (!host.Transport.IsConnectedTo(member.NodeId))
+        {
+            return [];
+        }
+
+        try
+        {
+            using ICandidateChannel channel = Network.Dial(member.Address, member.NodeId);
+            Candidate peer = await channel.DescribeAsync(token).ConfigureAwait(false);
+            return peer.IsEmpty ? [] : peer.KnownIds;
+        }
+        catch (Exception e) when (e is IOException or ClusterException)
+        {
+            // A member that is down must not prevent a repair. It refuses an id that it knew with another directory.
+            return [];
+        }
+    }
+
+    // A cluster that was just founded or upgraded gets its record within moments.
+    private async Task<EnrollmentRules> ReadAsync(NewNode request, CancellationToken token)
+    {
+        for (long began = Time.GetTimestamp(); ;)
+        {
+            ClusterView view = await placement.ReadAsync(token).ConfigureAwait(false);
+            if (view.Placement.HasRecord)
+            {
+                return new(request, view.Placement.Roster, view.Nodes);
+            }
+
+            if (!cluster.IsDataNode)
+            {
+                throw new QuorumUnavailableException(
+                    $"Node {host.Options.NodeId} is a witness or not a member. Send the request to another node.",
+                    RejectReason.NotLeader, NodeId.None);
+            }
+
+            if (Time.GetElapsedTime(began) >= host.Options.ReadTimeout)
+            {
+                throw new ClusterException(
+                    ClusterError.Refused,
+                    "The cluster cannot allocate a node id before its upgrade to release 0.4 is complete. Finish the "
+                        + "upgrade, or choose an id that was never used: start the node after 'replication init --join "
+                        + "true' or with Join set, and run 'replication node add ID=ADDRESS'.");
+            }
+
+            await Task.Delay(Pause, Time, token).ConfigureAwait(false);
+        }
+    }
+}
