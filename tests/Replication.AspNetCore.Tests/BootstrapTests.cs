@@ -5,7 +5,9 @@ using Microsoft.Extensions.Hosting;
 using Replication.Errors;
 using Replication.Grpc;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Founding;
 using Replication.Grpc.Tests.Security;
+using Replication.Primitives;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -118,6 +120,15 @@ public sealed class BootstrapTests : Applications
         await FailsAsync("must be equal on all nodes", client.BootstrapAsync());
         Assert.Empty(Directory.GetFiles(Root.Path, "identity", SearchOption.AllDirectories));
     }
+
+    [Theory]
+    [InlineData(4, 4, 4)]
+    [InlineData(4, 2, 2)]
+    [InlineData(4, 0, 1)]
+    [InlineData(4, null, 0)]
+    [InlineData(2, null, 2)]
+    public void The_level_is_the_lowest_that_the_founders_report(int first, int? second, int level) =>
+        Assert.Equal(level, (int)BootstrapRules.LevelOf([(ClusterLevel)first, (ClusterLevel?)second]));
 
     [Fact]
     public async Task Over_tls_it_needs_the_certificate_of_an_operator_or_member()

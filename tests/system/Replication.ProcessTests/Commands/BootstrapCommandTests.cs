@@ -36,6 +36,30 @@ public sealed class BootstrapCommandTests : ToolTestBase
     }
 
     [Fact]
+    public async Task An_empty_node_is_added_and_after_the_loss_of_its_disk_replaced()
+    {
+        string[] connection = ["--endpoints", _addresses[0], "--timeout", "50s"];
+        string[] unlisted = [.. Run(2)[..3], .. Run(2)[5..^2], "--listen", _addresses[1]];
+        Start([.. Run(1)[..^1], $"1={_addresses[0]}"]);
+        Process second = Start(unlisted);
+        Assert.Equal("waiting", await NextEventAsync(second));
+        await SucceedAsync(Bootstrap());
+
+        Assert.Equal(2, (int)(await JsonAsync(["node", "add", $"{_addresses[1]},region=eu", .. connection]))["node"]!);
+
+        await StopAsync(second);
+        Directory.Delete(PathOf("node2"), recursive: true);
+        second = Start(Run(2));
+        Assert.Equal("waiting", await NextEventAsync(second));
+        await FailAsync(2, "the cluster chooses the id", ["node", "replace", "2", $"3={_addresses[1]}", .. connection]);
+        JsonNode replacement = await JsonAsync(["node", "replace", "2", _addresses[1], .. connection]);
+        Assert.Equal((3, "eu"), ((int)replacement["node"]!, (string)replacement["region"]!));
+
+        await StopAsync(second);
+        Assert.Contains("\"ready\",\"node\":3,", await NextLineAsync(Start(Run(2))), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Waiting_needs_valid_settings_and_a_member_list_that_includes_the_node()
     {
         await FailAsync(2, "--wait-for-bootstrap needs every member", Run(1)[..^2]);
