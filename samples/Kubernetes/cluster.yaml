@@ -56,6 +56,9 @@ spec:
   serviceName: replication-peers
   # No node is ready without a majority, so an ordered start would never get past the first pod.
   podManagementPolicy: Parallel
+  # With parallel pods, a rolling update would stop one pod while another is down. The script `rollout` restarts them.
+  updateStrategy:
+    type: OnDelete
   # Longer than the usual DNS cache of 30 s: every peer must know a pod's new address before the next pod stops.
   minReadySeconds: 35
   selector:

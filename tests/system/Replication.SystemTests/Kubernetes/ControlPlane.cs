@@ -15,7 +15,7 @@ public sealed class ControlPlane : IAsyncLifetime, IDisposable
 
     private string Config => PathOf("kubeconfig");
 
-    private string[] KubectlOptions => [$"--kubeconfig={Config}", $"--cache-dir={PathOf("cache")}"];
+    internal string[] KubectlOptions => [$"--kubeconfig={Config}", $"--cache-dir={PathOf("cache")}"];
 
     public async Task InitializeAsync()
     {

@@ -25,6 +25,11 @@ public sealed class ManifestTests(ControlPlane plane) : IClassFixture<ControlPla
             output => output.StartsWith("pod/", StringComparison.Ordinal),
             "get", "pods", space, "--selector=job-name=replication-bootstrap", "--output=name");
 
+        // The controller must leave restarts to the rollout script.
+        await plane.UntilAsync(
+            output => output == "OnDelete",
+            "get", "statefulset/replication", space, "--output=jsonpath={.spec.updateStrategy.type}");
+
         // The budget covers the nodes and not the Job's pod.
         await plane.UntilAsync(
             output => output == "2 of 3", "get", "poddisruptionbudget/replication", space,

@@ -101,9 +101,9 @@ public sealed class PodTests(ITestOutputHelper output)
 
     private static async Task ReplaceAsync(PodRunner runner, Pod[] nodes)
     {
-        (await nodes[1].ExecAsync("join", "4")).AssertSuccess();
+        ToolResult replaced = await nodes[0].ExecAsync("node", "replace", "2", PodRunner.AddressOf(1), Patience);
+        Assert.True(replaced.Output.Contains("Node 4 has replaced node 2", StringComparison.Ordinal), $"{replaced}");
         nodes[1] = await RestartAsync(runner, nodes[1], 1);
-        (await nodes[0].ExecAsync("members", "--add", $"4={PodRunner.AddressOf(1)}", "--remove", "2")).AssertSuccess();
         await nodes[1].UntilReadyAsync();
 
         // The remaining majority includes node 4.
@@ -118,9 +118,7 @@ public sealed class PodTests(ITestOutputHelper output)
         await AssertWaitingAsync(added);
         AssertRefused(await added.ExecAsync("join", "4"), "Node 4 is a member already");
 
-        (await added.ExecAsync("join", "5")).AssertSuccess();
-        added = await RestartAsync(runner, added, 3);
-        (await nodes[0].ExecAsync("node", "add", $"5={PodRunner.AddressOf(3)}")).AssertSuccess();
+        (await nodes[0].ExecAsync("node", "add", PodRunner.AddressOf(3), Patience)).AssertSuccess();
         await added.UntilReadyAsync();
 
         (await nodes[0].ExecAsync("node", "drain", "5")).AssertSuccess();
