@@ -14,6 +14,7 @@ namespace ScaleOut;
 internal sealed class Scenario(NodeCluster nodes, CancellationToken token) : IDisposable
 {
     private static readonly NodeId Killed = new(2);
+    private static readonly NodeId Replaced = new(3);
     private static readonly NodeId Drained = new(1);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -32,8 +33,8 @@ internal sealed class Scenario(NodeCluster nodes, CancellationToken token) : IDi
 
         for (int added = 0; added < 3; added++)
         {
-            int id = await nodes.StartNewAsync();
-            await RepeatAsync(() => cluster.AddNodeAsync(new(new NodeId(id), nodes.Addresses[id]), token));
+            Uri address = await nodes.StartEmptyAsync();
+            await RepeatAsync(() => cluster.AddNodeAsync(address, cancellationToken: token));
         }
 
         await RepeatAsync(() => cluster.RebalanceAsync(cancellationToken: token));
@@ -50,6 +51,11 @@ internal sealed class Scenario(NodeCluster nodes, CancellationToken token) : IDi
         });
         await RepeatAsync(() => cluster.RemoveNodeAsync(Killed, token));
         await PrintAsync($"Killed node {Killed} and deleted its data; self-healing replaced it", orders, writers);
+
+        Uri empty = await nodes.StartEmptyAsync();
+        await RepeatAsync(() => cluster.ReplaceNodeAsync(Replaced, empty, cancellationToken: token));
+        await nodes.RetireAsync(Replaced.Value);
+        await PrintAsync($"Replaced node {Replaced} with an empty node", orders, writers);
 
         await RepeatAsync(() => cluster.DrainNodeAsync(Drained, cancellationToken: token));
         await RepeatAsync(() => cluster.RemoveNodeAsync(Drained, token));

@@ -55,6 +55,17 @@ public sealed class NodeCluster : IAsyncDisposable
         return nodeId;
     }
 
+    /// <summary>Starts one more node with an empty directory. It asks for the next id when it is added.</summary>
+    /// <returns>Where it waits.</returns>
+    public async Task<Uri> StartEmptyAsync()
+    {
+        int nodeId = ++_lastId;
+        Addresses = new Dictionary<int, Uri>(Addresses) { [nodeId] = AddressAt(FreePorts.Take(1)[0]) };
+        await StartAsync(nodeId, launch => launch with { Options = [.. launch.Options, "--wait-for-bootstrap=true"] })
+            .ConfigureAwait(false);
+        return Addresses[nodeId];
+    }
+
     /// <summary>Kills a node that is no member any more, and counts it no longer among the nodes.</summary>
     /// <param name="nodeId">The node.</param>
     /// <returns>Completes when it is gone.</returns>

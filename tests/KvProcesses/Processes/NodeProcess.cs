@@ -47,7 +47,7 @@ public sealed class NodeProcess : IAsyncDisposable
         }
     }
 
-    /// <summary>Starts a node and waits for its ready line.</summary>
+    /// <summary>Starts a node and waits until it is ready or, if it is empty, waiting.</summary>
     /// <param name="launch">What to start it with.</param>
     /// <param name="cancellationToken">Gives the start up and kills the process.</param>
     /// <returns>The running node.</returns>
@@ -176,14 +176,15 @@ public sealed class NodeProcess : IAsyncDisposable
 
     private void LookForReady(string line)
     {
-        if (!line.StartsWith("{\"event\":\"ready\"", StringComparison.Ordinal))
+        Uri? waiting = line.StartsWith("{\"event\":\"waiting\"", StringComparison.Ordinal) ? Launch.Listen : null;
+        if (waiting is null && !line.StartsWith("{\"event\":\"ready\"", StringComparison.Ordinal))
         {
             return;
         }
 
         using JsonDocument report = JsonDocument.Parse(line);
         _ready.TrySetResult(new ReadyReport(
-            new Uri(report.RootElement.GetProperty("address").GetString()!),
+            waiting ?? new Uri(report.RootElement.GetProperty("address").GetString()!),
             report.RootElement.GetProperty("pid").GetInt32()));
     }
 

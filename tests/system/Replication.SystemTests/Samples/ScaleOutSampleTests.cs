@@ -10,7 +10,7 @@ public sealed class ScaleOutSampleTests
         ToolResult run = await Tool.RunAsync("dotnet", [Sample], minutes: 9);
 
         run.AssertSuccess();
-        Assert.Matches(@"stopped node 1 .*\n.*\n(  node [3-6] .* x .*\n){4}\s*Lost 0 of", run.Output);
+        Assert.Matches(@"stopped node 1 .*\n.*\n(  node [4-7] .* x .*\n){4}\s*Lost 0 of", run.Output);
     }
 
     [Fact]
