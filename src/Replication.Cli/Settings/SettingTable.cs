@@ -103,7 +103,7 @@ internal static class SettingTable
             (s, t) => s.Host.MaxConcurrentMoves = Count(t)),
         new("ClockDriftMax", "NUMBER", "maximum clock drift that leases tolerate, as a fraction (0.1)",
             (s, t) => s.Host.ClockDriftMax = Ratio(t)),
-        new("HoldUpgrade", "BOOL", "keep the formats of release 0.2, so that nodes can be rolled back (false)",
+        new("HoldUpgrade", "BOOL", "keep the present formats, so that nodes can be rolled back (false)",
             (s, t) => s.Host.HoldUpgrade = Flag(t)),
         new("ConvertStorage", "BOOL", "convert an older data directory although an upgrade is held (false)",
             (s, t) => s.Host.ConvertStorage = Flag(t)),

@@ -11,7 +11,7 @@ using Replication.Transport;
 
 namespace Replication.Hosting;
 
-/// <summary>Everything a host is started from. Every node of a cluster defines the same groups at every start; more are
+/// <summary>Everything a host is started from. The cluster makes sure that its groups exist; more are
 /// created while hosts run, see <see cref="ReplicaHost.CreateGroupAsync"/>.</summary>
 public sealed class ReplicaHostDefinition
 {
