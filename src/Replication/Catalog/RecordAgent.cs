@@ -71,6 +71,8 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         level.IsFounding = !HasPromised && _gate.IsFounding;
         NodeId[] waitingFor = catalog.HasRecord ? []
             : _gate.Missing(HasPromised ? GateStage.Promised : GateStage.Willing);
+        level.IsOpening = !catalog.HasRecord && Pause == FastInterval && _gate.KnowsAllNodes
+            && (_gate.IsFounding || _gate.HaveAllReached(GateStage.Willing));
         _status = new RecordStatus(waitingFor, _gate.Absent, _held.Conflicts);
         if (node.CatalogStatus is { } status)
         {

@@ -20,6 +20,13 @@ internal static class CatalogCluster
         options.ElectionTimeoutMax = TimeSpan.FromMilliseconds(600);
     }
 
+    /// <summary>Also keeps the cluster at the level of release 0.3.</summary>
+    public static void WithoutRecord(ReplicaHostOptions options)
+    {
+        Configure(options);
+        options.MaxLevel = ClusterLevel.Placement;
+    }
+
     public static ReplicaHost Node(this HostCluster cluster, int id) =>
         cluster.Hosts.Single(host => host.NodeId.Value == id);
 

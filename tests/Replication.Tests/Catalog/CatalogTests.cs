@@ -14,11 +14,11 @@ namespace Replication.Tests.Catalog;
 public sealed class CatalogTests
 {
     [Fact]
-    public async Task The_first_use_needs_every_member_and_a_refusal_writes_nothing()
+    public async Task Before_the_gate_the_first_use_needs_every_member_and_a_refusal_writes_nothing()
     {
         await using HostCluster cluster = await HostCluster.StartAsync(options =>
         {
-            CatalogCluster.Configure(options);
+            WithoutRecord(options);
             options.WriteTimeout = TimeSpan.FromSeconds(3);
         });
         ReplicaHost one = cluster.Node(1);
@@ -40,7 +40,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task Concurrent_first_calls_found_one_catalog()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using HostCluster cluster = await HostCluster.StartAsync(WithoutRecord);
 
         Task<StoreInfo[]> own = Task.WhenAll(cluster.Hosts.Select(host => CreateAsync(host, $"n{host.NodeId}")));
         StoreInfo[] shared = await Task.WhenAll(cluster.Hosts.Select(host => CreateAsync(host, "a")));
@@ -154,7 +154,7 @@ public sealed class CatalogTests
     [Fact]
     public async Task Bad_calls_are_refused_and_do_not_found_the_catalog()
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await using HostCluster cluster = await HostCluster.StartAsync(WithoutRecord, founders: [Member(1)]);
         ReplicaHost host = cluster.Node(1);
 
         foreach (string name in (string[])["", "-a", "a b", "(catalog)", "a\n", new('a', 129)])
@@ -183,7 +183,7 @@ public sealed class CatalogTests
 
         await AssertConflictAsync("not in the catalog", DeleteAsync(one, "own"));
         await Assert.ThrowsAsync<ArgumentException>(() => one.CreateGroupAsync(new("a", GroupKind.KeyValueStore)));
-        Assert.Equal("a* audit orders own", await ListAsync(one));
+        Assert.Equal("a* audit* orders* own", await ListAsync(one));
         await CreateAsync(one, "own");
         Assert.Equal("kept", await GetAsync(cluster.Node(2), "own"));
 
@@ -209,7 +209,7 @@ public sealed class CatalogTests
     }
 
     private static void AssertUnused(InMemoryFileSystem disk) =>
-        Assert.DoesNotContain(disk.List(""), name => name.StartsWith("catalog", StringComparison.Ordinal));
+        Assert.DoesNotContain("catalog-vote", disk.List(""));
 
     private static async Task AssertConflictAsync(string text, Task call)
     {

@@ -83,6 +83,7 @@ public sealed class ClockJumpTests
         await using HostCluster cluster = await StartAsync(
             define: definition => definition.KeyValueStores.Clear(), time: _clock, founders: [Member(1)]);
         await (await cluster.LeaderAsync("audit")).ReplicatedLog("audit").AppendAsync(Bytes("a"));
+        await cluster.Hosts.Single().ListStoresAsync();
         foreach (int days in (int[])[20, 40])
         {
             Shift(20);

@@ -10,10 +10,10 @@ using Replication.Storage.Records;
 
 namespace Replication.Tests.Hosting;
 
-/// <summary>Deleting the file of kinds gives a directory as release 0.1 left it.</summary>
+/// <summary>Deleting the file of kinds and the records gives a directory as release 0.1 left it.</summary>
 public sealed class GroupKindTests : IDisposable
 {
-    private readonly SingleNode _node = new();
+    private readonly SingleNode _node = new() { MaxLevel = ClusterLevel.Placement };
 
     public static TheoryData<GroupKind> Kinds => [.. Enum.GetValues<GroupKind>()];
 
@@ -40,7 +40,7 @@ public sealed class GroupKindTests : IDisposable
     {
         _node.Engines = customEngine ? new NestedEngines() : _node.Engines;
         await _node.RunAsync(kind, new byte[70_000], key: LogKeys.OfRecord(1));
-        _node.Files.Delete(GroupKindsFile.Name);
+        ForgetKinds();
 
         // Stands in for a write-ahead log whose old segments are gone.
         Directory.Move(Path.Combine(_node.Root, "wal"), Path.Combine(_node.Root, "aside"));
@@ -56,7 +56,7 @@ public sealed class GroupKindTests : IDisposable
     {
         _node.EnableRevisions = false;
         await _node.RunAsync(kind);
-        _node.Files.Delete(GroupKindsFile.Name);
+        ForgetKinds();
         foreach (GroupKind wrong in Others(kind))
         {
             await _node.RunAsync(wrong);
@@ -74,7 +74,7 @@ public sealed class GroupKindTests : IDisposable
     public async Task A_machine_whose_commands_look_like_those_of_a_log_or_store_stays_a_machine(byte[] command)
     {
         await _node.RunAsync(GroupKind.StateMachine, command);
-        _node.Files.Delete(GroupKindsFile.Name);
+        ForgetKinds();
 
         await AssertOthersRefusedAsync(GroupKind.StateMachine);
         Assert.Equal(1, await _node.RunAsync(GroupKind.StateMachine));
@@ -85,12 +85,13 @@ public sealed class GroupKindTests : IDisposable
     {
         _node.EnableRevisions = false;
         await _node.RunAsync(GroupKind.KeyValueStore, [5]);
+        ForgetKinds();
         GroupKindsFile.Write(_node.Files, new Dictionary<GroupId, RecordedKind>
         {
             [GroupId.FromName("x")] = new(GroupKind.ReplicatedLog, IsCertain: true),
         });
         await _node.RunAsync(GroupKind.ReplicatedLog, [6]);
-        _node.Files.Delete(GroupKindsFile.Name);
+        ForgetKinds();
 
         Assert.Equal(1, await _node.RunAsync(GroupKind.ReplicatedLog));
         Assert.Equal(1, await _node.RunAsync(GroupKind.KeyValueStore));
@@ -109,6 +110,12 @@ public sealed class GroupKindTests : IDisposable
     }
 
     private static IEnumerable<GroupKind> Others(GroupKind kind) => Enum.GetValues<GroupKind>().Except([kind]);
+
+    private void ForgetKinds()
+    {
+        _node.Files.Delete(GroupKindsFile.Name);
+        _node.Files.DeleteDirectory(DirectoryLayout.Catalog);
+    }
 
     private async Task AssertOthersRefusedAsync(GroupKind kind)
     {

@@ -23,6 +23,8 @@ internal sealed class SingleNode : IDisposable
 
     public bool EnableRevisions { get; set; } = true;
 
+    public ClusterLevel MaxLevel { get; init; } = ClusterLevel.Record;
+
     public static void Configure(ReplicaHostOptions options) =>
         (options.ClusterId, options.NodeId, options.CheckpointLogBytes) = (HostCluster.ClusterId, Id, 64 << 10);
 
@@ -48,6 +50,7 @@ internal sealed class SingleNode : IDisposable
         };
         Configure(definition.Options);
         definition.Options.StoreDefaults.EnableRevisions = EnableRevisions;
+        definition.Options.MaxLevel = MaxLevel;
         define(definition);
         return ReplicaHost.StartAsync(definition);
     }

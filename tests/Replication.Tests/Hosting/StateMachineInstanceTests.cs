@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Replication.Hosting;
 using Replication.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Transport.InMemory;
 
@@ -93,7 +94,7 @@ public sealed class StateMachineInstanceTests : IDisposable
 
         await host.StateMachine<Sum>("a").ProposeAsync(Five);
         Assert.Equal((5, false), (shared.Total, shared.IsDisposed));
-        Assert.Single(_node.Files.List("catalog"));
+        Assert.Single(GroupCatalog.Read(_node.Files), group => !group.IsCatalog);
         await host.RemoveGroupAsync("a");
         await AssertRefusedAsync(() => CreateAsync("b"));
 

@@ -108,7 +108,7 @@ public sealed class UpgradeGateTests
         int version = GroupFormat.ProtocolOf(GroupFormat.Upgraded) - 1;
         await using HostCluster cluster = new()
         {
-            Configure = CatalogCluster.Configure,
+            Configure = CatalogCluster.WithoutRecord,
             Define = definition => definition.StateMachines.Add("machine", new CountingMachine()),
             WrapTransport = inner => new OlderSecondNode(inner, () => Volatile.Read(ref version)),
         };

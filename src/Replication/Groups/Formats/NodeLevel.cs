@@ -8,6 +8,7 @@ internal sealed class NodeLevel
     private volatile ClusterLevel _recorded;
     private volatile ClusterLevel _promised;
     private volatile bool _isFounding;
+    private volatile bool _isOpening;
     private volatile bool _hasUpgradedGroup;
 
     /// <summary>Gets or sets the level in the catalog. Every group may take its format without asking.</summary>
@@ -18,6 +19,9 @@ internal sealed class NodeLevel
 
     /// <summary>Gets or sets whether a new cluster is about to agree on its level.</summary>
     public bool IsFounding { get => _isFounding; set => _isFounding = value; }
+
+    /// <summary>Gets or sets whether nothing holds the gate, so that the record is worth a short wait.</summary>
+    public bool IsOpening { get => _isOpening; set => _isOpening = value; }
 
     /// <summary>Gets whether release 0.2 is ruled out, so that holding the upgrade keeps the formats of 0.3.</summary>
     public bool IsPastRevisions => _hasUpgradedGroup || _promised > ClusterLevel.Revisions;

@@ -41,6 +41,7 @@ internal sealed class CatalogClient(CatalogContext host, CatalogFounder founder,
     /// <returns>The catalog's group; null if there is none.</returns>
     public async Task<HostedGroup?> ReadAsync(bool mayFound, CancellationToken token)
     {
+        await WaitWhileAsync(() => host.Groups.Level.IsOpening, token).ConfigureAwait(false);
         if (await founder.FindAsync(mayFound, token).ConfigureAwait(false) is not { } catalog)
         {
             return null;

@@ -48,7 +48,7 @@ internal sealed class RecordLoop : IRecordNode
         _declared = new(DeclaredGroups.List(host.Definition).Select(group => group.Name), StringComparer.Ordinal);
         RecordSettings settings = HostLevel.SettingsOf(
             host.Definition, host.Records.Vote, host.Groups.WithCatalog.Any(CatalogContext.HasLog));
-        host.Groups.Level.IsFounding = settings.IsFounding;
+        (host.Groups.Level.IsFounding, host.Groups.Level.IsOpening) = (settings.IsFounding, settings.IsWilling);
         _agent = new RecordAgent(this, host.Groups.Level, settings);
     }
 
@@ -84,7 +84,7 @@ internal sealed class RecordLoop : IRecordNode
     {
         if (!Transport.Supports(Id, ClusterLevel.Record) && !_host.HasPromised)
         {
-            _host.Groups.Level.IsFounding = false;
+            _host.Groups.Level.IsFounding = _host.Groups.Level.IsOpening = false;
             return;
         }
 
