@@ -164,6 +164,18 @@ public sealed class ReplicationClient : IDisposable
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
         _catalog.ListAsync("", cancellationToken);
 
+    /// <inheritdoc cref="ReplicaHost.UpdateStoreAsync"/>
+    public async Task UpdateStoreAsync(
+        string name, int? replicas, IProgress<ClusterPlacement>? progress = null,
+        CancellationToken cancellationToken = default)
+    {
+        await _catalog.UpdateAsync(name, replicas, cancellationToken).ConfigureAwait(false);
+        if (replicas is int count)
+        {
+            await Cluster.WaitForReplicasAsync(name, count, progress, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
     /// <inheritdoc cref="ReplicaHost.DeleteStoreAsync"/>
     public Task<bool> DeleteStoreAsync(
         string name, GroupId id = default, CancellationToken cancellationToken = default) =>

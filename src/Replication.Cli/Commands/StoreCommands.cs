@@ -38,7 +38,7 @@ internal static class StoreCommands
     private static readonly Option<int?> Partitions = CommandLine.Number(
         "--partitions", "split it into this many groups; cannot be changed later", PartitionName.MaxCount);
 
-    public static Command Create() => new("store", "Create, list and delete stores and logs on all nodes.")
+    public static Command Create() => new("store", "Create, list, update and delete stores and logs.")
     {
         Define(
             new("create", "Create a store or log, unless it exists.")
@@ -47,6 +47,7 @@ internal static class StoreCommands
             },
             CreateAsync),
         Define(new("list", "List the stores and logs."), ListAsync),
+        StoreUpdateCommand.Create(Name),
         Define(new("delete", "Delete a store or log with all its data.") { Name, Id, Confirmation.Yes }, DeleteAsync),
         EpochOption.CreateCommand(Name),
     };

@@ -21,6 +21,9 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     private static readonly RemoteMethod<ListStoresRequest, ListStoresResponse> List = new(
         static (channel, request, options) => channel.Catalog.ListStoresAsync(request, options), static _ => null);
 
+    private static readonly RemoteMethod<UpdateStoreRequest, UpdateStoreResponse> Update = new(
+        static (channel, request, options) => channel.Catalog.UpdateStoreAsync(request, options), static _ => null);
+
     private static readonly RemoteMethod<DeleteStoreRequest, DeleteStoreResponse> Delete = new(
         static (channel, request, options) => channel.Catalog.DeleteStoreAsync(request, options), static _ => null);
 
@@ -65,6 +68,12 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         return [.. response.Stores.Select(Read)];
     }
 
+    public Task UpdateAsync(string name, int? replicas, CancellationToken token)
+    {
+        ReplicaCounts.Check(name, replicas);
+        return CallAsync(Update, new() { Group = name, Replicas = replicas ?? 0, All = replicas is null }, name, token);
+    }
+
     public async Task<bool> DeleteAsync(string name, GroupId id, CancellationToken token)
     {
         CatalogCalls.CheckLength(name);
@@ -96,8 +105,10 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
         RemoteMethod<TRequest, TResponse> method, TRequest request, string name, CancellationToken token)
         where TResponse : class
     {
+        // A node that waits for new members must get the time to say why it gave up.
+        RemoteCaller chosen = request is UpdateStoreRequest { All: true } ? caller.WithoutAttemptTimeout() : caller;
         RemoteResult<TResponse> result =
-            await caller.CallAsync(method, request, CallKind.Read, token).ConfigureAwait(false);
+            await chosen.CallAsync(method, request, CallKind.Read, token).ConfigureAwait(false);
         return result.Response ?? throw result switch
         {
             { Error.CatalogError: not CatalogErrorCode.Unspecified and var code } => new CatalogException(
@@ -106,7 +117,8 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
             { Failure.StatusCode: StatusCode.Unimplemented } => new CatalogException(
                 CatalogError.MembersNotReady,
                 $"The server at {result.Endpoint?.Address.Authority} "
-                    + (request is CreatePlacedStoreRequest ? "cannot place or partition stores." : "has no catalog.")
+                    + (request is CreatePlacedStoreRequest ? "cannot place or partition stores."
+                        : request is UpdateStoreRequest ? "cannot change replica counts." : "has no catalog.")
                     + " Upgrade all nodes, then retry."),
             _ => RemoteOutcomes.OfFailedRead(result, name, token),
         };

@@ -51,6 +51,23 @@ internal sealed class CatalogService(
             return new CreateStoreResponse { Store = Describe(store) };
         });
 
+    public override Task<UpdateStoreResponse> UpdateStore(UpdateStoreRequest request, ServerCallContext context) =>
+        RunAsync(request.Group, async calls =>
+        {
+            Authorize(calls, context);
+            int? replicas = request.All ? null : request.Replicas;
+            Validate(request.Group, () =>
+            {
+                ReplicaCounts.Check(request.Group, replicas);
+                if (request is { All: true, Replicas: not 0 })
+                {
+                    throw new ArgumentException("The request sets both 'replicas' and 'all'. Set one of them.");
+                }
+            });
+            await calls.Counts.SetAsync(request.Group, replicas, context.WorkToken()).ConfigureAwait(false);
+            return new UpdateStoreResponse();
+        });
+
     public override Task<ListStoresResponse> ListStores(ListStoresRequest request, ServerCallContext context) =>
         RunAsync(request.Group, async calls =>
         {

@@ -29,6 +29,7 @@ internal sealed class RouteRules
         Whole<TransferLeadershipRequest>("Membership/TransferLeadership", Admin, r => r.Group);
         Whole<CreateStoreRequest>("Catalog/CreateStore", Admin, r => r.Group);
         Whole<CreatePlacedStoreRequest>("Catalog/CreatePlacedStore", Admin, r => r.Group);
+        Whole<UpdateStoreRequest>("Catalog/UpdateStore", Admin, r => r.Group);
         Whole<DeleteStoreRequest>("Catalog/DeleteStore", Write | Admin, r => r.Group);
         Whole<ImportStepRequest>("Imports/RunStep", Read | Write | Admin, r => r.Group);
         Add<ListStoresRequest>("Catalog/ListStores", (call, request) => DemandStatus(call, request.Group));

@@ -25,9 +25,10 @@ internal sealed class SimulatedGroup
         _cluster = cluster;
         Index = index;
         IsCatalog = index == cluster.Config.Groups;
-        Founders = !IsCatalog ? cluster.Founders : new Membership(cluster.Founders.Members.Select(
+        Founders = !IsCatalog && !cluster.Config.StartsUnplaced ? cluster.Founders : new(cluster.Founders.Members.Select(
             (member, at) => at < MaxCatalogVoters ? member : member with { Role = MemberRole.Learner }));
         Name = IsCatalog ? "catalog"
+            : cluster.Config.StartsUnplaced ? PlacedStore
             : IsPlaced ? new PartitionName(PlacedStore, index, cluster.Config.Groups).ToString()
             : index == 0 ? "simulated"
             : string.Create(CultureInfo.InvariantCulture, $"simulated-{index + 1}");

@@ -270,6 +270,12 @@ internal sealed record SimulationConfig
     /// <summary>Gets the replicas per group, if a catalog places the groups as partitions; otherwise 0.</summary>
     public int PlacedReplicas { get; init; }
 
+    /// <summary>Gets whether an operator changes the replica count of the placed groups.</summary>
+    public bool ChangesReplicas { get; init; }
+
+    /// <summary>Gets whether the only group runs on every node until the first such change.</summary>
+    public bool StartsUnplaced { get; init; }
+
     public int MaxConcurrentMoves { get; init; } = 4;
 
     public bool IsPlaced => PlacedReplicas > 0;

@@ -101,6 +101,7 @@ internal static class SimulationRun
         if (cluster.Config.IsPlaced)
         {
             new PlacementOperator(cluster, plan).Step();
+            new CountOperator(cluster, plan).Step();
         }
 
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);

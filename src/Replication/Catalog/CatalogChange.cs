@@ -15,6 +15,9 @@ internal sealed record CatalogChange(GroupRecord Group, int Incarnation)
 
     public GroupSource Source { get; init; }
 
+    /// <summary>Gets whether a later change has set <see cref="Replicas"/>. It is derived, and not stored.</summary>
+    public bool WasUpdated { get; init; }
+
     /// <summary>Gets the first members of a seeded group, or the nodes that reach a level.</summary>
     public Membership? Seed { get; init; }
 
@@ -52,4 +55,7 @@ internal enum GroupSource : byte
     /// <summary>The application creates it on each node. The catalog only keeps a declaration from founding it again.
     /// </summary>
     PerNode = 2,
+
+    /// <summary>The change is no new group, but a <see cref="ReplicaUpdate"/>.</summary>
+    Update = 3,
 }

@@ -220,7 +220,7 @@ internal static class CatalogCodec
         change = change with
         {
             Group = change.Group with { IsSeeded = reader.ReadBoolean() },
-            Source = (GroupSource)reader.ReadInRange(0, (long)GroupSource.PerNode),
+            Source = (GroupSource)reader.ReadInRange(0, (long)GroupSource.Update),
             Seed = ReadFounders(ref reader),
             Level = (ClusterLevel)reader.ReadInRange(0, (long)ClusterLevel.Record),
             Pinned = PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId) is [_, ..] ids ? ids : [],
@@ -249,7 +249,8 @@ internal static class CatalogCodec
         PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId));
 
     private static ReportedGroup ReadReportedGroup(ref StrictReader reader) =>
-        ReadChanges(ref reader) is [{ Group.IsRemoved: false, Source: not GroupSource.Created } only]
+        ReadChanges(ref reader) is [{ Group.IsRemoved: false, Source: GroupSource.Declared or GroupSource.PerNode }
+            only]
             ? new ReportedGroup(only.Group, only.Source, reader.ReadBoolean())
             : throw Malformed("a bad group in a report");
 

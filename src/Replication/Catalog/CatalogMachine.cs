@@ -28,7 +28,8 @@ internal sealed class CatalogMachine : IStateMachine
     {
         try
         {
-            return CatalogCodec.ReadChanges(command).Any(change => !change.Group.IsRemoved);
+            return CatalogCodec.ReadChanges(command)
+                .Any(change => !change.Group.IsRemoved && change.Source != GroupSource.Update);
         }
         catch (Exception e) when (e is NewerFormatException or MessagePackSerializationException)
         {
@@ -71,6 +72,17 @@ internal sealed class CatalogMachine : IStateMachine
         (CatalogState state, PlacementState placement) = (_state, _placement);
         foreach (CatalogChange change in changes)
         {
+            if (change.Source == GroupSource.Update)
+            {
+                if (ReplicaUpdate.Apply(state, placement, change) is not { } updated)
+                {
+                    return CatalogVerdict.Obsolete;
+                }
+
+                (state, placement) = (state.With(change), updated);
+                continue;
+            }
+
             CatalogVerdict verdict = change.Replicas > 0 && placement.Draining.Overlaps(NodesOf(change))
                 ? CatalogVerdict.Obsolete
                 : IsOnRemovedNode(placement, change) ? CatalogVerdict.Obsolete : state.Judge(change);

@@ -133,6 +133,13 @@ internal sealed record CatalogState
             return this with { Changes = Changes.Add(change), Level = change.Level };
         }
 
+        if (change.Source == GroupSource.Update)
+        {
+            IEnumerable<KeyValuePair<string, CatalogChange>> entries =
+                ReplicaUpdate.EntriesAfter(this, change).Select(entry => KeyValuePair.Create(entry.Group.Name, entry));
+            return this with { Changes = Changes.Add(change), Groups = Groups.SetItems(entries), HasPlaced = true };
+        }
+
         if (change.IsLocal)
         {
             return this with { Changes = Changes.Add(change), Local = Local.SetItem(name, change) };

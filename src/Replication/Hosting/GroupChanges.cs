@@ -85,18 +85,32 @@ internal sealed class GroupChanges
     }
 
     /// <summary>Turns a running unplaced replica into a placed one, unless that was done before.</summary>
-    public Task AdoptAsync(string name, GroupId id, long generation) => Post(name, () =>
+    /// <remarks>A replica that has another history than the catalog's group is left alone.</remarks>
+    public async Task<bool> AdoptAsync(GroupRecord listed)
     {
-        if (_groups.Find(name) is { } group && group.Id == id && _catalog.Find(id) is null)
+        await Post(listed.Name, () =>
         {
-            GroupRecord record = PlacedRecords.Adopt(group.Record, generation);
-            OrFail(() => _catalog.Write(record));
-            GroupPlace place = _runtime.PlaceOf(id);
-            place.Loop.Inbox.Post(new AdoptCommand(place.Group, record, () => group.Adopted(record)));
-        }
+            if (_groups.Find(listed.Name) is not { } group || (group.Id, group.Record.Kind) != (listed.Id, listed.Kind)
+                || _catalog.Find(listed.Id) is not null || _runtime.PlaceOf(listed.Id).Group.IsIsolated)
+            {
+                return Task.CompletedTask;
+            }
 
-        return Task.CompletedTask;
-    });
+            if (group.Record.IdBase == listed.IdBase)
+            {
+                Adopt(group, _catalog.Find(listed.Name) ?? group.Record, listed.Generation);
+            }
+            else if (group.Client.Status.Raft.LastLogId == LogId.Zero)
+            {
+                // A new node has declared a restored store. Its machine would number sessions and leases differently.
+                Adopt(group, listed with { Founders = Membership.None }, listed.Generation);
+                return FreeAsync(group, listed.Generation, new LogId(Term.Zero, new LogIndex(1)));
+            }
+
+            return Task.CompletedTask;
+        }).ConfigureAwait(false);
+        return _catalog.Find(listed.Id) is not null;
+    }
 
     /// <summary>Frees the replica of a placed group; see <see cref="FreeCommand"/>.</summary>
     /// <returns>False if the replica stays, because the request is older than its placement.</returns>
@@ -145,7 +159,7 @@ internal sealed class GroupChanges
     /// <summary>Gives a group its first members; see <see cref="FoundCommand"/>.</summary>
     public Task FoundAsync(GroupRecord record, Membership founders) => Post(record.Name, () =>
     {
-        if (_catalog.Find(record.Name) is { HasReplica: true } known && known.Id == record.Id
+        if (_catalog.Find(record.Name) is { HasReplica: true, IsPlaced: false } known && known.Id == record.Id
             && _runtime.FindPlace(record.Id) is { } place)
         {
             // A log that began without a seed needs the cluster's founders at every start.
@@ -254,6 +268,14 @@ internal sealed class GroupChanges
         }
 
         Add(wanted);
+    }
+
+    private void Adopt(HostedGroup group, GroupRecord known, long generation)
+    {
+        GroupRecord record = PlacedRecords.Adopt(known, generation);
+        OrFail(() => _catalog.Write(record));
+        GroupPlace place = _runtime.PlaceOf(group.Id);
+        place.Loop.Inbox.Post(new AdoptCommand(place.Group, record, () => group.Adopted(record)));
     }
 
     private bool Place(GroupRecord wanted)

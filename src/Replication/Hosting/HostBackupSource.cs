@@ -38,7 +38,7 @@ internal sealed class HostBackupSource(
         return new(group.Name, group.Record.Kind!.Value, "", incarnation, 0, 0, 0)
         {
             Origin = head is { Epochs.Length: > 0 } ? CopyOrigin.Of(head) : null,
-            IsInCatalog = group.Record.IsFromCatalog,
+            IsInCatalog = group.Record.IsFromCatalog || group.Record.IsPlaced,
             IsLinked = head is { Geo.Links.Length: > 0 },
         };
     }

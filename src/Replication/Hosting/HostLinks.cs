@@ -5,7 +5,6 @@ using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Placement;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
@@ -19,11 +18,10 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
 
     public Func<Roster> Roster { get; set; } = () => Placement.Roster.Empty;
 
-    public LinkEnvironment NewEnvironment(GroupRecord group) =>
+    public LinkEnvironment NewEnvironment() =>
         new(parts.Options.ClusterId, parts.LinkTransport, Random.Shared.NextInt64(), logger)
         {
             ProtocolVersionOf = parts.Transport.ProtocolVersionOf,
-            IsPlaced = group.IsPlaced,
             ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
             RemovedNodes = () => Roster().Nodes.Values.Where(node => node.State == NodeState.Removed)
                 .Select(node => Uri.TryCreate(node.Member.Address, UriKind.Absolute, out Uri? address) ? address : null)

@@ -103,7 +103,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
                 ? new(
                     new(
                         client, engine, new LogLinkData(client, LogMachine, LogDuties), guard,
-                        links.NewEnvironment(record)),
+                        links.NewEnvironment()),
                     links.Stopping)
                 : null;
             Log = new(client, LogMachine, options.KeyValue.ValueBytesMax, options.SessionTimeout, Links, LogDuties)
@@ -118,7 +118,7 @@ internal sealed class HostedGroup(GroupRecord record, ICheckpointedStateMachine 
             {
                 Requests = Requests,
             };
-            Links = Store.AttachLinks(links.NewEnvironment(record), links.Stopping);
+            Links = Store.AttachLinks(links.NewEnvironment(), links.Stopping);
         }
     }
 

@@ -290,6 +290,30 @@ public sealed class ReplicaHost : IAsyncDisposable
     public Task<IReadOnlyList<StoreInfo>> ListStoresAsync(CancellationToken cancellationToken = default) =>
         Catalog.ListAsync(cancellationToken);
 
+    /// <summary>Changes how many nodes hold a store or log while it serves, and waits until they do. Safe to retry.
+    /// </summary>
+    /// <param name="name">Its name. All partitions change together.</param>
+    /// <param name="replicas">1 to 9, which places an unplaced group for good. Null puts a group with hand-chosen
+    /// members on every node again; that also works for a declared state machine.</param>
+    /// <param name="progress">Receives the placement up to five times a second while replicas move.</param>
+    /// <param name="cancellationToken">Stops the wait; a recorded change continues.</param>
+    /// <exception cref="ArgumentException">The name or the count is invalid.</exception>
+    /// <exception cref="CatalogException">The name is unknown, too few nodes can hold the group, or the cluster is not
+    /// upgraded to release 0.4.</exception>
+    /// <exception cref="ClusterException">The group cannot be placed, or the change is blocked or was replaced.
+    /// </exception>
+    /// <exception cref="QuorumUnavailableException">No majority responded, or this node is not a member.</exception>
+    public async Task UpdateStoreAsync(
+        string name, int? replicas, IProgress<ClusterPlacement>? progress = null,
+        CancellationToken cancellationToken = default)
+    {
+        await Catalog.Counts.SetAsync(name, replicas, cancellationToken).ConfigureAwait(false);
+        if (replicas is int count)
+        {
+            await Cluster.WaitForReplicasAsync(name, count, progress, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
     /// <summary>Deletes a store or log of the catalog, with its data, from every node. The name is free again.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="id">Deletes only the group with this <see cref="StoreInfo.Id"/>, so that a retry cannot hit a newer

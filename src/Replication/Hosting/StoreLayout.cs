@@ -2,8 +2,8 @@ using Replication.Primitives;
 
 namespace Replication.Hosting;
 
-/// <summary>How a store or log is spread over the cluster's nodes. It cannot be changed later. The default is one group
-/// on every node.</summary>
+/// <summary>How a store or log is spread over the cluster's nodes. The default is one group on every node.
+/// Only <see cref="Replicas"/> can change later, with <see cref="ReplicaHost.UpdateStoreAsync"/>.</summary>
 public sealed record StoreLayout
 {
     internal const int DefaultReplicas = 3;

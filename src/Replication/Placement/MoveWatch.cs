@@ -66,6 +66,8 @@ internal sealed class MoveWatch(PlacementContext context, ReplicationMetrics? me
         (string? from, string? to) = (source.Member?.Region, view.HealthOf(move.To).Member?.Region);
         return !source.IsReachable ? null
             : group.Nodes.Any(node => view.HealthOf(node).IsGone) ? "Another replica must be replaced first."
+            : move.To.IsNone && !group.Nodes.All(node => view.HealthOf(node).IsReachable)
+                ? "Another replica is unreachable, and may be the one to remove."
             : move.Cause == MoveCause.DeadNode && from is not null && from != to && CountIn(to) >= CountIn(from)
                 ? $"Node {move.From} has returned, and the move would put more replicas in one region."
             : null;

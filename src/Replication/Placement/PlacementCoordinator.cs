@@ -75,7 +75,7 @@ internal sealed class PlacementCoordinator(
     {
         PlacementState state = view.State;
         bool isStable = (Settings.IsAutomatic || Settings.IsDryRun) && StableFor >= Settings.BalanceAfter;
-        if (_schedule is { } old && old.IsStable == isStable)
+        if (_schedule is { } old && old.IsStable == isStable && old.Queue.TrueForAll(IsCurrent))
         {
             old.Queue.RemoveAll(start => state.Find(start.Move.Group)?.Generation != start.Generation);
             TimeSpan lifetime = old.Version == state.Version || active >= Settings.MaxMoves
@@ -103,7 +103,12 @@ internal sealed class PlacementCoordinator(
         return new Schedule(state.Version, context.Clock, isStable, plan.Moves.Count == 0, queue)
         {
             DependsOnSpace = plan.DependsOnSpace,
+            Basis = state,
         };
+
+        // Which replica a group gives up depends on its count, and on the draining nodes.
+        bool IsCurrent(MoveStart start) => !start.Move.To.IsNone || (ReferenceEquals(old.Basis.Draining, state.Draining)
+            && old.Basis.Find(start.Move.Group)?.Replicas == state.Find(start.Move.Group)?.Replicas);
     }
 
     // A group that was stuck before must not cancel other moves again and again.
@@ -177,5 +182,7 @@ internal sealed class PlacementCoordinator(
     private sealed record Schedule(long Version, TimeSpan MadeAt, bool IsStable, bool IsEmpty, List<MoveStart> Queue)
     {
         public bool DependsOnSpace { get; init; }
+
+        public required PlacementState Basis { get; init; }
     }
 }

@@ -74,12 +74,13 @@ internal sealed record PlacementState
         Unspread = Unspread.Remove(removed.Store),
     };
 
-    /// <summary>Changes how many replicas a placed group should have, and cancels a move that contradicts it.</summary>
+    /// <summary>Changes how many replicas a placed group should have, and cancels a move that may not suit that.
+    /// </summary>
     public PlacementState Resize(GroupId id, int replicas)
     {
         PlacedGroup group = ById[id.Value] with { Replicas = replicas };
         bool isUnwanted = group.Move is { IsActive: true } move
-            && (move.To.IsNone ? group.Nodes.Count <= replicas : move.From.IsNone && group.Nodes.Count >= replicas);
+            && (move.To.IsNone || (move.From.IsNone && group.Nodes.Count >= replicas));
         return (isUnwanted ? Cancel(group) : With(group)) with { Version = Version + 1, Decisions = Decisions + 1 };
     }
 

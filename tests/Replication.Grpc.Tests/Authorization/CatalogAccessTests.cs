@@ -30,6 +30,8 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
         await DeniedAsync(() => app.DeleteStoreAsync("mine"));
         await DeniedAsync(() => support.DeleteStoreAsync("mine", mine.Id));
         await DeniedAsync(() => app.DeleteStoreAsync("other"));
+        await DeniedAsync(() => app.UpdateStoreAsync("other", 1));
+        await DeniedAsync(() => support.UpdateStoreAsync("mine", null));
         Assert.Contains(mine, await root.ListStoresAsync());
         await root.DeleteStoreAsync("mine");
         Assert.DoesNotContain(mine, await root.ListStoresAsync());

@@ -96,6 +96,35 @@ public sealed class RoutingTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public async Task Clients_and_hosts_keep_their_writes_leases_and_streams_when_declared_groups_are_placed()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(3, host => host.ReplicatedLogs.Add("log"));
+        ReplicationClient[] clients =
+            [cluster.Connect(), cluster.Connect(options => options.DiscoverMembers = false, 3)];
+        Hosting.ReplicaHost[] hosts = [cluster[1], cluster[2], cluster[3]];
+        IKeyValueStore[] stores =
+            [.. clients.Select(each => each.KeyValueStore("kv")), .. hosts.Select(each => each.OpenStore("kv"))];
+        IReplicatedLog[] logs =
+            [.. clients.Select(each => each.ReplicatedLog("log")), .. hosts.Select(each => each.OpenLog("log"))];
+        using CancellationTokenSource placed = new(LoopbackCluster.Patience * 2);
+        TaskCompletionSource[] started =
+            [.. stores.Select(_ => new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously))];
+        Task load =
+            Task.WhenAll(stores.Select((store, i) => LoadAsync(store, logs[i], (byte)i, started[i], placed.Token)));
+        await await Task.WhenAny(load, Task.WhenAll(started.Select(each => each.Task)));
+
+        await Task.WhenAll(
+            PlacedCluster.RetryAsync(() => clients[0].UpdateStoreAsync("kv", 1)),
+            PlacedCluster.RetryAsync(() => clients[1].UpdateStoreAsync("log", 1)));
+        await LoopbackCluster.UntilAsync(() =>
+            Task.FromResult(hosts.Sum(host => host.Groups.Count(group => group is "kv" or "log")) == 2));
+
+        await placed.CancelAsync();
+        await load;
+        Assert.Equal(2, (await clients[0].ListStoresAsync()).Count(store => store.Replicas == 1));
+    }
+
+    [Fact]
     public async Task Handles_report_a_deleted_store_and_find_the_next_one_of_its_name()
     {
         await using PlacedCluster cluster = await PlacedCluster.StartAsync(2);

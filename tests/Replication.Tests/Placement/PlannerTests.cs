@@ -105,15 +105,18 @@ public sealed class PlannerTests(ITestOutputHelper output)
     public void Any_cluster_gets_a_safe_and_final_plan_whatever_the_order_of_the_input()
     {
         HashSet<MoveCause> causes = [];
-        for (int seed = 0; seed < 500; seed++)
+        for (int seed = 0; seed < 700; seed++)
         {
             PlannerInput cluster = RandomCluster(new Random(seed));
+            cluster = seed < 500 ? cluster : WithSizesAndCounts(cluster, new Random(seed));
             PlacementPlan plan = PlacementPlanner.Plan(cluster, balance: true);
             PlannerInput after = Apply(cluster, plan.Moves);
 
+            Assert.DoesNotContain(plan.Moves, move => !move.To.IsNone && after.FreeBytesOf(move.To) < 0);
             causes.UnionWith(plan.Moves.Select(move => move.Cause));
             Assert.Empty(PlacementPlanner.Plan(after, balance: true).Moves);
-            PlannerInput reversed = new([.. cluster.Nodes.Reverse()], [.. cluster.Groups.Reverse()], cluster.Allows);
+            PlannerInput reversed =
+                cluster with { Nodes = [.. cluster.Nodes.Reverse()], Groups = [.. cluster.Groups.Reverse()] };
             Assert.Equal(plan.Moves, PlacementPlanner.Plan(reversed, balance: true).Moves);
             Assert.Equal(
                 after.Groups.Sum(group => group.Nodes.Count(id =>
@@ -129,7 +132,7 @@ public sealed class PlannerTests(ITestOutputHelper output)
             }
         }
 
-        Assert.Equal(Enum.GetValues<MoveCause>(), causes.Order());
+        Assert.Equal(Enum.GetValues<MoveCause>().Where(cause => cause != MoveCause.Placing), causes.Order());
     }
 
     private static PlannerInput Cluster(int nodes, int regions) => new(
@@ -152,6 +155,22 @@ public sealed class PlannerTests(ITestOutputHelper output)
         return new(nodes, groups, (store, node) => store != "s0" || nodes[node.Value - 1].Region != "r1");
     }
 
+    private static PlannerInput WithSizesAndCounts(PlannerInput input, Random random)
+    {
+        Dictionary<NodeId, long> free = input.Nodes.ToDictionary(node => node.Id, _ => random.NextInt64(-100, 400));
+        return input with
+        {
+            Nodes =
+            [
+                .. input.Nodes.Select(node => node.State == PlannerNodeState.Active && free[node.Id] < 0
+                    ? node with { State = PlannerNodeState.Full }
+                    : node),
+            ],
+            Groups = [.. input.Groups.Select(g => g with { Bytes = random.Next(100), MaxReplicas = random.Next(1, 9) })],
+            FreeBytesOf = node => free[node],
+        };
+    }
+
     private static PlannerInput Create(PlannerInput input, string store, int groups, int replicas) => input with
     {
         Groups =
@@ -172,9 +191,19 @@ public sealed class PlannerTests(ITestOutputHelper output)
     private static PlannerInput Apply(PlannerInput input, IEnumerable<PlannedMove> moves)
     {
         Dictionary<GroupId, PlannerGroup> groups = input.Groups.ToDictionary(group => group.Id);
+        Dictionary<NodeId, long?> free = input.Nodes.ToDictionary(node => node.Id, node => input.FreeBytesOf(node.Id));
         foreach (PlannedMove move in moves)
         {
             PlannerGroup was = groups[move.Group];
+            free[move.From] += was.Bytes;
+            if (move.To.IsNone)
+            {
+                groups[move.Group] = was with { Nodes = [.. was.Nodes.Except([move.From])] };
+                Assert.InRange(groups[move.Group].Nodes.Count, was.MaxReplicas, was.Nodes.Count - 1);
+                continue;
+            }
+
+            free[move.To] -= was.Bytes;
             PlannerGroup now = groups[move.Group] = was with { Nodes = [.. was.Nodes.Except([move.From]), move.To] };
             Assert.Contains(move.From, was.Nodes);
             Assert.DoesNotContain(move.To, was.Nodes);
@@ -184,7 +213,7 @@ public sealed class PlannerTests(ITestOutputHelper output)
             Assert.All([1, 2, 3], lost => Assert.True(WorstLoss(now, lost) <= WorstLoss(was, lost)));
         }
 
-        return input with { Groups = [.. input.Groups.Select(group => groups[group.Id])] };
+        return input with { Groups = [.. input.Groups.Select(group => groups[group.Id])], FreeBytesOf = id => free[id] };
 
         int WorstLoss(PlannerGroup group, int regions) => group.Nodes.CountBy(id => input.Nodes[id.Value - 1].Region)
             .Select(region => region.Value).OrderDescending().Take(regions).Sum();

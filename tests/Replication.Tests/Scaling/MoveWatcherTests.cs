@@ -54,6 +54,33 @@ public sealed class MoveWatcherTests
         await Assert.ThrowsAsync<QuorumUnavailableException>(() => Play(null, null, Done).WaitForMovesAsync());
     }
 
+    [Fact]
+    public async Task A_rebalance_succeeds_only_once_no_disk_is_full_and_no_replica_is_blocked()
+    {
+        ClusterNode active = Node with { IsDraining = false, IsReachable = true };
+        ClusterPlacement fine = new() { Nodes = [active], Groups = [new("a", [Node.Id])] };
+        ClusterPlacement full = fine with { Nodes = [active with { IsDiskFull = true }] };
+        ClusterPlacement forbidden = fine with { Blocked = [Move with { To = default, Obstacle = "Forbidden." }] };
+
+        Assert.Same(full, await Play(full, full, fine).RebalanceAsync());
+        var space = await Assert.ThrowsAsync<ClusterException>(() => Play(full, full, full).RebalanceAsync());
+        var rule = await Assert.ThrowsAsync<ClusterException>(() => Play(fine, forbidden).RebalanceAsync());
+
+        Assert.Contains("Node 1 lacks disk space", space.Message, StringComparison.Ordinal);
+        Assert.Contains("'a': Forbidden.", rule.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_estimate_covers_the_pending_moves_at_the_rate_of_the_running_ones()
+    {
+        MoveInfo running = Move with { Bytes = 100, CopiedBytes = 40, BytesPerSecond = 10 };
+        ClusterPlacement now = new() { Moves = [running, running], Pending = [Move with { Bytes = 80 }] };
+
+        Assert.Equal(TimeSpan.FromSeconds(6), running.EstimatedTimeLeft);
+        Assert.Equal(TimeSpan.FromSeconds(10), now.EstimatedTimeLeft);
+        Assert.Null((now with { Moves = [] }).EstimatedTimeLeft);
+    }
+
     private static ClusterAdmin Play(params ClusterPlacement?[] states)
     {
         Script script = new(states);

@@ -33,6 +33,11 @@ internal sealed class PlacedReplicas
         {
             process.Open(Cluster.Group(record.Id), process.Log.Recovered.GetValueOrDefault(record.Id), record);
         }
+
+        if (Cluster.Config.StartsUnplaced && !_records.ContainsKey(Cluster.Groups[0].Id))
+        {
+            process.Open(Cluster.Groups[0], process.Log.Recovered.GetValueOrDefault(Cluster.Groups[0].Id));
+        }
     }
 
     /// <summary>Occurs when a record has changed.</summary>

@@ -86,7 +86,7 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
 
     private string? FindUnfinished() => State.Groups
         .Select(group => ProblemOf(group) is { } problem ? $"{PlacementOracle.Describe(group)} {problem}" : null)
-        .FirstOrDefault(problem => problem is not null) ?? (State.IsRebalancing ? "the rebalance goes on" : null);
+        .FirstOrDefault(problem => problem is not null) ?? (State.Count == 0 ? "no group is placed" : State.IsRebalancing ? "the rebalance goes on" : null);
 
     private string? ProblemOf(PlacedGroup placed)
     {
@@ -97,6 +97,7 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
                 ? $"has the members {members}"
             : cluster.Nodes.FirstOrDefault(node => !node.IsLost && !Matches(node, group, placed)) is { } wrong
                 ? $"does not match the replica or the files of node {wrong.Number}"
+            : placed.Nodes.Count > placed.Replicas && !HasLostReplica(placed) ? "has too many replicas"
             : Targets.Except(placed.Nodes).Any(target => Needs(placed, target)) ? "lacks a move that it could make"
             : null;
     }
@@ -105,7 +106,7 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
     {
         GroupReplica? replica = node.Process?.Replicas.Find(group.Index);
         return placed.IsOn(new NodeId(node.Number))
-            ? replica?.Group.Presence!.IsServing == true
+            ? replica?.Group.Presence?.IsServing == true
             : replica is null && group.Oracle.LogOf(node.Number).DurableLast == 0
                 && node.Disk.Files.List(group.Directory).Count == 0
                 && node.Disk.Files.List(DirectoryLayout.SnapshotsOf(group.Id)).Count == 0;

@@ -27,7 +27,7 @@ internal sealed class PlacementOperator(SimulatedCluster cluster, FaultPlan plan
             return;
         }
 
-        if (Pick(cluster.Nodes).Process?.Mover is { } mover)
+        if (Pick(cluster.Nodes).Process?.Mover is { } mover && (State.Count > 0 || !cluster.Config.StartsUnplaced))
         {
             if (State.Count == 0)
             {

@@ -15,6 +15,9 @@ internal sealed class PlacementOracle(SimulatedCluster cluster)
     // The moves off dead nodes that an operator has drained. Only these may gather replicas in fewer regions.
     private readonly HashSet<(GroupId Group, NodeId From, NodeId To)> _retirements = [];
 
+    // The voters that the catalog has told a group to give up without a replacement.
+    private readonly HashSet<(GroupId Group, NodeId From)> _drops = [];
+
     /// <summary>Gets the newest state that any node has applied.</summary>
     public PlacementState State { get; private set; } = PlacementState.Empty;
 
@@ -36,13 +39,23 @@ internal sealed class PlacementOracle(SimulatedCluster cluster)
         {
             SimulatedGroup group = cluster.Group(placed.Id);
             cluster.Write($"catalog has {Describe(placed)}");
+            if (placed.IsBeingPlaced)
+            {
+                continue;
+            }
+
+            if (placed.Move is { IsActive: true, To.IsNone: true } drop)
+            {
+                CheckDrop(placed, drop.From, isNew: placed.Generation != before.Find(placed.Id)?.Generation);
+            }
+
             if (before.Find(placed.Id) is not { } previous)
             {
-                group.Oracle.Members.Founded(catalog.State.Groups[placed.Name].Group.Founders!);
+                group.Oracle.Members.Founded(catalog.State.Groups[placed.Name].Group.Founders ?? group.Founders);
             }
             else if (previous.Move is { IsRepair: false } move && placed.Generation > previous.Generation)
             {
-                NoteEnd(move, isCompleted: placed.Nodes.Contains(move.To));
+                NoteEnd(move, isCompleted: move.IsMadeIn(placed.Nodes));
             }
 
             if (placed.Move is { Cause: MoveCause.DeadNode } rescue && State.Draining.Contains(rescue.From))
@@ -75,7 +88,7 @@ internal sealed class PlacementOracle(SimulatedCluster cluster)
     /// <param name="change">The new one.</param>
     public void Changing(SimulatedGroup group, LogId previous, Membership before, Membership change)
     {
-        if (before.IsJoint)
+        if (before.IsJoint || State.Find(group.Id) is null)
         {
             return;
         }
@@ -99,12 +112,33 @@ internal sealed class PlacementOracle(SimulatedCluster cluster)
     public static string Describe(PlacedGroup group) =>
         $"{group.Name} generation {group.Generation} on {string.Join(',', group.Nodes)} {group.Move}".TrimEnd();
 
+    private void CheckDrop(PlacedGroup placed, NodeId from, bool isNew)
+    {
+        _drops.Add((placed.Id, from));
+        NodeId[] rest = [.. placed.Nodes.Where(node => node != from)];
+        bool isDrained = State.Draining.Contains(from);
+        if (rest.Length < placed.Replicas && !(isDrained && rest.Length is 3 or 5))
+        {
+            cluster.Violate("count-floor", $"the catalog has {Describe(placed)}, but wants {placed.Replicas} replicas");
+        }
+
+        // The catalog does not know the region of a node that has left it.
+        Membership nodes = cluster.Groups[^1].Oracle.Members.Committed;
+        if (isNew && !isDrained && placed.Nodes.All(node => nodes.Find(node) is not null)
+            && RegionsOf(rest) < Math.Min(RegionsOf(placed.Nodes), placed.Replicas))
+        {
+            cluster.Violate("count-regions", $"{Describe(placed)} gives up a region for {placed.Replicas} replicas");
+        }
+
+        int RegionsOf(IEnumerable<NodeId> ids) => ids.DistinctBy(id => cluster.Config.RegionOf(id.Value)).Count();
+    }
+
     private string? LossOf(GroupId group, Membership before, Membership after)
     {
         int growth = after.Members.Count(member => member.Votes) - before.Members.Count(member => member.Votes);
         NodeId from = before.Members.FirstOrDefault(member => member.Votes && !after.IsVoter(member.Id)).Id;
         NodeId to = after.Members.FirstOrDefault(member => member.Votes && !before.IsVoter(member.Id)).Id;
-        return growth < 0 ? "fewer voters"
+        return growth < (_drops.Contains((group, from)) ? -1 : 0) ? "fewer voters"
             : _retirements.Contains((group, from, to)) ? null
             : growth == 0 && ToleratedRegions(after) < ToleratedRegions(before) ? "less region tolerance"
             : null;

@@ -17,7 +17,8 @@ internal static class PlacementProfile
         RandomStream random = new(seed, RandomPurpose.Placement);
         int replicas = ReplicaCounts[random.Below(ReplicaCounts.Length)];
         int nodes = Math.Clamp(replicas + 1 + random.Below(3), 3, 7);
-        int partitions = 1 + random.Below(4);
+        bool startsUnplaced = seed % 6 == 5;
+        int partitions = 1 + random.Below(startsUnplaced ? 1 : 4);
         long heartbeat = random.Between(60, 100);
         long electionMin = heartbeat * random.Between(3, 5);
         FaultClasses faults = (FaultClasses)random.Below((int)FaultClasses.All + 1) & ~FaultClasses.DiskDamage;
@@ -29,9 +30,11 @@ internal static class PlacementProfile
             Nodes = nodes,
             Groups = partitions,
             PlacedReplicas = replicas,
+            ChangesReplicas = seed % 3 == 2,
+            StartsUnplaced = startsUnplaced,
             MaxConcurrentMoves = 1 + random.Below(4),
             NamedRegions = random.Chance(0.5) ? 0 : 2 + random.Below(2),
-            ExcludedNode = nodes > replicas + 1 && random.Chance(0.2) ? 1 + random.Below(nodes) : 0,
+            ExcludedNode = !startsUnplaced && nodes > replicas + 1 && random.Chance(0.2) ? 1 + random.Below(nodes) : 0,
             SelfHealing = random.Chance(0.5) ? SelfHealingMode.On : SelfHealingMode.Off,
             ReplaceVoterAfterMilliseconds = random.Between(10_000, 16_000),
             MoveLeaderAfterMilliseconds = 2 * electionMin * random.Between(5, 8),

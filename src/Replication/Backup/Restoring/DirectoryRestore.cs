@@ -74,6 +74,12 @@ internal sealed class DirectoryRestore(BackupLocation location, IFileSystem file
             }
         }
 
+        // The application may declare a placed store. Only the node that has restored it may start it.
+        foreach (RestorePlan other in Cluster.Choice.Plans.Except(plans).Where(plan => plan.Last.Partition is null))
+        {
+            GroupCatalog.Write(files, CatalogRestore.RecordOf(other.Last, Membership.None) with { IsFreed = true });
+        }
+
         CatalogRestore.Write(files, batch, Cluster);
         GroupKindsFile.Write(files, restored.ToDictionary(
             group => GroupId.FromName(group.Name), group => new RecordedKind(group.Kind, IsCertain: true)));

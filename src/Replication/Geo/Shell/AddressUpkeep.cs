@@ -41,7 +41,7 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
             }
         }
 
-        return replica.Environment.IsPlaced ? PlacedInterval : Interval;
+        return replica.IsPlaced ? PlacedInterval : Interval;
     }
 
     /// <summary>Acts on the announcement of a linked cluster.</summary>

@@ -39,9 +39,6 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     /// <summary>Gets what starts a background loop outside the current step.</summary>
     public Func<Func<Task>, Task> Spawn { get; init; } = Task.Run;
 
-    /// <summary>Gets whether the group is placed, and so moves between nodes.</summary>
-    public bool IsPlaced { get; init; }
-
     /// <summary>Gets what lists the cluster's nodes. It returns null without a catalog.</summary>
     public Func<Membership?> ClusterNodes { get; init; } = () => null;
 

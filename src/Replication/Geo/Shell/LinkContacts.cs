@@ -89,7 +89,7 @@ internal sealed class LinkContacts(LinkedReplica replica)
         {
             return await DescribeAsync(at, replica.Group.Name, cancellationToken).ConfigureAwait(false);
         }
-        catch (LinkException error) when (error.Error == LinkError.NotFound && replica.Environment.IsPlaced
+        catch (LinkException error) when (error.Error == LinkError.NotFound && replica.IsPlaced
             && PartitionName.TryParse(replica.Group.Name, out PartitionName name))
         {
             throw new LinkException(

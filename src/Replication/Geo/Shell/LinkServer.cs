@@ -81,7 +81,7 @@ internal sealed class LinkServer(
 
     private async Task<LinkMessage> DispatchAsync(LinkMessage request, CancellationToken cancellationToken)
     {
-        if (replica.Environment.IsPlaced)
+        if (replica.IsPlaced)
         {
             LinkChecks.RequireManualFailover(replica.Group.Name, request);
         }

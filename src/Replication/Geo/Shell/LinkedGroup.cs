@@ -86,7 +86,7 @@ internal sealed class LinkedGroup
     public async Task<bool> ConfirmPrimaryAsync(CancellationToken cancellationToken)
     {
         GeoState state = _replica.State;
-        if (_replica.Environment.IsPlaced && state.Links.Any(link => _loops.ProbeErrorOf(link) is not null))
+        if (_replica.IsPlaced && state.Links.Any(link => _loops.ProbeErrorOf(link) is not null))
         {
             // Otherwise a backup would wait for the lost cluster once for each partition.
             return false;

@@ -27,6 +27,9 @@ internal sealed class LinkedReplica(
 
     public LinkEnvironment Environment => environment;
 
+    /// <summary>Gets whether the group is placed, and so moves between nodes.</summary>
+    public bool IsPlaced => group.Presence is not null;
+
     public PublishSignal Published { get; } = new();
 
     public PublishSignal StateChanged { get; } = new();
@@ -49,7 +52,7 @@ internal sealed class LinkedReplica(
     /// <summary>Gets where other clusters reach this group. Any node forwards to a placed one.</summary>
     public IReadOnlyList<Uri> Endpoints =>
     [
-        .. ((environment.IsPlaced ? environment.ClusterNodes() : null) ?? group.Status.Raft.Membership).Members
+        .. ((IsPlaced ? environment.ClusterNodes() : null) ?? group.Status.Raft.Membership).Members
             .Where(member => member.HoldsData).Take(16).Select(member => new Uri(member.Address)),
     ];
 

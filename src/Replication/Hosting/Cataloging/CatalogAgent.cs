@@ -58,6 +58,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
             host, _replica, _follower, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
         Cluster = new ClusterCalls(host, Placement, description, nodes, client);
         runtime.Healing?.Placement = _placing.Agent;
+        Calls.Counts = new ReplicaCounts(host, client, Placement, _survey, Cluster, () => Record);
         runtime.Router.PlacementReceived = _placing.Received;
         runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
         host.Groups.CatalogMachine.Changed = Applied;

@@ -11,6 +11,9 @@ namespace Replication.Hosting.Cataloging;
 internal sealed class CatalogCalls(
     CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogFollower follower, PlacedStores placed)
 {
+    /// <summary>Gets or sets what changes replica counts. It is set before any call.</summary>
+    public ReplicaCounts Counts { get; set; } = null!;
+
     private CatalogState Applied => host.Groups.CatalogMachine.State;
 
     /// <summary>Checks the arguments of a creation.</summary>
@@ -130,6 +133,11 @@ internal sealed class CatalogCalls(
         while (true)
         {
             HostedGroup catalog = (await client.ReadAsync(mayFound: true, token).ConfigureAwait(false))!;
+            if (replica.State.GroupsOf(name) is [{ WasUpdated: true }])
+            {
+                return await placed.CreateAsync(name, kind, new StoreLayout(), token).ConfigureAwait(false);
+            }
+
             if (replica.State.GroupsOf(name) is [var listed, ..])
             {
                 StoreListing.Require(StoreListing.InfoOf(listed), kind, new StoreLayout());

@@ -29,7 +29,9 @@ internal sealed class PlacedStores(
             if (replica.State.GroupsOf(name) is [var first, ..] groups)
             {
                 StoreInfo store = StoreListing.InfoOf(first);
-                StoreListing.Require(store, kind, layout);
+
+                // An application that creates its store at every start must not fail after an operator's update.
+                StoreListing.Require(store, kind, first.WasUpdated ? layout with { Replicas = store.Replicas } : layout);
                 await WaitUntilServingAsync(store, groups, token).ConfigureAwait(false);
                 return store;
             }
@@ -166,8 +168,8 @@ internal sealed class PlacedStores(
             {
                 throw new CatalogException(
                     CatalogError.NameConflict,
-                    $"'{name}' already exists on node {node}, outside the catalog, and an existing group cannot be "
-                        + "placed or partitioned. Create another name, and copy the data with export and import.");
+                    $"'{name}' already exists on node {node}, outside the catalog. Add it with 'replication store "
+                        + "create' and no options, and then place it with 'replication store update'.");
             }
         }
 

@@ -43,8 +43,8 @@ internal static class StoreListing
             throw new CatalogException(
                 CatalogError.NameConflict,
                 $"'{store.Name}' already exists with another layout (replicas: {(object?)store.Replicas ?? "all"}, "
-                    + $"partitions: {(object?)store.Partitions ?? "none"}), which cannot be changed. Ask for that "
-                    + "layout, or create another name and copy the data with export and import.");
+                    + $"partitions: {(object?)store.Partitions ?? "none"}). Ask for that layout. 'replication store "
+                    + "update' changes the replicas. For other partitions, export the data and import it elsewhere.");
         }
     }
 }

@@ -48,7 +48,7 @@ internal sealed class ClusterView(CatalogState catalog, PlacementState placement
         }
 
         // Names and placement reach a node separately.
-        Membership founders = creation.Group.Founders!;
+        Membership founders = creation.Group.Founders ?? nodes;
         if (placement.Find(id) is not { } placed)
         {
             return new GroupView(name, id, kind!.Value, IsPlaced: true, PlacedGroup.FirstGeneration, founders.Members);

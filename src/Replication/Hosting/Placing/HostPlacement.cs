@@ -32,7 +32,8 @@ internal sealed class HostPlacement(
     public PlacementView Status => agent.View();
 
     public bool IsPlaced(string group) =>
-        replica.State is { HasPlaced: true } state && state.Groups.GetValueOrDefault(group) is { Replicas: > 0 };
+        replica.State.Groups.GetValueOrDefault(group) is { } entry
+        && (entry.Replicas > 0 || host.Records.IsFreed(entry.Group.Id));
 
     /// <summary>Tells whether a name is that of a placed group or of a partitioned store.</summary>
     /// <remarks>A node that has just started may not have applied the creation again, so its replicas count too.

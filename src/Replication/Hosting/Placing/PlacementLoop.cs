@@ -166,14 +166,10 @@ internal sealed class PlacementLoop : IPlacementNode
     public void Adopt(PlacedGroup group)
     {
         // Once the replica is freed, calls are routed by the catalog's entry.
-        if (FindCreation(group) is { Replicas: > 0 })
+        if (FindCreation(group) is { Replicas: > 0, Group: var listed })
         {
-            Change(group, "place", async token =>
-            {
-                await _host.Changes.AdoptAsync(group.Name, group.Id, PlacedGroup.FirstGeneration).WaitAsync(token)
-                    .ConfigureAwait(false);
-                return true;
-            });
+            listed = listed with { Generation = PlacedGroup.FirstGeneration };
+            Change(group, "place", token => _host.Changes.AdoptAsync(listed).WaitAsync(token));
         }
     }
 

@@ -40,6 +40,11 @@ public sealed class ScalingCommandTests : ToolTestBase
 
         string[] nodes = Lines(await SucceedAsync("node", "list", "--json", "--timeout", "1min"));
         Assert.Equal([2, 2, 2], nodes.Select(line => (int)JsonNode.Parse(line)!["replicas"]!));
+
+        await FailAsync(2, "1 to 9 or 'all'", "store", "update", "kv", "--replicas", "0");
+        await UntilAsync("'kv' is on every node.", "store", "update", "kv", "--replicas", "all");
+        await UntilAsync("'kv' has 2 replicas.", "store", "update", "kv", "--replicas", "2");
+        await UntilAsync("1", "get", "a");
     }
 
     [Fact]
