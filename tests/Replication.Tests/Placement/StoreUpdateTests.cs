@@ -7,7 +7,7 @@ using Replication.Raft.Quorums;
 using Replication.Sessions;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
-using Replication.Tests.Backup;
+using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
 using Replication.Tests.Hosting;
 using static Replication.Tests.Catalog.CatalogCluster;
