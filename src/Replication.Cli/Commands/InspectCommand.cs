@@ -51,10 +51,9 @@ internal static class InspectCommand
             throw new NodeException(
                 ExitCode.Corrupted,
                 $"Durable data is corrupted (see above); nothing was changed. The node cannot start, and "
-                    + $"only the other members have the lost data. Keep the directory for analysis, and replace node "
-                    + $"{node} with a node whose id was never used, such as 9: {Tool.Name} init --join true "
-                    + $"--node-id 9 --cluster-id {found.Identity.ClusterId} …, {Tool.Name} run …, then {Tool.Name} "
-                    + $"members --endpoints ADDRESS --add 9=ADDRESS --remove {node}.");
+                    + $"only the other members have the lost data. Keep the directory for analysis, start an "
+                    + $"empty node ({Tool.Name} run --wait-for-bootstrap true --cluster-id {found.Identity.ClusterId} "
+                    + $"--listen …), and run 'replication node replace {node} ADDRESS'.");
         }
     }
 }

@@ -120,7 +120,8 @@ internal static class MembersCommand
                 $"Group {group} did not change as asked within {members.Timeout}; its members are now {now.Members}. "
                     + "Check that the new nodes were created with init --join true and are running, that they "
                     + "define this group (--stores, --logs) unless it is in the catalog, and that all "
-                    + $"nodes can reach each other. Then run the same command again. {e.Message}",
+                    + "nodes can reach each other. Then run the same command again. An empty, waiting node needs "
+                    + $"'replication node add' or 'node replace' instead. {e.Message}",
                 e);
         }
     }

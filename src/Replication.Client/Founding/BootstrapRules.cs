@@ -20,8 +20,8 @@ internal static class BootstrapRules
             throw new ReplicationException(
                 $"The cluster already exists on node {running.Id}, but these nodes have no data: "
                 + $"{string.Join(", ", empty.Select(node => node.Id))}. Check their data directories. Replace a node "
-                + "that lost its data with one that has a new NodeId and Join set. If a majority is lost, first run "
-                + "'replication recover-quorum' on a survivor.");
+                + "that lost its data with 'replication node replace ID ADDRESS'. If a majority is lost, first run "
+                + "'replication recover'.");
         }
 
         foreach (ObservedNode node in waiting)

@@ -28,7 +28,7 @@ internal static class DataRules
 
     private static string Replace(int[] nodes) =>
         $"Stop {Amounts.Nodes(nodes)}, keep the data directory for analysis, and add an empty replacement with "
-        + "'replication members'. Check the machine's memory and disk.";
+        + "'replication node replace ID ADDRESS'. Check the machine's memory and disk.";
 
     private static Finding Describe(PageMismatch mismatch)
     {

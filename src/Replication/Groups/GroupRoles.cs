@@ -19,8 +19,8 @@ internal static class GroupRoles
         {
             throw new DataDirectoryException(
                 $"Node {id} was initialized as {(isWitness ? "a witness" : "a node that holds data")}, but is a "
-                    + $"{self.Role} of group {group.Name}. Remove it from the group, then add a node with a new id "
-                    + "and an empty directory.");
+                    + $"{self.Role} of group {group.Name}. Start it with an empty directory, and run "
+                    + $"'replication node replace {id} ADDRESS'.");
         }
     }
 

@@ -130,8 +130,8 @@ public sealed class PeerHandshake
 
         NodeId old = hello.Incarnation < own ? peer : self;
         return $"node {peer} has incarnation {hello.Incarnation}, node {self} has incarnation {own}: the cluster was "
-            + $"recovered without node {old} after a majority was lost. Wipe node {old}, and replace it using a new "
-            + "node id";
+            + $"recovered without node {old} after a majority was lost. Wipe node {old}, and add it with "
+            + "'replication node add ADDRESS'";
     }
 
     // Two founding memberships have majorities of their own: each could elect a leader and commit.
@@ -163,8 +163,8 @@ public sealed class PeerHandshake
         return known.DirectoryId != peer.DirectoryId
             ? $"node {peer.NodeId} reports directory {peer.DirectoryId}, but was known with directory "
                 + $"{known.DirectoryId}: it was wiped, or an old copy is running. It may have lost votes and entries, "
-                + "so it must not rejoin with this id. Restore its original directory, or replace it using a new node "
-                + "id"
+                + "so it must not rejoin with this id. Restore its original directory, or start it empty and without "
+                + $"Join, and run 'replication node replace {peer.NodeId} ADDRESS'"
             : $"node {peer.NodeId} reports start {hello.Boots.Count} of directory {peer.DirectoryId}, but was known at "
                 + $"start {known.Boot.Count}, which that directory has no record of: its disk was restored from an "
                 + "older copy, or two nodes run from copies. It may have lost votes and entries. Restore the newer "

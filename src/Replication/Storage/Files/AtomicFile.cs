@@ -83,6 +83,6 @@ internal static class AtomicFile
 
     private static StorageCorruptedException Damaged(string path, long offset, string what) => new(
         path, offset,
-            $"{what}. The disk has lost flushed data. Keep the directory for analysis and replace the node. Peers "
-            + "reject an empty directory with the same node id.");
+            $"{what}. The disk has lost flushed data. Keep the directory for analysis and replace the node with an "
+            + "empty one: 'replication node replace ID ADDRESS'.");
 }

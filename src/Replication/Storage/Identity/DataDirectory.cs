@@ -17,8 +17,8 @@ public sealed class DataDirectory : IDisposable
     internal const int PeersMax = 4096;
 
     /// <summary>The end of a sentence about a directory that is an older copy.</summary>
-    internal const string WhatToDoAfterRollback = "replace the node, using a new node id and an empty directory "
-        + "(replication init --join true, replication run, then replication members --add NEW --remove OLD)";
+    internal const string WhatToDoAfterRollback =
+        "replace the node: start it with an empty directory, and run 'replication node replace ID ADDRESS'";
 
     // Connections are judged on any thread, and one at a time may write the peers' file.
     private readonly Lock _gate = new();
@@ -122,9 +122,9 @@ public sealed class DataDirectory : IDisposable
         {
             throw new DataDirectoryException(
                 $"The data directory of node {nodeId} was never initialized: it holds no file '{IdentityFile.Name}'. "
-                    + "If this node is new, initialize it ('replication init'). If it was a member before, its data is "
-                    + "gone: check the path and that every disk is mounted. Peers reject an empty directory with the "
-                    + "same node id.");
+                    + "For a new cluster, initialize it ('replication init'). If it was a member before, its data is "
+                    + "gone: check the path and that every disk is mounted. If it is lost, start the node with "
+                    + $"--wait-for-bootstrap true and --listen, and run 'replication node replace {nodeId} ADDRESS'.");
         }
 
         return Open(files, content => CheckOwner(content, clusterId, nodeId));

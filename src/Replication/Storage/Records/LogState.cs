@@ -134,7 +134,7 @@ internal sealed class LogStateFile : IDisposable
             throw new StorageCorruptedException(
                 path, 0,
                     "neither of the two copies of the log's state has a valid checksum. Keep the directory for "
-                    + "analysis and replace the node. Peers reject an empty directory with the same node id.");
+                    + "analysis and replace the node with an empty one: 'replication node replace ID ADDRESS'.");
         }
 
         return new LogStateFile(file, newest, newestTurn);

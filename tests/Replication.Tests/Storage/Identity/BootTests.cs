@@ -50,7 +50,7 @@ public class BootTests
             string? refusal = Judge(_peer, Start(copy));
             Assert.Contains($"reports start {start} of directory", refusal, StringComparison.Ordinal);
             Assert.Contains("known at start 4", refusal, StringComparison.Ordinal);
-            Assert.Contains("replication members --add NEW --remove OLD", refusal, StringComparison.Ordinal);
+            Assert.Contains("replication node replace ID ADDRESS", refusal, StringComparison.Ordinal);
         }
 
         Assert.Null(Judge(_peer, Start(_disk)));

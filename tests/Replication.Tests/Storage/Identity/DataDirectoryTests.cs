@@ -194,7 +194,7 @@ public class DataDirectoryTests
         Assert.Null(judge.Judge(HelloOf(four, DirectoryTwo), NodeId.None, four, out _));
         using DataDirectory after = DataDirectory.Open(_disk.CrashClone(), Cluster, One);
         string refusal = Refusal(new PeerHandshake(after), HelloOf(four, DirectoryNew));
-        Assert.Contains("replace it using a new node id", refusal, StringComparison.Ordinal);
+        Assert.Contains("replication node replace", refusal, StringComparison.Ordinal);
     }
 
     [Fact]

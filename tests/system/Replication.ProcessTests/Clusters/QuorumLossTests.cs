@@ -91,7 +91,7 @@ public sealed class QuorumLossTests : IDisposable
             ProgramResult damaged = await RunAsync(cluster, node, command);
             Assert.Equal(6, damaged.ExitCode);
             Assert.Contains("\"file\":\"wal/log.0\"", damaged.Output, StringComparison.Ordinal);
-            Assert.Contains($"--remove {node}", damaged.Error, StringComparison.Ordinal);
+            Assert.Contains($"node replace {node}", damaged.Error, StringComparison.Ordinal);
         }
     }
 
