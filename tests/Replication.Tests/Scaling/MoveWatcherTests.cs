@@ -84,7 +84,7 @@ public sealed class MoveWatcherTests
     private static ClusterAdmin Play(params ClusterPlacement?[] states)
     {
         Script script = new(states);
-        return new(script, script);
+        return new(script, null!, script);
     }
 
     /// <summary>Returns one state per read, 20 s apart. Null stands for a lost quorum.</summary>
