@@ -101,6 +101,7 @@ internal sealed class ClusterSurvey(
         ? result with { Id = member.NodeId }
         : new(member.NodeId, member.Address, NodeState.Unreachable)
         {
+            WasAsked = result?.Report?.NodeId == member.NodeId,
             Error = result?.Report is not { } other ? $"A survey asks at most {MaxNodes} nodes."
                 : other.NodeId == member.NodeId ? "Its address leads to another cluster."
                 : $"Its address leads to node {other.NodeId}.",
@@ -123,7 +124,8 @@ internal sealed class ClusterSurvey(
         SurveyedNode node = new(target.NodeId, target.Address, NodeState.Unreachable);
         if (connect(target) is not { } channel)
         {
-            return node with { Error = $"The connection settings do not allow the address '{target.Address}'." };
+            string refusal = $"The connection settings do not allow the address '{target.Address}'.";
+            return node with { Error = refusal, WasAsked = false };
         }
 
         try

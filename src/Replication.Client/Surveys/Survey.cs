@@ -43,6 +43,7 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
     public Survey Where(Func<string, bool> isVisible) => new([.. Nodes.Select(node =>
     {
         NodeReport? report = node.Report?.Clone();
+        report?.Record = null;
         report?.Groups.Clear();
         report?.Groups.AddRange(node.Report!.Groups.Where(group => isVisible(group.Status.Group)));
         report?.Placement = report.Placement?.ToPlacement().ToApi(isVisible);
@@ -87,6 +88,9 @@ internal sealed record SurveyedNode(int Id, string Address, NodeState State)
 
     /// <summary>Gets its uptime if it is a gateway, which has no report.</summary>
     public long? GatewayUptimeMs { get; init; }
+
+    /// <summary>Gets whether the surveyor had an address for it. Behind a load balancer, it has none.</summary>
+    public bool WasAsked { get; init; } = true;
 
     /// <summary>Gets why there is no report.</summary>
     public string? Error { get; init; }

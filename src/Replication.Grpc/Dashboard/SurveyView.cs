@@ -16,14 +16,18 @@ internal static class SurveyView
     public static DashboardState Of(Survey survey, int self)
     {
         NodeView[] nodes = [.. survey.Nodes.Select(node => ViewOf(node, self, survey))];
-        HashSet<int> up = [.. nodes.Where(node => node.Health == Condition.Ok).Select(node => node.Id)];
+        HashSet<int> up = [.. nodes.Where(node => node.Health != Condition.Critical).Select(node => node.Id)];
         var placed = survey.Placement.Groups.ToLookup(group => group.Group);
         var sizes = survey.Groups.CountBy(Survey.StoreOf).ToDictionary();
         return new($"Node {self}")
         {
             ClusterId = IdOf(survey.Find(self)?.Report?.ClusterId),
             Nodes = nodes,
-            Groups = [.. survey.Groups.Select(group => WithPlacement(ViewOf(group, up), group, survey, placed))],
+            Groups =
+            [
+                .. survey.Groups.Select(
+                    group => WithPlacement(ViewOf(group, up, IsUnreported(survey, group)), group, survey, placed)),
+            ],
             Links =
             [
                 .. survey.Groups.SelectMany(group => group.Links, ViewOf)
@@ -61,7 +65,8 @@ internal static class SurveyView
     private static NodeView ViewOf(SurveyedNode node, int self, Survey survey)
     {
         (Condition health, string status, string? error) =
-            node.State == NodeState.Unreachable ? (Condition.Critical, "Unreachable", node.Error)
+            survey.IsDown(node.Id) ? (Condition.Critical, "Unreachable", node.Error)
+            : node.State == NodeState.Unreachable ? (Condition.Idle, "Not reported", node.Error)
             : node.Report is { Fault.Length: > 0 } ? (Condition.Critical, "Failed", node.Report.Fault)
             : (Condition.Ok, "Up", node.Error);
         return new(node.Id, health, status)
@@ -77,7 +82,11 @@ internal static class SurveyView
         };
     }
 
-    private static GroupView ViewOf(GroupReport group, HashSet<int> up)
+    // A member that knows no leader cannot serve, whatever the others know.
+    private static bool IsUnreported(Survey survey, GroupReport group) => survey.IsUnchecked(group)
+        && !group.Members.Members.Any(member => survey.Find(member.NodeId)?.Group(group.Status.Group) is not null);
+
+    private static GroupView ViewOf(GroupReport group, HashSet<int> up, bool isUnreported)
     {
         // The leader knows best who follows it. Without its report, a node counts if it responded to the survey.
         bool IsActive(Member member) => PeerOf(group, member)?.IsActive ?? up.Contains(member.NodeId);
@@ -85,7 +94,8 @@ internal static class SurveyView
         int? leader = hasQuorum && group.Status.Leader is { NodeId: > 0 } known ? known.NodeId : null;
         ReplicaView[] replicas =
             [.. Survey.MembersOf(group).Select(member => ViewOf(group, member, leader, IsActive(member)))];
-        (Condition health, string status) = replicas.Length == 0 ? (Condition.Warning, "Joining")
+        (Condition health, string status) = isUnreported ? (Condition.Idle, "Not reported")
+            : replicas.Length == 0 ? (Condition.Warning, "Joining")
             : !hasQuorum ? (Condition.Critical, "No quorum")
             : leader is null ? (Condition.Critical, "No leader")
             : replicas.Max(replica => replica.Health) switch
@@ -181,15 +191,11 @@ internal static class SurveyView
         ClusterPlacement placement = survey.Placement;
         MoveInfo? move = placement.Moves.FirstOrDefault(each => each.Group == view.Name);
         GroupPlacement? placed = byName[view.Name].FirstOrDefault();
-        bool isUnreported = group.Kind == GroupReport.Types.Kind.Unspecified;
 
         // A group that is on every node of a small cluster is as healthy as an unplaced one.
         int possible = Math.Min(placed?.Replicas ?? 0, placement.Nodes.Count(node => !node.Member.IsWitness));
         (Condition health, string status) =
-            isUnreported && view.Status == "No leader"
-                && view.Replicas.Any(replica => survey.Find(replica.Node)?.State == NodeState.Denied)
-                ? (Condition.Idle, "Not reported")
-            : view.Replicas.Count == 0 ? (Condition.Critical, "No replica")
+            view.Replicas.Count == 0 ? (Condition.Critical, "No replica")
             : view.Health != Condition.Ok ? (view.Health, view.Status)
             : move?.Obstacle is not null ? (Condition.Warning, "Move stuck")
             : placed?.Nodes.Count < possible ? (Condition.Warning, "Under-replicated")

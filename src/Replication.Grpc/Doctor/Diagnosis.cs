@@ -25,15 +25,18 @@ internal sealed record Diagnosis(
     {
         IEnumerable<Finding> findings = NodeRules.Check(before, after, groups)
             .Concat(groups.SelectMany(GroupRules.Check))
-            .Concat(groups.SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
+            .Concat(groups.Where(group => !group.IsUnchecked)
+                .SelectMany(group => ConsumerRules.Check(group.Earlier, group.View)))
             .Concat(PlacementRules.Check(before, after, groups))
+            .Concat(RecordRules.Check(before, after, groups))
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(BackupRules.Check(after))
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => finding.Evidence)
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
             .OrderBy(finding => finding.Severity).ThenBy(finding => finding.Kind);
-        IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(skipped)
+        IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(groups.SelectMany(GroupRules.Skipped))
+            .Concat(skipped)
             .Concat(comparisons.SelectMany(DataRules.Skipped))
             .GroupBy(check => (check.Reason, Amounts.Nodes(check.Nodes)))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(check => check.Groups)] });

@@ -46,6 +46,10 @@ internal enum FindingKind
     BlockedDrain,
     MisplacedReplica,
     Imbalance,
+    ConflictingGroup,
+    DormantGroup,
+    PinnedGroup,
+    ConcentratedVoters,
 }
 
 internal enum Severity

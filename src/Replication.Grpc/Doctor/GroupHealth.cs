@@ -24,6 +24,12 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets whether the group had a leader in either survey, or is newer than the first.</summary>
     public bool HasLeader => _earlier is null || KnowsLeader(view) || KnowsLeader(_earlier);
 
+    /// <summary>Gets whether too few replicas reported to tell whether it has a leader.</summary>
+    public bool IsUnchecked => !HasLeader && after.IsUnchecked(view);
+
+    /// <summary>Gets the cluster's record; null if it has none.</summary>
+    public ClusterRecord? Record => RecordRules.RecordOf(after);
+
     /// <summary>Gets whether the group keeps an older format although it has a leader and all its members work.
     /// </summary>
     public bool IsUpgradeHeld => _earlier is { UpgradeWaitsFor.Length: > 0 } && view.UpgradeWaitsFor.Length > 0
@@ -33,12 +39,17 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     public string? DamageOf(int node) =>
         after.Find(node)?.Group(Name)?.Status.Damage is { Length: > 0 } damage ? damage : null;
 
-    /// <summary>Tells whether the leader hears from a member.</summary>
-    public bool IsHeard(int node) => view.Status.Leader?.NodeId == node || PeerOf(view, node) is { IsActive: true };
+    /// <summary>Tells whether a member's application does not define the group.</summary>
+    public bool IsDormantOn(int node) => after.Find(node) is { Report.Record: { } record } found
+        && (record.Dormant.Contains(Name) || RecordRules.LacksCode(found, view));
+
+    /// <summary>Tells whether a member reported a replica that knows no leader, in both surveys.</summary>
+    public bool IsLeaderless(int node) => before.Find(node)?.Group(Name) is { } then && !KnowsLeader(then)
+        && after.Find(node)?.Group(Name) is { } now && !KnowsLeader(now);
 
     /// <summary>Tells whether a member responds to the survey but has no contact with the group's leader.</summary>
     public bool IsCutOff(int node) =>
-        KnowsLeader(view) && KnowsLeader(_earlier) && after.Find(node)?.Report is not null
+        KnowsLeader(view) && KnowsLeader(_earlier) && after.Find(node)?.Report is not null && !IsDormantOn(node)
         && IsApart(before, _earlier!, node) && IsApart(after, view, node);
 
     /// <summary>Finds how far a member is from an entry that was already committed in the first survey. That does not
@@ -65,9 +76,12 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Tells why a member cannot help to commit a write now; null if it can.</summary>
     public string? ProblemOf(Member member) => after.Find(member.NodeId) switch
     {
-        null or { Report: null, State: NodeState.Unreachable } => IsHeard(member.NodeId) ? null : "is unreachable",
+        null or { Report: null, State: NodeState.Unreachable } =>
+            after.IsDown(member.NodeId) || PeerOf(view, member.NodeId) is { IsActive: false } ? "is unreachable" : null,
         { Report: null } => PeerOf(view, member.NodeId) is { IsActive: false } ? "is cut off" : null,
         { Report: var report } when NodeRules.IsDiskHanging(report) => "has a hanging disk",
+        _ when IsDormantOn(member.NodeId) => "does not define the group",
+        { } node when !HasLeader && node.Group(Name) is null => "does not host the group",
         _ when DamageOf(member.NodeId) is not null => "is damaged",
         _ => IsCutOff(member.NodeId) ? "is cut off" : LagOf(member) is not null ? "is behind" : null,
     };

@@ -15,21 +15,41 @@ internal static class GroupRules
         Leader(group).Concat(Tolerance(group)).Concat(Replicas(group)).Concat(Links(group.View))
             .Select(finding => finding with { Groups = [group.Name] });
 
+    public static IEnumerable<SkippedCheck> Skipped(GroupHealth group) => group.IsUnchecked
+        ? [new("Too few replicas reported to tell whether there is a leader.", false) { Groups = [group.Name] }]
+        : [];
+
     private static IEnumerable<Finding> Leader(GroupHealth group)
     {
-        if (!group.HasLeader)
+        if (group.IsUnchecked)
         {
-            yield return new(
-                FindingKind.NoLeader, Severity.Critical,
-                group.Members.Any()
-                    ? $"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}"
-                    : group.View.Members.Placed ? "Its replicas were lost in a quorum recovery, so all calls fail."
-                    : "The nodes that responded have not been added to the group.",
-                "Bring a majority of the voters back and check the network between them. If a majority is lost for "
-                    + (group.View.Members.Placed
-                        ? "good, save the store's remaining data and replace it; see 'Recovery' in the manual."
-                        : "good, run 'replication recover-quorum'. Add a new node with 'replication members'."));
+            return group.Members.Select(member => member.NodeId).Where(group.IsLeaderless).Select(node => new Finding(
+                FindingKind.UnreachableNode, Severity.Critical, $"Node {node} is running, but knows no leader.",
+                "Check its network, and run the doctor with the addresses of the other nodes.")
+            { Nodes = [node] });
         }
+
+        return group.HasLeader ? [] : [NoLeader(group)];
+    }
+
+    private static Finding NoLeader(GroupHealth group)
+    {
+        string recovery = group.Record is not null ? "run 'replication recover --lost-nodes IDS'."
+            : group.View.Members.Placed
+                ? "save the store's remaining data and replace it; see 'Recovery' in the manual."
+            : "run 'replication recover-quorum'. Add a new node with 'replication members'.";
+        (string evidence, string remedy) = group.Members.Any()
+            ? ($"No node knows a leader, so writes and linearizable reads fail. {DescribeVoters(group)}",
+                "Bring a majority of the voters back, with an application that defines the group, and check the "
+                    + $"network between them. If a majority is lost for good, {recovery}")
+            : group.View.Members.Placed
+                ? ("Its replicas were lost in a quorum recovery, so all calls fail.",
+                    group.Record is null
+                        ? $"To use the store again, {recovery}"
+                        : "Run 'replication recover --fill GROUP' with a backup, or '--empty GROUP'.")
+            : ("The nodes that responded have not been added to the group.",
+                "Start the group's members, or add these nodes with 'replication node add'.");
+        return new(FindingKind.NoLeader, Severity.Critical, evidence, remedy);
     }
 
     private static IEnumerable<Finding> Tolerance(GroupHealth group)
@@ -54,8 +74,10 @@ internal static class GroupRules
             working.Length < group.Members.Count()
                 ? "Repair or replace the members that do not work. Until then, restart no other node."
                 : group.View.Members.Placed
-                    ? "If it is under-replicated, fix that. Otherwise copy the data to a store with more replicas."
-                : "Add voters with 'replication members'. Use at least three, and one more than a commit rule needs.");
+                    ? "If it is under-replicated, fix that. Otherwise run 'replication store update NAME --replicas 3'."
+                : group.Record is { Voters: >= 3 } record && record.Pinned.Contains(group.Name)
+                    ? "Run 'replication store update NAME --replicas all'."
+                : "Add voters with 'replication node add'. Use at least three, and one more than a commit rule needs.");
     }
 
     private static bool Commits(Membership membership, CopyRule rule, Func<int, bool> works)

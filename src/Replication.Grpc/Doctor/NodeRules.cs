@@ -18,7 +18,7 @@ internal static class NodeRules
 
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups) =>
         after.Nodes
-            .SelectMany(node => Running(node, groups).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
+            .SelectMany(node => Running(node, after).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
             .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after))
             .Concat(MixedEncryption(after));
@@ -26,31 +26,35 @@ internal static class NodeRules
     /// <summary>Lists the nodes that run but do not tell enough to be checked.</summary>
     public static IEnumerable<SkippedCheck> Skipped(Survey survey) =>
         from node in survey.Nodes
-        where node.State is NodeState.Legacy or NodeState.Denied
+        where node.State is NodeState.Legacy or NodeState.Denied || (!node.WasAsked && !survey.IsDown(node.Id))
         select new SkippedCheck(
             node.State == NodeState.Legacy
                 ? "Release 0.1 does not report its disk, quotas, clock or certificates."
-                : $"The node refused the report: {node.Error}",
+                : node.WasAsked ? $"The node refused the report: {node.Error}"
+                : $"The node could not be asked. {node.Error} Give each node's own address in --endpoints.",
             IsExpected: false)
         { Nodes = [node.Id] };
 
     public static bool IsDiskHanging(NodeReport report) =>
         report.Flushes is { } flushes && TimeSpan.FromMicroseconds(flushes.StalledUs) >= HangingFlush;
 
-    private static IEnumerable<Finding> Running(SurveyedNode node, IReadOnlyList<GroupHealth> groups)
+    private static IEnumerable<Finding> Running(SurveyedNode node, Survey survey)
     {
-        if (node.State == NodeState.Unreachable)
+        if (node.State == NodeState.Unreachable && (node.WasAsked || survey.IsDown(node.Id)))
         {
-            bool isHeard = groups.Any(group => group.IsHeard(node.Id));
+            bool isHeard = !survey.IsDown(node.Id);
             yield return new(
                 FindingKind.UnreachableNode, isHeard ? Severity.Warning : Severity.Critical,
-                $"Node {node.Id} did not respond at {node.Address}"
-                    + $"{(isHeard ? ", although its peers hear from it" : "")}: {node.Error}",
+                node.WasAsked
+                    ? $"Node {node.Id} did not respond at {node.Address}"
+                        + $"{(isHeard ? ", although its peers hear from it" : "")}: {node.Error}"
+                    : $"The nodes that reported do not hear from node {node.Id}.",
                 isHeard
                     ? "Check the node's advertised address, and the network and TLS settings of this machine."
                     : "Start the node, or check its log, its address and the network. If it is lost for good, replace "
-                        + (groups.Any(group => group.View.Members.Placed)
-                            ? "it with 'replication node add', 'drain' and 'remove'."
+                        + (RecordRules.RecordOf(survey) is not null
+                            ? $"it with 'replication node replace {node.Id} ADDRESS'."
+                            : survey.Placement.Groups.Count > 0 ? "it with 'replication node add', 'drain' and 'remove'."
                             : "it with 'replication members'."));
         }
     }
@@ -76,7 +80,7 @@ internal static class NodeRules
         select new Finding(
             FindingKind.NotAMember, Severity.Warning,
             $"Node {node.Id} is running, but is not a member of any group. It was removed, replaced or never added.",
-            "Add it with 'replication members', or stop it and remove it from the clients' endpoints.")
+            "Add it with 'replication node add', or stop it and remove it from the clients' endpoints.")
         { Nodes = [node.Id] };
 
     private static bool IsOutside(Survey survey, int node) =>

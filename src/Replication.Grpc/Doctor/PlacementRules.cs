@@ -21,9 +21,7 @@ internal static class PlacementRules
             .Where(finding => finding.Groups.All(names.Contains));
 
     // A node that only the surveyor cannot reach still works.
-    private static bool Works(Survey survey, NodeId node) =>
-        survey.Find(node.Value) is { State: not NodeState.Unreachable }
-        || survey.Placement.Nodes.Any(listed => listed.Id == node && listed.IsReachable);
+    private static bool Works(Survey survey, NodeId node) => !survey.IsDown(node.Value);
 
     private static IEnumerable<Finding> Quorum(Survey survey)
     {
@@ -35,7 +33,8 @@ internal static class PlacementRules
                 FindingKind.NoCatalogQuorum, Severity.Critical,
                 $"Working voters of the catalog: {voters.Length - down.Length} of {voters.Length}. No replica can "
                     + "move, and no store can be created or deleted.",
-                "Bring a majority of the voters back. 'replication node list' shows them.")
+                "Bring a majority of the voters back. 'replication node list' shows them. If they are lost for good, "
+                    + $"run 'replication recover --lost-nodes {string.Join(',', down)}'.")
             { Nodes = down };
         }
     }

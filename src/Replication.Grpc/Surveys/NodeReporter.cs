@@ -64,6 +64,11 @@ internal sealed class NodeReporter(
             MaxIndexBytes = vitals.IndexBytes > 0 ? vitals.MaxIndexBytes : long.MaxValue,
             DiskReserveBytes = vitals.DiskReserveBytes,
         };
+        foreach (MemberReport member in report.Members.Where(member => member.NodeId != report.NodeId))
+        {
+            member.IsConnected = host.Network.IsConnectedTo(new(member.NodeId));
+        }
+
         if (vitals.DiskAvailableBytes >= 0)
         {
             report.DiskAvailableBytes = vitals.DiskAvailableBytes;
@@ -106,9 +111,10 @@ internal sealed class NodeReporter(
         return report;
     }
 
-    /// <summary>Adds this node's copy of the placement to its report.</summary>
+    /// <summary>Adds this node's copy of the record and the placement to its report.</summary>
     public NodeReport? WithPlacement(NodeReport? report, Func<string, bool> isVisible, bool plans = false)
     {
+        report?.Record = RecordReporter.Describe(Host!, isVisible);
         report?.Placement = Host?.ClusterCalls.Describe(plans)?.ToApi(isVisible);
         return report;
     }

@@ -65,7 +65,9 @@ internal sealed class HostBackupSource(
     {
         HostedGroup group = groups.Find(request.Group) ?? throw new BackupException(
             BackupError.Invalid,
-            $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
+            groups.Dormant.Any(record => record.Name == request.Group)
+                ? DormantGroups.Explain(request.Group)
+                : $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
         GroupLayout? layout = group.Record.IsPlaced ? LayoutOf(group, request) : null;
         if (request.IsStateOnly)
         {

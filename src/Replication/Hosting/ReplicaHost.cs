@@ -373,6 +373,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal GroupChanges Changes => _changes;
 
+    internal ReplicaHostDefinition Definition => _definition;
+
     internal DormantGroups Dormant => _runtime.Dormant;
 
     internal LeaderPoll Leaders => _runtime.Router.Leaders;

@@ -66,12 +66,32 @@ public sealed class AvailabilityFindingTests : DoctorTest
     [Fact]
     public async Task A_node_that_only_the_doctor_cannot_reach_costs_no_tolerance()
     {
-        Configure = (_, options) => options.AdvertisedAddresses[new(3)] = Members[1].Address;
+        Uri unused = TestNode.Members(1)[0].Address;
+        Configure = (_, options) => options.AdvertisedAddresses[new(3)] = unused;
         await StartAsync();
 
-        Diagnosis diagnosis = await Client.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Warning, 3));
+        await Client.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Warning, 3));
+    }
 
-        Assert.EndsWith("leads to node 2.", diagnosis.Only(UnreachableNode).Evidence, StringComparison.Ordinal);
+    [Fact]
+    public async Task Behind_a_load_balancer_only_proven_faults_are_findings()
+    {
+        Configure = (_, options) =>
+            Array.ForEach(Members, member => options.AdvertisedAddresses[member.NodeId] = Members[1].Address);
+        await StartAsync();
+        using ReplicationClient balanced =
+            new(new() { Endpoints = { Members[1].Address }, ConnectTimeout = LoopbackCluster.Patience });
+
+        Diagnosis healthy = await balanced.ExpectAsync([]);
+        Assert.False(healthy.IsComplete);
+        Assert.Equal([1, 3], healthy.Skipped.Where(check => check.Groups is []).SelectMany(check => check.Nodes));
+
+        await Cluster[3].DisposeAsync();
+        await balanced.ExpectAsync([UnreachableNode, NoFaultTolerance], d => d.Has(UnreachableNode, Critical, 3));
+
+        // Node 2 cannot tell this from being cut off.
+        await Cluster[1].DisposeAsync();
+        await balanced.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Critical, 2));
     }
 
     [Fact]

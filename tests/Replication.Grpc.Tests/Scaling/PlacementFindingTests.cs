@@ -61,6 +61,27 @@ public sealed class PlacementFindingTests
         Assert.Equal(("No quorum", null), (view.Status, view.KeyCount));
     }
 
+    [Theory]
+    [InlineData("shared address")]
+    [InlineData("denied")]
+    [InlineData("heard")]
+    public void A_partition_whose_nodes_could_not_be_checked_is_not_called_unavailable(string reason)
+    {
+        ClusterNode[] nodes = [.. Still.Nodes.Select(node => node with { IsReachable = reason == "heard" })];
+        Survey survey = new([.. SurveyOf(Still with { Nodes = nodes }, 1, 2, 3).Nodes.Select(node => node.Id == 4 ? node
+            : reason == "denied" ? node with { State = NodeState.Denied }
+            : node with { WasAsked = reason == "heard" })]);
+
+        Diagnosis diagnosis = Diagnosis.Of(survey, survey, [new(survey, survey, survey.Groups[0])], [], [], default);
+
+        Assert.Equal(reason == "heard" ? 3 : 0, diagnosis.Findings.Count);
+        Assert.DoesNotContain(diagnosis.Findings, finding => finding.Severity == Severity.Critical);
+        Assert.Contains(diagnosis.Skipped, check => check is { IsExpected: false, Groups: [Partition] });
+        DashboardState dashboard = SurveyView.Of(survey, 4);
+        Assert.Equal("Not reported", Assert.Single(dashboard.Groups).Status);
+        Assert.DoesNotContain(dashboard.Nodes, node => node.Health == Condition.Critical);
+    }
+
     [Fact]
     public void Problems_of_the_placement_count_only_if_they_last()
     {

@@ -35,12 +35,13 @@ internal sealed class LoadedCluster : IAsyncDisposable
     public static Task<LoadedCluster> InitializeAsync(params string[] options) =>
         InitializeWithAsync(KvNodeProgram.Assembly, options);
 
-    public static async Task<LoadedCluster> InitializeWithAsync(string assembly, string[] options)
+    public static async Task<LoadedCluster> InitializeWithAsync(string assembly, string[] options, int nodes = 3)
     {
         TemporaryDirectory directory = new("replication-system-test");
         return new LoadedCluster(directory, await NodeCluster.InitializeAsync(new NodeClusterOptions
         {
             Directory = directory.Path,
+            Nodes = nodes,
             Options = options,
             Assembly = assembly,
         }));
@@ -77,7 +78,8 @@ internal sealed class LoadedCluster : IAsyncDisposable
     /// <summary>Gets the paths of some files below the data directory of any node; node 1 must have run.</summary>
     public string[] PathsOf(string files)
     {
-        string id = Path.GetFileName(Directory.GetDirectories(Path.Combine(Nodes.DataDirectory(1), "groups"))[0]);
+        string id = Path.GetFileName(Directory.GetDirectories(
+            Path.Combine(Nodes.DataDirectory(1), "groups"), $"{Primitives.GroupId.FromName(ClusterClient.Group)}")[0]);
         return files switch
         {
             "log" => [.. Enumerable.Range(0, 10).Select(i => $"wal/log.{i}")],

@@ -2,11 +2,13 @@ using System.Diagnostics;
 using KvProcesses.Clients;
 using KvProcesses.Processes;
 using Replication.Encryption;
+using Replication.Errors;
 using Replication.Geo;
 using Replication.Grpc;
 using Replication.Hosting;
 using Replication.Kv;
 using Replication.Primitives;
+using Replication.Storage.Identity;
 using Replication.SystemTests.Nodes;
 using Xunit.Abstractions;
 
@@ -63,6 +65,7 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         await standby.KillAsync([1]);
         await standby.StartAsync(1, launch => launch with { Assembly = Current });
         await AssertCopiesAsync(client, copy, "both upgraded");
+        await AssertReleaseIsRefusedAsync(client);
     }
 
     // Node 2 stays plain, so files also pass between encrypted and plain nodes.
@@ -142,7 +145,7 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         // No call transfers the catalog's leadership, but a leader hands it over when it stops.
         await RestartAsync(2, Released);
 
-        // A rollback by replacement: this build moves replicas to an empty node of the release.
+        // Node 2 keeps the gate closed, so this build can still move replicas to an empty node of the release.
         int added = await Cluster.Nodes.StartNewAsync();
         await client.Cluster.AddNodeAsync(new(new(added), Cluster.Nodes.Addresses[added]));
         ClusterPlacement placement = await client.Cluster.DrainNodeAsync(new(3)).WaitAsync(3 * LoadedCluster.Patience);
@@ -155,9 +158,24 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         await Cluster.KillAsync(2);
         await StartAsync(2, Current);
         await RestartAsync(added, Current);
+        await PassGateAsync();
         await LeadAllAsync(client, added);
         await ReachedAsync(load, "all nodes are upgraded");
         Assert.Equal("value", await client.KeyValueStore("mixed").GetStringAsync("key"));
+    }
+
+    private async Task AssertReleaseIsRefusedAsync(ReplicationClient client)
+    {
+        int node = await Cluster.Nodes.StartNewAsync();
+        using ReplicationClient brief = Connect(1);
+        Exception error = await Assert.ThrowsAnyAsync<ReplicationException>(() => brief.Cluster
+            .AddNodeAsync(new ClusterMember(new(node), Cluster.Nodes.Addresses[node]))
+            .WaitAsync(2 * LoadedCluster.Patience));
+        Output.WriteLine(error.Message);
+        Assert.Matches("release", error.Message);
+        Assert.DoesNotContain(
+            (await client.Cluster.GetPlacementAsync()).Nodes,
+            each => each.Id.Value == node && each.Role == Raft.Members.MemberRole.Voter);
     }
 
     private async Task LeadAllAsync(ReplicationClient client, int node)

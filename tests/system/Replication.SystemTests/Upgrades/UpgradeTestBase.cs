@@ -66,6 +66,30 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
     /// <summary>Returns the options that <see cref="StartAsync"/> adds for one node.</summary>
     protected virtual string[] OptionsOf(int node) => [];
 
+    /// <summary>Replaces the cluster, which has not run yet, with one of a single node.</summary>
+    protected async Task UseOneFounderAsync()
+    {
+        await Cluster.DisposeAsync();
+        Cluster = await LoadedCluster.InitializeWithAsync(Released, nodeOptions, nodes: 1);
+    }
+
+    private protected async Task<Grpc.Api.V1.NodeReport> ReportAsync(int node)
+    {
+        using ReplicationClient client =
+            new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, ConnectTimeout = LoadedCluster.Patience });
+        return (await client.CreateSurvey().RunAsync(LoadedCluster.Patience, default)).Find(node)?.Report ?? new();
+    }
+
+    /// <summary>Waits until every running node has the cluster's record.</summary>
+    protected async Task PassGateAsync()
+    {
+        foreach (int node in Cluster.Nodes.NodeIds.Where(Cluster.Nodes.IsRunning))
+        {
+            await LoadedCluster.EventuallyAsync(
+                $"node {node} has the record", async () => (await ReportAsync(node)).Record is { Version: > 0 });
+        }
+    }
+
     /// <summary>Stops the load, compares the replicas, and returns the inserted keys.</summary>
     protected async Task<List<string>> AssertNothingLostAsync(Task<List<string>> inserts, int node)
     {

@@ -1,0 +1,104 @@
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Surveys;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>The rules about the cluster's record. A state must show in both surveys. Pure.</summary>
+internal static class RecordRules
+{
+    public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups)
+    {
+        // Those findings have the same remedy.
+        bool isExplained = groups.Any(group => group.IsUpgradeHeld)
+            || after.Nodes.Select(node => node.Report?.Protocol).OfType<int>().Distinct().Count() > 1;
+        HashSet<string> excluded =
+            [.. after.Groups.Select(group => group.Status.Group).Except(groups.Select(group => group.Name))];
+        return FindingsOf(after).IntersectBy(FindingsOf(before).Select(each => each.Evidence), each => each.Evidence)
+            .Where(finding => !finding.Groups.Any(excluded.Contains))
+            .Where(finding => !isExplained || finding.Kind != FindingKind.UpgradePending);
+    }
+
+    /// <summary>Gets the newest copy of the record; null if no node that reported has one.</summary>
+    public static ClusterRecord? RecordOf(Survey survey) => survey.Nodes.Select(node => node.Report?.Record)
+        .Where(record => record is { Version: > 0 }).MaxBy(record => record!.Version);
+
+    /// <summary>Lists the groups that a node keeps without running them, or belongs to but has never had the code of.
+    /// </summary>
+    private static IEnumerable<string> DormantOn(Survey survey, SurveyedNode node) =>
+        node.Report?.Record?.Dormant.Union(
+            survey.Groups.Where(view => LacksCode(node, view)).Select(view => view.Status.Group)) ?? [];
+
+    public static bool LacksCode(SurveyedNode node, GroupReport view) =>
+        view.Kind == GroupReport.Types.Kind.StateMachine && node.Group(view.Status.Group) is null
+        && view.Members.Members.Any(member => member.NodeId == node.Id);
+
+    private static IEnumerable<Finding> FindingsOf(Survey survey) => Dormant(survey).Concat(Conflicts(survey))
+        .Concat(RecordOf(survey) is { } record ? Pinned(survey, record).Concat(Regions(record)) : Gate(survey));
+
+    private static IEnumerable<IGrouping<T, int>> NodesBy<T>(Survey survey, Func<ClusterRecord, IEnumerable<T>> read) =>
+        from node in survey.Nodes
+        from item in node.Report?.Record is { } record ? read(record) : []
+        group node.Id by item;
+
+    private static IEnumerable<Finding> Dormant(Survey survey) =>
+        from node in survey.Nodes
+        from name in DormantOn(survey, node)
+        group node.Id by name into nodes
+        select new Finding(
+            FindingKind.DormantGroup, Severity.Warning,
+            $"The application on {Amounts.Nodes(nodes)} does not define '{nodes.Key}'. Any data of it is kept there, "
+                + "but is not served, replicated or backed up.",
+            "Deploy a version that defines the group. If it is no longer needed, call "
+                + $"ReplicaHost.RemoveGroupAsync(\"{nodes.Key}\") on each node that has it.")
+        { Nodes = [.. nodes], Groups = [nodes.Key] };
+
+    private static IEnumerable<Finding> Conflicts(Survey survey) =>
+        from nodes in NodesBy(survey, record => record.Conflicts)
+        select new Finding(
+            FindingKind.ConflictingGroup, Severity.Critical,
+            $"'{nodes.Key}' on {Amounts.Nodes(nodes)} is not the group that the catalog has under that name.",
+            "Save what you need of its data with 'replication export' from there, and correct any declaration of "
+                + "another kind. Then run 'replication node replace ID ADDRESS' for each such node, with an empty one.")
+        { Nodes = [.. nodes], Groups = [nodes.Key] };
+
+    private static IEnumerable<Finding> Pinned(Survey survey, ClusterRecord record) =>
+        from view in survey.Groups
+        let name = view.Status.Group
+        let voters = view.Members.Members.Where(member => member.Role != Member.Types.Role.Learner).ToArray()
+        where record.Pinned.Contains(name) && voters.Length > 0 && (voters.Length - 1) / 2 < (record.Voters - 1) / 2
+        select new Finding(
+            FindingKind.PinnedGroup, Severity.Warning,
+            $"'{name}' is pinned to {Amounts.Nodes(voters.Select(voter => voter.NodeId))}. Failed nodes that it "
+                + $"tolerates: {(voters.Length - 1) / 2}. The cluster tolerates {(record.Voters - 1) / 2}.",
+            $"Run 'replication store update {name} --replicas all'.")
+        { Groups = [name] };
+
+    private static IEnumerable<Finding> Regions(ClusterRecord record) =>
+        from region in record.CrowdedRegions
+        select new Finding(
+            FindingKind.ConcentratedVoters, Severity.Warning,
+            $"The loss of region '{region}' would stop the catalog and the groups that are on every node, although "
+                + "nodes in other regions could take its votes.",
+            "Run 'replication rebalance'.");
+
+    // A cluster with a custom engine or transport never passes the gate, which is no fault.
+    private static IEnumerable<Finding> Gate(Survey survey)
+    {
+        int[] waiting = [.. NodesBy(survey, record => record.GateWaitsFor).Select(nodes => nodes.Key).Order()];
+        int[] holding = Array.FindAll(waiting, id => survey.Find(id)?.Report?.Record is { HoldsGate: true });
+        int[] blocking = [.. waiting.Where(id => holding.Contains(id) || survey.Find(id)?.Report?.Record is null)];
+        if (blocking.Length > 0 && !survey.Nodes.Any(node => node.Report?.Record is { IsUnsupported: true }))
+        {
+            yield return new(
+                FindingKind.UpgradePending, Severity.Warning,
+                $"The upgrade to release 0.4 waits for {Amounts.Nodes(blocking)}. Until then, the cluster has no "
+                    + "record of its nodes and groups.",
+                holding.Length > 0
+                    ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true' and "
+                        + "'--enable-revisions false'."
+                    : "Run release 0.4 there without '--hold-upgrade true', or remove a lost node with "
+                        + "'replication node remove'.")
+            { Nodes = blocking };
+        }
+    }
+}

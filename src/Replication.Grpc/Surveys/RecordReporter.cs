@@ -1,0 +1,50 @@
+using Replication.Groups;
+using Replication.Groups.Formats;
+using Replication.Grpc.Api.V1;
+using Replication.Hosting;
+using Replication.Placement;
+using Replication.Placement.Planning;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using CopyRule = Replication.Raft.Quorums.CopyRule;
+
+namespace Replication.Grpc.Surveys;
+
+/// <summary>Describes a node's copy of the cluster's record, without waiting.</summary>
+internal static class RecordReporter
+{
+    public static ClusterRecord Describe(ReplicaHost host, Func<string, bool> isVisible)
+    {
+        PlacementState state = host.Placement.View.Placement;
+        ReplicaHostDefinition definition = host.Definition;
+        IEnumerable<UnplacedGroup> pinned = state.Roster.Groups.Values.Where(group => group.IsPinned);
+        return new()
+        {
+            Version = state.HasRecord ? state.Version : 0,
+            GateWaitsFor = { host.Record.WaitingFor.Select(node => node.Value) },
+            HoldsGate = HostLevel.Allowed(definition.Options, definition.Engines) < ClusterLevel.Record,
+            IsUnsupported =
+                definition.Engines is not LsmEngineFactory || !host.Network.Supports(host.NodeId, ClusterLevel.Record),
+            Voters = state.HasRecord ? state.Roster.ActiveMembers().Members.Count(node => node.Votes) : 0,
+            CrowdedRegions = { state.HasRecord ? FindCrowded(state, definition.Options.CommitRule) : [] },
+            Pinned = { pinned.Select(group => group.Name).Where(isVisible) },
+            Conflicts = { host.Record.Conflicts.Where(isVisible) },
+            Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },
+        };
+    }
+
+    /// <summary>Lists the regions whose loss leaves no majority now, but would after a rebalance.</summary>
+    public static IEnumerable<string> FindCrowded(PlacementState state, CopyRule rule)
+    {
+        IReadOnlyList<RaftMember> nodes = state.Roster.ActiveMembers().Members;
+        NodeId[] fit = [.. nodes.Select(node => node.Id).Except(state.Draining)];
+        RaftMember[] spread = new VoterChoice(fit, rule).Spread(nodes, node => state.Roster.Nodes[node].IsChosen);
+        return Fatal(nodes).Except(Fatal(spread));
+
+        static IEnumerable<string> Fatal(IReadOnlyList<RaftMember> members) =>
+            Groups.RegionLoss.Evaluate(new(members), CopyRule.Majority)
+                .Where(loss => loss.Outcome == RegionLossOutcome.NoMajority).Select(loss => loss.Region);
+    }
+}

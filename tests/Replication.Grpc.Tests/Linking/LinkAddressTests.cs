@@ -1,0 +1,92 @@
+using Replication.Geo;
+using Replication.Grpc.Tests.Peers;
+using Replication.Grpc.Tests.Remote;
+using Replication.Grpc.Tests.Scaling;
+using Replication.Kv;
+using Replication.Storage.Identity;
+using static Replication.Grpc.Tests.LoopbackCluster;
+
+namespace Replication.Grpc.Tests.Linking;
+
+public sealed class LinkAddressTests
+{
+    private readonly ClusterMember[] _east = TestNode.Members(2);
+    private readonly ClusterMember[] _west = TestNode.Members(2);
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_link_outlives_every_node_that_it_was_created_with(bool isActiveActive)
+    {
+        await using LoopbackCluster east = await StartAsync(_east, founders: 1);
+        await using LoopbackCluster west = await StartAsync(_west, founders: 1);
+        ClusterAddress source = new([_east[0].Address]);
+        await Site.RetryAsync(() => isActiveActive
+            ? west[1].Links(Store).CreateActiveActiveAsync(new("dr", source, [new("", MergeType.Register)]))
+            : west[1].Links(Store).CreateAsync(new LinkDefinition("dr", source)));
+
+        // West misses the whole change, and remembers only its stored endpoints.
+        await west[1].DisposeAsync();
+        await ReplaceAsync(east, _east);
+        await west.StartAsync(1);
+        await UntilListedAsync(west, 1, _east[1]);
+        await ReplaceAsync(west, _west);
+        await UntilListedAsync(east, 2, _west[1]);
+        await east[2].DisposeAsync();
+        await west[2].DisposeAsync();
+        await east.StartAsync(2);
+        await west.StartAsync(2);
+
+        await AssertCopiesAsync(east, west, "there");
+        if (!isActiveActive)
+        {
+            await Site.RetryAsync(() => west[2].Links(Store).SwitchoverAsync("dr"));
+        }
+
+        await AssertCopiesAsync(west, east, "back");
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_link_learns_the_other_nodes_unless_it_uses_a_proxy(bool usesProxy)
+    {
+        await using LoopbackCluster east = await StartAsync(_east, founders: 2);
+        await using LoopbackCluster west = await StartAsync(_west, founders: 1);
+        await using TcpRelay proxy = new(_east[0].Address.Port);
+        LinkDefinition link = new("dr", new([usesProxy ? proxy.Address : _east[0].Address]));
+
+        await Site.RetryAsync(() => west[1].Links(Store).CreateAsync(link));
+        await Site.RetryAsync(() => west[1].Links(Store).CreateAsync(link));
+
+        Uri[] expected = usesProxy ? [proxy.Address] : [_east[0].Address, _east[1].Address];
+        Assert.Equal(expected, (await west[1].Links(Store).GetStatusAsync()).Links[0].Peer.Endpoints);
+    }
+
+    private static async Task<LoopbackCluster> StartAsync(ClusterMember[] members, int founders)
+    {
+        LoopbackCluster cluster = new(members) { ClusterId = Guid.NewGuid(), Founders = founders };
+        await cluster.StartAsync([.. Enumerable.Range(1, founders)]);
+        await UntilAsync(cluster.Transports[founders].IsReadyAsync);
+        return cluster;
+    }
+
+    private static async Task ReplaceAsync(LoopbackCluster cluster, ClusterMember[] members)
+    {
+        await cluster.StartAsync(2);
+        await GrowingCluster.RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(members[1]));
+        await GrowingCluster.RepeatAsync(() => cluster[2].Cluster.RemoveNodeAsync(new(1)));
+        await cluster[1].DisposeAsync();
+    }
+
+    private static Task UntilListedAsync(LoopbackCluster cluster, int node, ClusterMember peer) => UntilAsync(
+        async () => (await cluster[node].Links(Store).GetStatusAsync()).Links is [{ Peer.Endpoints: [var only] }]
+            && only == peer.Address);
+
+    private static async Task AssertCopiesAsync(LoopbackCluster from, LoopbackCluster to, string key)
+    {
+        await from[2].KeyValueStore(Store).PutAsync(key, key);
+        await UntilAsync(async () => !(await to[2].Links(Store).GetStatusAsync()).IsSeeding
+            && await to[2].KeyValueStore(Store).GetStringAsync(key, ReadConsistency.Eventual) == key);
+    }
+}
