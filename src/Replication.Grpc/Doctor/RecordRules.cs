@@ -6,6 +6,9 @@ namespace Replication.Grpc.Doctor;
 /// <summary>The rules about the cluster's record. A state must show in both surveys. Pure.</summary>
 internal static class RecordRules
 {
+    // A new cluster waits a moment for absent founders.
+    private const long StartMs = 15_000;
+
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups)
     {
         // Those findings have the same remedy.
@@ -86,7 +89,10 @@ internal static class RecordRules
     {
         int[] waiting = [.. NodesBy(survey, record => record.GateWaitsFor).Select(nodes => nodes.Key).Order()];
         int[] holding = Array.FindAll(waiting, id => survey.Find(id)?.Report?.Record is { HoldsGate: true });
-        int[] blocking = [.. waiting.Where(id => holding.Contains(id) || survey.Find(id)?.Report?.Record is null)];
+        bool isSettled = survey.Nodes.Any(node => node.Report?.UptimeMs >= StartMs)
+            && (survey.Groups is [] || survey.Groups.Any(group => group.Status.Leader is { NodeId: > 0 }));
+        int[] blocking =
+            [.. waiting.Where(id => holding.Contains(id) || (isSettled && survey.Find(id)?.Report?.Record is null))];
         if (blocking.Length > 0 && !survey.Nodes.Any(node => node.Report?.Record is { IsUnsupported: true }))
         {
             yield return new(

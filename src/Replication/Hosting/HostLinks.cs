@@ -23,9 +23,7 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         {
             ProtocolVersionOf = parts.Transport.ProtocolVersionOf,
             ClusterNodes = () => groups().FirstOrDefault(each => each.Record.IsCatalog)?.Client.Status.Raft.Membership,
-            RemovedNodes = () => Roster().Nodes.Values.Where(node => node.State == NodeState.Removed)
-                .Select(node => Uri.TryCreate(node.Member.Address, UriKind.Absolute, out Uri? address) ? address : null)
-                .OfType<Uri>(),
+            EarlierNodes = () => parts.Directory.Members.Select(member => member.Address).Union(RemovedNodes()),
             Limits = parts.Options.KeyValue,
             ClockDrift = parts.Options.ClockDriftMax,
             WriteTimeout = parts.Options.WriteTimeout,
@@ -54,6 +52,10 @@ internal sealed class HostLinks(HostParts parts, ILogger logger, Func<IEnumerabl
         await Task.WhenAll(groups().Select(group => group.Links?.Running ?? Task.CompletedTask))
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
+
+    private IEnumerable<Uri> RemovedNodes() => Roster().NodesIn(NodeState.Removed)
+        .Select(node => Uri.TryCreate(node.Member.Address, UriKind.Absolute, out Uri? address) ? address : null)
+        .OfType<Uri>();
 
     // Only a leader runs a link, so only it knows of errors.
     private IEnumerable<Measurement<long>> MeasureHealth() =>

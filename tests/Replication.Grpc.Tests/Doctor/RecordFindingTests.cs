@@ -1,3 +1,4 @@
+using Recipes;
 using Replication.Grpc.Doctor;
 using Replication.Grpc.Tests.Scaling;
 using static Replication.Grpc.Doctor.FindingKind;

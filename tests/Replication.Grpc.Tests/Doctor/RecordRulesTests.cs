@@ -43,5 +43,8 @@ public sealed class RecordRulesTests
         RecordRules.Check(SurveyOf(records), SurveyOf(records), []).Select(f => $"{f.Kind} {string.Concat(f.Nodes)}"));
 
     private static Survey SurveyOf(params ClusterRecord?[] records) => new([.. records.Select((record, at) =>
-        new SurveyedNode(at + 1, "", Surveys.NodeState.Reported) { Report = new() { Record = record } })]);
+        new SurveyedNode(at + 1, "", Surveys.NodeState.Reported)
+        {
+            Report = new() { Record = record, UptimeMs = 60_000 },
+        })]);
 }

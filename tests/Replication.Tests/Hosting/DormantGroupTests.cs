@@ -4,6 +4,7 @@ using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Storage.Identity;
 using Replication.Storage.Inspection;
+using Replication.Tests.StateMachines;
 using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Hosting;

@@ -42,8 +42,8 @@ internal sealed record LinkEnvironment(Guid ClusterId, ILinkTransport? Transport
     /// <summary>Gets what lists the cluster's nodes. It returns null without a catalog.</summary>
     public Func<Membership?> ClusterNodes { get; init; } = () => null;
 
-    /// <summary>Gets what lists the addresses of the nodes that the cluster's record knows as removed.</summary>
-    public Func<IEnumerable<Uri>> RemovedNodes { get; init; } = () => [];
+    /// <summary>Gets what lists the addresses of nodes that have been in the cluster, and may have left.</summary>
+    public Func<IEnumerable<Uri>> EarlierNodes { get; init; } = () => [];
 
     public KeyValueLimits Limits { get; init; } = new();
 

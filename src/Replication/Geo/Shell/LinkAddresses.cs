@@ -26,7 +26,7 @@ internal sealed class LinkAddresses(LinkedReplica replica, LinkContacts contacts
         Array.ForEach(current, address => Remember(own, address, address));
         IEnumerable<Uri> seen = _owners.Keys.Where(key => key.Cluster == own).Select(key => key.Address);
         return new(
-            current, [.. replica.Environment.RemovedNodes().Union(seen).Except(current).TakeLast(NodeList.MaxFormer)]);
+            current, [.. replica.Environment.EarlierNodes().Union(seen).Except(current).TakeLast(NodeList.MaxFormer)]);
     }
 
     /// <summary>Adds to an operator's list of this cluster's nodes those that a link has learned from it.</summary>
