@@ -101,7 +101,7 @@ internal static class RecordRules
                     + "record of its nodes and groups.",
                 holding.Length > 0
                     ? $"To finish it, restart {Amounts.Nodes(holding)} without '--hold-upgrade true' and "
-                        + "'--enable-revisions false'."
+                        + "'--enable-revisions false'. Define or remove any dormant group that has no name."
                     : "Run release 0.4 there without '--hold-upgrade true', or remove a lost node with "
                         + "'replication node remove'.")
             { Nodes = blocking };

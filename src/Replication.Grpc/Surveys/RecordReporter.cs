@@ -24,7 +24,8 @@ internal static class RecordReporter
         {
             Version = state.HasRecord ? state.Version : 0,
             GateWaitsFor = { host.Record.WaitingFor.Select(node => node.Value) },
-            HoldsGate = HostLevel.Allowed(definition.Options, definition.Engines) < ClusterLevel.Record,
+            HoldsGate = host.Dormant.HoldsGate
+                || HostLevel.Allowed(definition.Options, definition.Engines) < ClusterLevel.Record,
             IsUnsupported =
                 definition.Engines is not LsmEngineFactory || !host.Network.Supports(host.NodeId, ClusterLevel.Record),
             Voters = state.HasRecord ? state.Roster.ActiveMembers().Members.Count(node => node.Votes) : 0,

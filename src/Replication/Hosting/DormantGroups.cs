@@ -46,6 +46,7 @@ internal sealed class DormantGroups
             .Where(id => !parts.Catalog.IsFreed(id)))
         {
             DormantGroup group = _groups[id] = new(id, records.GetValueOrDefault(id), new(id, log, Write));
+            HoldsGate |= group.Record is null;
             logger.GroupIsDormant(group.Name);
             if (parts.Directory.IsRecoveryDue)
             {
@@ -55,6 +56,10 @@ internal sealed class DormantGroups
             }
         }
     }
+
+    /// <summary>Gets whether the start found a group without a name. The catalog cannot adopt it, and could later start
+    /// a second history under its id, so the node does not agree to the record.</summary>
+    public bool HoldsGate { get; }
 
     public IEnumerable<DormantGroup> All => _groups.Values.OrderBy(group => group.Name, StringComparer.Ordinal);
 
@@ -90,7 +95,7 @@ internal sealed class DormantGroups
     /// <exception cref="ArgumentException">It would.</exception>
     public void CheckCreation(GroupRecord wanted)
     {
-        if (Find(wanted.Name) is { } group && (group.Record is not null || group.Id != wanted.Id
+        if (Find(wanted.Name) is { } group && (group.Record is not null || group.Id != wanted.Id || wanted.IsSeeded
             || GroupKindsFile.Read(_parts.Files).GetValueOrDefault(group.Id).Kind != wanted.Kind))
         {
             throw new ArgumentException(Explain(wanted.Name), nameof(wanted));

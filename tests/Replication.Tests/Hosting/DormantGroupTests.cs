@@ -111,7 +111,7 @@ public sealed class DormantGroupTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_group_without_a_record_continues_after_the_gate(bool isCreatedAtRunTime)
+    public async Task A_group_without_a_record_holds_the_gate_until_it_is_defined(bool isCreatedAtRunTime)
     {
         // Release 0.3 stores no record for a declared group.
         _node.EnableRevisions = false;
@@ -121,7 +121,8 @@ public sealed class DormantGroupTests : IDisposable
 
         await using (ReplicaHost host = await _node.StartAsync(node => node.KeyValueStores.Add(Store)))
         {
-            await UntilAsync(() => host.Placement.View.Placement.HasRecord);
+            await host.KeyValueStore(Store).PutAsync("k", "v");
+            await UntilAsync(() => host.Record.WaitingFor.Contains(host.NodeId));
             Assert.Equal($"{Id}", Assert.Single(host.Dormant.All).Name);
             await Assert.ThrowsAsync<ArgumentException>(() => host.CreateGroupAsync(new("x", GroupKind.KeyValueStore)));
             if (isCreatedAtRunTime)
@@ -132,6 +133,8 @@ public sealed class DormantGroupTests : IDisposable
         }
 
         Assert.Equal(2, await _node.RunAsync(GroupKind.ReplicatedLog, [2]));
+        await using ReplicaHost upgraded = await _node.StartAsync(_ => { });
+        await UntilAsync(() => upgraded.Placement.View.Placement.HasRecord);
     }
 
     private static async Task<int> CountAsync(ReplicaHost host) =>

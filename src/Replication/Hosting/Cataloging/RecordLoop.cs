@@ -48,6 +48,7 @@ internal sealed class RecordLoop : IRecordNode
         _declared = new(DeclaredGroups.List(host.Definition).Select(group => group.Name), StringComparer.Ordinal);
         RecordSettings settings = HostLevel.SettingsOf(
             host.Definition, host.Records.Vote, host.Groups.WithCatalog.Any(CatalogContext.HasLog));
+        settings = runtime.Dormant.HoldsGate ? settings with { IsWilling = false, IsFounding = false } : settings;
         (host.Groups.Level.IsFounding, host.Groups.Level.IsOpening) = (settings.IsFounding, settings.IsWilling);
         _agent = new RecordAgent(this, host.Groups.Level, settings);
     }
