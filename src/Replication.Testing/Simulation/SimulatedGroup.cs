@@ -25,11 +25,12 @@ internal sealed class SimulatedGroup
         _cluster = cluster;
         Index = index;
         IsCatalog = index == cluster.Config.Groups;
-        Founders = !IsCatalog && !cluster.Config.StartsUnplaced ? cluster.Founders : new(cluster.Founders.Members.Select(
-            (member, at) => at < MaxCatalogVoters ? member : member with { Role = MemberRole.Learner }));
+        Founders = cluster.Config.ChangesNodes ? new Membership(cluster.Founders.Members.Take(3))
+            : !IsCatalog && !cluster.Config.StartsUnplaced ? cluster.Founders : new(cluster.Founders.Members.Select(
+                (member, at) => at < MaxCatalogVoters ? member : member with { Role = MemberRole.Learner }));
         Name = IsCatalog ? "catalog"
             : cluster.Config.StartsUnplaced ? PlacedStore
-            : IsPlaced ? new PartitionName(PlacedStore, index, cluster.Config.Groups).ToString()
+            : IsPlaced ? new PartitionName(PlacedStore, index, cluster.Config.Partitions).ToString()
             : index == 0 ? "simulated"
             : string.Create(CultureInfo.InvariantCulture, $"simulated-{index + 1}");
         Id = GroupId.FromName(Name);
@@ -45,7 +46,7 @@ internal sealed class SimulatedGroup
     public bool IsCatalog { get; }
 
     /// <summary>Gets whether only some nodes host it.</summary>
-    public bool IsPlaced => _cluster.Config.IsPlaced && !IsCatalog;
+    public bool IsPlaced => Index < _cluster.Config.Partitions;
 
     /// <summary>Gets the first members of a group that is not placed.</summary>
     public Membership Founders { get; }

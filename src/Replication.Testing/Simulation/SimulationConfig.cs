@@ -278,6 +278,15 @@ internal sealed record SimulationConfig
 
     public int MaxConcurrentMoves { get; init; } = 4;
 
+    /// <summary>Gets how many of the groups, the last ones, a catalog leaves unplaced. If any, the cluster gets the
+    /// record, starts with three nodes, and changes them.</summary>
+    public int UnplacedGroups { get; init; }
+
+    /// <summary>Gets how many groups are placed. A shrunk run keeps at least one.</summary>
+    public int Partitions => IsPlaced ? Math.Max(1, Groups - UnplacedGroups) : 0;
+
+    public bool ChangesNodes => IsPlaced && Partitions < Groups;
+
     public bool IsPlaced => PlacedReplicas > 0;
 
     /// <summary>Gets by how much a node's monotonic clock runs fast or slow at most when the run begins.</summary>

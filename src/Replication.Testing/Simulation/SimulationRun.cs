@@ -104,6 +104,11 @@ internal static class SimulationRun
             new CountOperator(cluster, plan).Step();
         }
 
+        if (cluster.Config.ChangesNodes)
+        {
+            new NodeOperator(cluster, plan).Step();
+        }
+
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);
         cluster.Write("heal");
         cluster.Recording?.Healed(cluster.Now);

@@ -2,6 +2,7 @@ using System.Buffers;
 using MessagePack;
 using Replication.Errors;
 using Replication.Placement;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 
@@ -132,7 +133,8 @@ internal sealed class CatalogMachine : IStateMachine
         }
 
         Roster roster = !placement.HasRecord
-            ? state.Groups.Values.Concat(state.Local.Values).Aggregate(Roster.Of(change.Seed!), Add)
+            ? state.Groups.Values.Concat(state.Local.Values)
+                .Aggregate(Roster.Of(change.Seed!) with { Incarnation = change.Incarnation }, Add)
             : change.Group.IsRemoved ? placement.Roster.Remove(change.Group.Id)
             : Add(placement.Roster, change);
         return ReferenceEquals(roster, placement.Roster)
@@ -141,7 +143,12 @@ internal sealed class CatalogMachine : IStateMachine
 
         Roster Add(Roster before, CatalogChange each) => each.Replicas > 0 || each.Source == GroupSource.PerNode
             ? before
-            : before.Add(new UnplacedGroup(each.Group.Id, each.Group.Name, change.Pinned.Contains(each.Group.Id)));
+            : before.Add(new UnplacedGroup(each.Group.Id, each.Group.Name, change.Pinned.Contains(each.Group.Id))
+            {
+                // An adopted group may have changed its members since it began.
+                Members = (placement.HasRecord && change.Pinned.Count == 0 ? each.Seed ?? each.Group.Founders : null)
+                    ?? Membership.None,
+            });
     }
 
     // Release 0.2 must be able to read the snapshot of a cluster that has never used placement.

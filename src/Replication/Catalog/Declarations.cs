@@ -58,8 +58,19 @@ internal static class Declarations
             // While the founders are the members, a per-node group of this name may be starting with them.
             Membership? first = FirstMembers(node, group.Record.Name, cluster);
             return group.Source == GroupSource.PerNode || node.Founders.Equals(first)
-                ? change with { Group = group.Record with { IsSeeded = false } }
-                : first is null ? null : change with { Group = group.Record with { IsSeeded = true }, Seed = first };
+                ? change with
+                {
+                    Group = group.Record with { IsSeeded = false },
+                    Seed = group.Source == GroupSource.PerNode ? null : first,
+                }
+                : first is null ? null : change with
+                {
+                    Group = group.Record with { IsSeeded = true },
+                    Seed = first,
+
+                    // The residency rules have chosen other voters than the cluster's.
+                    Pinned = first.Equals(cluster) ? [] : [group.Record.Id],
+                };
         }
     }
 

@@ -161,7 +161,8 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         else if (!catalog.HasRecord && !reports.Any(report => report.Groups.Any(group => group.IsFounded)))
         {
             GroupId[] pinned = [.. reports.SelectMany(report => report.Pinned).Distinct()];
-            node.Propose([CatalogChange.OfLevel(ClusterLevel.Record, cluster) with { Pinned = pinned }]);
+            CatalogChange gate = CatalogChange.OfLevel(ClusterLevel.Record, cluster);
+            node.Propose([gate with { Pinned = pinned, Incarnation = node.Incarnation }]);
         }
     }
 

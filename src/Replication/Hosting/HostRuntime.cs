@@ -46,7 +46,6 @@ internal sealed class HostRuntime : IAsyncDisposable
     private readonly DiskHealth _disk = new();
     private readonly ScrubBudget _scrubs = new();
     private readonly NodeMemory _memory;
-    private readonly HostHealing? _healing;
 
     // Groups on several executors tell of their members.
     private readonly Lock _membersGate = new();
@@ -87,8 +86,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             _backgroundInbox = new LoopInbox(_clock);
             _backgroundLoop = new StepLoop("replication background", _backgroundInbox, RunBackground, Failed);
             _executors = CreateExecutors();
-            _healing = parts.Options.SelfHealing == SelfHealingMode.Off ? null : new(parts, _places, _executors);
-            Router = new PeerMessageRouter(parts, _places, _executors, _healing, WallClock, _logger);
+            Router = new PeerMessageRouter(parts, _places, _executors, WallClock, _logger);
             Router.IsDormant = Dormant.Contains;
             _logger.HostStarted(parts.NodeId.Value, parts.Groups.Count, _seed);
             _logger.MemoryLimitIs(parts.Memory.LimitBytes, parts.Memory.CacheBytes);
@@ -139,7 +137,10 @@ internal sealed class HostRuntime : IAsyncDisposable
     /// <summary>Gets the disk space above the reserve; null until it is measured.</summary>
     public long? FreeBytes => _disk.AvailableBytes is >= 0 and long free ? free - _parts.Options.DiskReserveBytes : null;
 
-    public HostHealing? Healing => _healing;
+    public IEnumerable<GroupId> GroupIds => _places.Select(place => place.Key);
+
+    /// <summary>Gets or sets what is told, on an executor, that a group's members have changed.</summary>
+    public Action<GroupId>? MembersObserver { get; set; }
 
     public HostVitals Vitals => new(
         _parts.TimeProvider.GetUtcNow(), _disk.Flushes.Read(_clock.Now), _disk.AvailableBytes,
@@ -173,7 +174,6 @@ internal sealed class HostRuntime : IAsyncDisposable
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
         _links.Start();
         Encryption?.Start(Failed, Faulted);
-        _healing?.Start(_clock, _logger, this);
     }
 
     public GroupPlace? FindPlace(GroupId group) => _places.GetValueOrDefault(group);
@@ -276,11 +276,6 @@ internal sealed class HostRuntime : IAsyncDisposable
     /// <returns>Completes when all is closed.</returns>
     public async ValueTask DisposeAsync()
     {
-        if (_healing is not null)
-        {
-            await _healing.DisposeAsync().ConfigureAwait(false);
-        }
-
         HostDrain drain = new(_places, _executors, _clock, _parts.TimeProvider);
         if (Fault is null && !await drain.RunAsync().ConfigureAwait(false))
         {
@@ -350,6 +345,8 @@ internal sealed class HostRuntime : IAsyncDisposable
         {
             _members.Set(group, membership);
         }
+
+        MembersObserver?.Invoke(group);
     }
 
     /// <summary>Lists the distinct memberships of the groups.</summary>

@@ -1,3 +1,4 @@
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -37,4 +38,13 @@ public sealed class MembershipChange
 
     /// <summary>Gets or sets the node whose membership authorizes the change; none if it needs no such check.</summary>
     internal NodeId RequestedBy { get; set; }
+
+    /// <summary>Gets the members after the change, in order of id.</summary>
+    internal RaftMember[] ApplyTo(Membership present) =>
+    [
+        .. present.Members.Concat(Voters.Select(voter => voter.InGroup()))
+            .Concat(Learners.Select(learner => learner.InGroup(MemberRole.Learner)))
+            .Reverse().DistinctBy(member => member.Id).Where(member => !Removed.Contains(member.Id))
+            .OrderBy(member => member.Id),
+    ];
 }

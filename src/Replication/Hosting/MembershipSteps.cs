@@ -1,16 +1,16 @@
 using Replication.Errors;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
-using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
 
-/// <summary>Leads a group from the members that it has to those that are wanted: new voters learn first, then all
-/// change at once.</summary>
+/// <summary>Sends a caller's change to a group's leader, which may run an earlier release, in the steps of
+/// <see cref="MemberLists"/>. It needs no catalog.</summary>
 /// <remarks>Each step begins with the members as they are, so that one whose answer got lost is not made twice, and a
 /// call that was given up can be made again.</remarks>
 internal sealed class MembershipSteps(GroupClient group, NodeId self, MembershipChange change, TimeProvider time)
@@ -21,6 +21,25 @@ internal sealed class MembershipSteps(GroupClient group, NodeId self, Membership
     /// <summary>Gets a function that derives the wanted members from the present ones, in place of the change. It must
     /// leave its own result unchanged.</summary>
     public Func<Membership, RaftMember[]>? Choose { get; init; }
+
+    public static QuorumUnavailableException Refusal(
+        string subject, IReadOnlyList<RaftMember> next, RejectReason reason, NodeId leader)
+    {
+        string why = reason switch
+        {
+            RejectReason.MajorityNotActive =>
+                "no majority of the new voters is reachable, so the group would become unavailable",
+            RejectReason.CopyRuleUnmet => "they could not satisfy the commit rule of the group",
+            RejectReason.WitnessCantTurn =>
+                "a member cannot change to or from a witness; remove the node and add a new one",
+            _ => $"{reason}",
+        };
+        return new QuorumUnavailableException(
+            $"Cannot change the members of {subject} to {new Membership(next)}: {why}. The current members keep "
+                + "running. Fix the cause, then repeat the call.",
+            reason,
+            leader);
+    }
 
     /// <summary>Makes the change.</summary>
     /// <param name="cancellationToken">Gives up between two steps.</param>
@@ -43,8 +62,7 @@ internal sealed class MembershipSteps(GroupClient group, NodeId self, Membership
         while (!IsReached(present))
         {
             ThrowIfUnauthorized(present);
-            RaftMember[] next = WithLearners(present);
-            next = next.AsSpan().SequenceEqual([.. present.Members]) ? Wanted(present) : next;
+            RaftMember[] next = MemberLists.NextStep(present.Members, Wanted(present));
             ProposalCompletion completion = await group
                 .ProposeAsync(MembershipRequest.ToPayload(next, present), cancellationToken).ConfigureAwait(false);
             ThrowIfFinal(completion, next);
@@ -96,54 +114,7 @@ internal sealed class MembershipSteps(GroupClient group, NodeId self, Membership
 
     private bool IsReached(Membership present) => Wanted(present).AsSpan().SequenceEqual([.. present.Members]);
 
-    // New voters come in without a vote, so that the group never waits for a node that lacks the log.
-    private RaftMember[] WithLearners(Membership present)
-    {
-        SortedDictionary<NodeId, RaftMember> members = MembersById(present);
-        foreach (ClusterMember voter in change.Voters)
-        {
-            if (!members.ContainsKey(voter.NodeId) && !voter.IsWitness)
-            {
-                members.Add(voter.NodeId, voter.InGroup(MemberRole.Learner));
-            }
-        }
-
-        return [.. members.Values];
-    }
-
-    private RaftMember[] Wanted(Membership present) => Choose?.Invoke(present) ?? Changed(present);
-
-    private RaftMember[] Changed(Membership present)
-    {
-        SortedDictionary<NodeId, RaftMember> members = MembersById(present);
-        foreach (ClusterMember voter in change.Voters)
-        {
-            members[voter.NodeId] = voter.InGroup();
-        }
-
-        foreach (ClusterMember learner in change.Learners)
-        {
-            members[learner.NodeId] = learner.InGroup(MemberRole.Learner);
-        }
-
-        foreach (NodeId removed in change.Removed)
-        {
-            members.Remove(removed);
-        }
-
-        return [.. members.Values];
-    }
-
-    private static SortedDictionary<NodeId, RaftMember> MembersById(Membership present)
-    {
-        SortedDictionary<NodeId, RaftMember> members = [];
-        foreach (RaftMember member in present.Members)
-        {
-            members.Add(member.Id, member);
-        }
-
-        return members;
-    }
+    private RaftMember[] Wanted(Membership present) => Choose?.Invoke(present) ?? change.ApplyTo(present);
 
     // Whether a lost answer was one of success is seen by the members themselves.
     private void ThrowIfFinal(in ProposalCompletion completion, RaftMember[] next)
@@ -153,20 +124,7 @@ internal sealed class MembershipSteps(GroupClient group, NodeId self, Membership
                 or RejectReason.TransferInProgress or RejectReason.NotLeader or RejectReason.Overloaded;
         if (!isPassing)
         {
-            string why = completion.Reason switch
-            {
-                RejectReason.MajorityNotActive =>
-                    "no majority of the new voters is reachable, so the group would become unavailable",
-                RejectReason.CopyRuleUnmet => "they could not satisfy the commit rule of the group",
-                RejectReason.WitnessCantTurn =>
-                    "a member cannot change to or from a witness; remove the node and add a new one",
-                _ => $"{completion.Reason}",
-            };
-            throw new QuorumUnavailableException(
-                $"Cannot change the members of group {group.Name} to {new Membership(next)}: {why}. The current "
-                    + "members keep running. Fix the cause, then repeat the call.",
-                completion.Reason,
-                completion.Leader);
+            throw Refusal($"group {group.Name}", next, completion.Reason, completion.Leader);
         }
     }
 }

@@ -9,16 +9,19 @@ using Replication.Transport;
 
 namespace Replication.Hosting;
 
-/// <summary>Passes what the transport receives to the groups' executors, the catalog and self-healing.</summary>
+/// <summary>Passes what the transport receives to the groups' executors, the catalog and the controller.</summary>
 internal sealed class PeerMessageRouter(
-    HostParts parts, ConcurrentDictionary<GroupId, GroupPlace> places, ExecutorLoop[] executors, HostHealing? healing,
-    HostClock clock, ILogger logger) : ITransportHandler
+    HostParts parts, ConcurrentDictionary<GroupId, GroupPlace> places, ExecutorLoop[] executors, HostClock clock,
+    ILogger logger) : ITransportHandler
 {
     private const int UnknownMax = 1024;
     private static readonly TimeSpan WarnAfter = TimeSpan.FromSeconds(3);
 
     // When the first message arrived for each group that this node does not have; null once that is logged.
     private readonly ConcurrentDictionary<GroupId, long?> _unknown = [];
+
+    /// <summary>Gets or sets what sees every message, as a sign of life.</summary>
+    public Action<NodeId, PeerMessage>? Observer { get; set; }
 
     /// <summary>Gets or sets the receiver of the replicated catalog's messages.</summary>
     public Action<NodeId, CatalogMessage>? CatalogReceived { get; set; }
@@ -43,7 +46,7 @@ internal sealed class PeerMessageRouter(
     /// <inheritdoc/>
     public void Received(NodeId from, PeerMessage message)
     {
-        healing?.Received(from, message);
+        Observer?.Invoke(from, message);
         if (message is HealthReport)
         {
             return;

@@ -430,6 +430,11 @@ public sealed class ReplicaHost : IAsyncDisposable
             NodeId leader = client.Status.Raft.Leader;
             if (!leader.IsNone && leader != NodeId)
             {
+                if (leader == target && found.Record.IsPlaced)
+                {
+                    _catalog.LeaderChosen(found, leader);
+                }
+
                 return true;
             }
 
@@ -459,10 +464,7 @@ public sealed class ReplicaHost : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(change);
         await ClusterCalls.CheckDirectChangeAsync(group, change, cancellationToken).ConfigureAwait(false);
-        Membership members = await new MembershipSteps(Find(group).Client, NodeId, change, _definition.TimeProvider)
-            .RunAsync(cancellationToken).ConfigureAwait(false);
-        await _catalog.FollowAsync(cancellationToken).ConfigureAwait(false);
-        return members;
+        return await ClusterCalls.ChangeGroupAsync(Find(group), change, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Stops: refuses new work, hands leadership over, flushes, closes. Pending writes end as committed or

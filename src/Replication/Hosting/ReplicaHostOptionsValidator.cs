@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Options;
-using Replication.Healing;
+using Replication.Placement;
 using Replication.Sessions;
 
 namespace Replication.Hosting;
@@ -123,7 +123,7 @@ public sealed class ReplicaHostOptionsValidator : IValidateOptions<ReplicaHostOp
         else if (options.SelfHealing != SelfHealingMode.Off)
         {
             // An election timeout beyond its own bounds is reported elsewhere, and must not overflow here.
-            TimeSpan min = HealingSettings.DelayIntervalsMin
+            TimeSpan min = PlacementSettings.DelayIntervalsMin
                 * new TimeSpan(Math.Clamp(options.ElectionTimeoutMax.Ticks, 0, TimeSpan.TicksPerHour));
             Within(nameof(options.ReplaceVoterAfter), options.ReplaceVoterAfter, min, TimeSpan.FromDays(30), failures);
             Within(nameof(options.MoveLeaderAfter), options.MoveLeaderAfter, min, TimeSpan.FromDays(30), failures);

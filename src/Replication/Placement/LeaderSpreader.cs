@@ -3,7 +3,8 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Placement;
 
-/// <summary>Spreads the leaders of a store once after it was created or moved. Runs on the coordinator.</summary>
+/// <summary>Plans the transfers that spread a store's leaders, once after it was created or moved or a node has
+/// restarted. Runs on the coordinator, and leaves the transfers to each <see cref="LeaderBalancer"/>.</summary>
 /// <remarks>Each change evens out the store's own leaders, or leaves them as even and evens out the totals. It
 /// therefore ends.</remarks>
 internal sealed class LeaderSpreader(PlacementContext context, Action<NodeId, LeaderOrder> send)
@@ -46,8 +47,13 @@ internal sealed class LeaderSpreader(PlacementContext context, Action<NodeId, Le
         }
     }
 
-    private static IEnumerable<NodeId> Candidates(PlacementView view, PlacedGroup group)
+    private static IEnumerable<NodeId> Candidates(PlacementView view, PlacedGroup group, NodeId leader)
     {
+        if (view.State.Roster.Leaders.GetValueOrDefault(group.Id.Value) == leader)
+        {
+            return [];
+        }
+
         // Raft would take the leadership back from a lower priority.
         NodeHealth[] nodes = [.. group.Nodes.Select(view.HealthOf).Where(node => node.IsReachable)];
         int? priority = nodes.Max(node => node.Member?.Priority);
@@ -127,7 +133,7 @@ internal sealed class LeaderSpreader(PlacementContext context, Action<NodeId, Le
             {
                 foreach (PlacedGroup group in led[reached[at]].Where(group => !_ordered.ContainsKey(group.Id.Value)))
                 {
-                    foreach (NodeId next in Candidates(view, group).Where(node => !chains.ContainsKey(node)))
+                    foreach (NodeId next in Candidates(view, group, reached[at]).Where(id => !chains.ContainsKey(id)))
                     {
                         chains[next] = [.. chains[reached[at]], new LeaderOrder(group.Id, next)];
                         reached.Add(next);

@@ -5,13 +5,12 @@ using Replication.Raft.Primitives;
 
 namespace Replication.Placement;
 
-/// <summary>The work of this node as the leader of placed groups: moves, repairs and leadership transfers.</summary>
+/// <summary>The work of this node as the leader of placed groups: moves and repairs.</summary>
 /// <remarks>It reads published statuses, and never wakes a group to observe it.</remarks>
 internal sealed class LedGroups(PlacementContext context)
 {
     private const int ChecksPerInterval = 64;
     private const int MaxRepairs = 32;
-    private readonly SortedDictionary<long, Transfer> _transfers = [];
     private Dictionary<GroupId, MoveDriver> _drivers = [];
     private Membership _catalog = Membership.None;
     private int _cursor;
@@ -25,30 +24,13 @@ internal sealed class LedGroups(PlacementContext context)
     public void Received(NodeId from, ReplicaProbe reply) =>
         _drivers.GetValueOrDefault(reply.Group)?.Check.Received(from, reply);
 
-    public void Received(LeaderOrder order)
-    {
-        if (context.Node.StatusOf(order.Group) is { } status)
-        {
-            _transfers[order.Group.Value] =
-                new Transfer(order, status.Raft.CommitIndex, context.Clock + context.Settings.Interval);
-        }
-    }
-
     public void Step(PlacementView view, IReadOnlyList<PlacedGroup> local)
     {
-        IsBusy = _transfers.Count > 0;
+        IsBusy = false;
         Drive(view);
         if (context.IsNewInterval)
         {
             FindRepairs(view.Members, local);
-        }
-
-        foreach (Transfer transfer in _transfers.Values.ToArray())
-        {
-            if (context.Clock >= transfer.Deadline || TryStart(transfer, view.State))
-            {
-                _transfers.Remove(transfer.Order.Group.Value);
-            }
         }
     }
 
@@ -70,7 +52,7 @@ internal sealed class LedGroups(PlacementContext context)
             {
                 if (drivers.GetValueOrDefault(group.Id)?.Term != status.Raft.CurrentTerm)
                 {
-                    drivers[group.Id] = new MoveDriver(context, group.Generation, status.Raft.CurrentTerm);
+                    drivers[group.Id] = new MoveDriver(context, group.Id, group.Generation, status.Raft.CurrentTerm);
                 }
 
                 notes.Add(drivers[group.Id].Step(group, status, view.Members));
@@ -89,8 +71,8 @@ internal sealed class LedGroups(PlacementContext context)
         {
             _cursor = (_cursor + 1) % local.Count;
             PlacedGroup group = local[_cursor];
-            if (group.Move is null && context.Node.StatusOf(group.Id) is { } status && MoveDriver.IsSettled(status)
-                && !Agrees(group, status))
+            if (group.Move is null && context.Node.StatusOf(group.Id) is { } status
+                && MembershipDriver.IsSettled(status) && !Agrees(group, status))
             {
                 repairs++;
                 context.Submit(new StartRepair(group.Id, group.Generation, status.Raft.CurrentTerm));
@@ -104,22 +86,4 @@ internal sealed class LedGroups(PlacementContext context)
         return members.Select(member => member.Id).SequenceEqual(group.Nodes.Order())
             && members.SequenceEqual(MoveDriver.Refreshed(status, _catalog));
     }
-
-    // Writes wait during a transfer, so it starts only when the target is close behind.
-    private bool TryStart(Transfer transfer, PlacementState state)
-    {
-        (GroupId id, NodeId target) = transfer.Order;
-        if (state.Find(id) is not { Move: null } group || !state.Unspread.ContainsKey(group.Store)
-            || context.Node.StatusOf(id) is not { } status || !MoveDriver.IsSettled(status)
-            || !SwapCheck.HasReached(status, target, transfer.Mark))
-        {
-            return false;
-        }
-
-        context.Logger.SpreadingLeader(group.Name, target.Value);
-        context.Node.TransferLeadership(id, target);
-        return true;
-    }
-
-    private sealed record Transfer(LeaderOrder Order, LogIndex Mark, TimeSpan Deadline);
 }

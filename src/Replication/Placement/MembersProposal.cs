@@ -16,6 +16,8 @@ internal sealed class MembersProposal(Term term) : Proposal
     /// <summary>Gets why the group refused it; valid once it has ended.</summary>
     public RejectReason Refusal => _completion.Outcome == WriteOutcome.Rejected ? _completion.Reason : default;
 
+    public bool IsCommitted => _completion.Outcome == WriteOutcome.Committed;
+
     /// <summary>Tells whether it can no longer change the members that a status shows. A timeout proves nothing.
     /// </summary>
     public bool HasEnded(GroupStatus status) =>

@@ -1,5 +1,4 @@
 using Replication.Groups;
-using Replication.Groups.Proposals;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -9,12 +8,10 @@ namespace Replication.Placement;
 /// <summary>Carries out one move during one term in which this node leads the group.</summary>
 /// <remarks>Each step follows from the state and the group's members, so the next leader continues where this one
 /// stops. docs/contribute/placement.md explains why this is safe.</remarks>
-internal sealed class MoveDriver(PlacementContext context, long generation, Term term)
+internal sealed class MoveDriver(PlacementContext context, GroupId id, long generation, Term term)
 {
-    private MembersProposal? _proposal;
+    private readonly MembershipDriver _members = new(context, id, term);
     private FinishMove? _finish;
-    private string? _refusal;
-    private TimeSpan _resumeAt;
     private bool _hasTransferred;
     private bool _areMembersPlaced;
     private MovePhase _phase;
@@ -23,13 +20,7 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
 
     public Term Term => term;
 
-    public SwapCheck Check { get; } = new(context);
-
-    /// <summary>Tells whether this node leads, and no entry of an earlier leader can still change the members.
-    /// </summary>
-    public static bool IsSettled(GroupStatus status) =>
-        status.Raft is { Role: RaftRole.Leader, Membership.IsJoint: false, TransferTarget.IsNone: true }
-        && status.AppliedId.Term == status.Raft.CurrentTerm && status.AppliedId.Index >= status.Raft.MembershipIndex;
+    public SwapCheck Check => _members.Check;
 
     /// <summary>Gets a group's voters with the address, region and priority that the catalog has for them.</summary>
     public static RaftMember[] Refreshed(GroupStatus status, Membership catalog)
@@ -44,14 +35,11 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
     public MoveNote Step(PlacedGroup group, GroupStatus status, Membership catalog)
     {
         string? obstacle = Advance(group, group.Move!, status, catalog);
-        return new MoveNote(group.Id, generation, _phase, obstacle ?? _refusal);
+        return new MoveNote(group.Id, generation, _phase, obstacle ?? _members.Obstacle);
     }
 
     private static RaftMember[] VotersOf(GroupStatus status) =>
         [.. status.Raft.Membership.Members.Where(member => member.Role == MemberRole.Voter)];
-
-    private static bool IsActive(GroupStatus status, NodeId node) =>
-        node == status.Raft.Leader || status.Peers.Any(peer => peer.Peer == node && peer.IsActive);
 
     // Returns what the move waits for, if that needs attention.
     private string? Advance(PlacedGroup group, ReplicaMove move, GroupStatus status, Membership catalog)
@@ -74,14 +62,14 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
             return null;
         }
 
-        if (!HasProposalEnded(status) || !IsSettled(status) || context.Clock < _resumeAt)
+        if (!_members.Poll(status))
         {
             return null;
         }
 
         if (group.IsBeingPlaced && !_areMembersPlaced)
         {
-            return AwaitPlacedMembers(group, status);
+            return AwaitPlacedMembers(status);
         }
 
         Membership members = status.Raft.Membership;
@@ -110,7 +98,7 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
 
         if (members.Find(move.To) is null)
         {
-            Propose(group, status, [.. VotersOf(status), target with { Role = MemberRole.Learner }]);
+            _members.Propose(status, [.. VotersOf(status), target with { Role = MemberRole.Learner }]);
             return null;
         }
 
@@ -118,12 +106,14 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
     }
 
     // A node must route its calls before it loses its replica. The pause lets those end that it began before.
-    private string? AwaitPlacedMembers(PlacedGroup group, GroupStatus status)
+    private string? AwaitPlacedMembers(GroupStatus status)
     {
-        IEnumerable<NodeId> members = status.Raft.Membership.Members.Select(member => member.Id);
-        if (Check.Passes(group, status, [.. members.Where(id => id != context.Self && IsActive(status, id))]))
+        IEnumerable<NodeId> peers =
+            status.Raft.Membership.Ids().Where(node => node != context.Self && MembershipDriver.IsActive(status, node));
+        if (Check.Passes(generation, status, [.. peers]))
         {
-            (_areMembersPlaced, _resumeAt) = (true, context.Clock + context.Settings.Interval);
+            _areMembersPlaced = true;
+            _members.Pause(context.Settings.Interval);
         }
 
         return Check.Laggard.IsNone ? null : $"The replica on node {Check.Laggard} is behind or does not respond.";
@@ -133,34 +123,26 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
     {
         // A working replica is given up only while all others work. Replacing a failed one always helps.
         RaftMember[] staying = [.. VotersOf(status).Where(voter => voter.Id != source)];
-        NodeId[] needed =
-        [
-            // The target comes first, so that no other replica counts as an obstacle while the copy runs.
-            .. added.Select(target => target.Id),
-            .. staying.Select(voter => voter.Id)
-                .Where(id => id != context.Self && (IsActive(status, source) || IsActive(status, id))),
-        ];
+        bool needsAll = MembershipDriver.IsActive(status, source);
         _phase = added.Length > 0 ? MovePhase.Copying : MovePhase.Switching;
-        if (!Check.Passes(group, status, needed))
+        if (!_members.Probe(status, [.. staying, .. added], out string? obstacle, generation, needsAll))
         {
-            NodeId laggard = Check.Laggard;
-            return laggard.IsNone ? null
-                : Check.IsLaggardSilent || !IsActive(status, laggard)
-                    ? $"The replica on node {laggard} does not respond, is damaged or has no disk space."
-                : laggard == group.Move!.To ? null : $"The replica on node {laggard} is behind.";
+            return obstacle;
         }
 
         // If the transfer fails or no other voter exists, the leader removes itself and Raft hands over afterwards.
         _phase = MovePhase.Switching;
         if (source == context.Self && staying.Length > 0 && !_hasTransferred)
         {
-            (_hasTransferred, _resumeAt) = (true, context.Clock + (2 * context.Settings.Interval));
+            _hasTransferred = true;
+            _members.Pause(2 * context.Settings.Interval);
             context.Node.TransferLeadership(group.Id, staying.MaxBy(voter =>
-                (voter.Priority, status.Peers.First(peer => peer.Peer == voter.Id).MatchIndex.Value)).Id);
+                (voter.Priority, !context.View.State.Draining.Contains(voter.Id),
+                    status.Peers.First(peer => peer.Peer == voter.Id).MatchIndex.Value)).Id);
         }
         else
         {
-            Propose(group, status, [.. staying, .. added]);
+            _members.Propose(status, [.. staying, .. added]);
         }
 
         return null;
@@ -171,32 +153,11 @@ internal sealed class MoveDriver(PlacementContext context, long generation, Term
         _phase = MovePhase.Switching;
         if (!members.SequenceEqual(status.Raft.Membership.Members))
         {
-            Propose(group, status, members);
+            _members.Propose(status, members);
             return;
         }
 
         _finish = new FinishMove(group.Id, generation, [.. members.Select(member => member.Id)], status.AppliedId);
         context.Submit(_finish);
-    }
-
-    private void Propose(PlacedGroup group, GroupStatus status, RaftMember[] members)
-    {
-        _proposal = new(term) { Payload = MembershipRequest.ToPayload(members, status.Raft.Membership) };
-        context.Node.Propose(group.Id, _proposal);
-    }
-
-    private bool HasProposalEnded(GroupStatus status)
-    {
-        if (_proposal is not null && _proposal.HasEnded(status))
-        {
-            RejectReason reason = _proposal.Refusal;
-            _refusal = reason is RejectReason.None or RejectReason.MemberNotCaughtUp
-                ? null
-                : $"The group refused to change its members: {reason}.";
-            _resumeAt = reason == RejectReason.None ? context.Clock : context.Clock + (context.Settings.Interval / 8);
-            _proposal = null;
-        }
-
-        return _proposal is null;
     }
 }

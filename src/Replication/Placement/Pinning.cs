@@ -8,7 +8,7 @@ namespace Replication.Placement;
 internal static class Pinning
 {
     /// <summary>Returns the same roster if the report is obsolete.</summary>
-    public static Roster Apply(Roster roster, ReportMembers report, IReadOnlySet<NodeId> draining)
+    public static Roster Apply(Roster roster, ReportMembers report)
     {
         if (roster.Find(report.Group) is not { } old || old.Generation != report.Generation
             || report.At.Term < old.ReportedAt.Term)
@@ -17,23 +17,28 @@ internal static class Pinning
         }
 
         Membership members = report.Members;
-        bool isChosen = old.Members.Members.Count > 0
+        bool isChosen = old.IsKnown
             && (report.IsReverted || !(members.Equals(old.Members) || members.Equals(old.Next)));
-        bool isGranted = !isChosen && report.NodesGeneration == roster.Generation
-            && !MemberLists.Promoted(members.Members, report.Next?.Members ?? []).Any(draining.Contains);
+        bool isGranted = !isChosen && report.NodesGeneration == roster.Generation;
         UnplacedGroup group = old with
         {
+            IsPinned = old.IsPinned && (old.IsKnown || !members.Equals(roster.ActiveMembers())),
             Members = members,
             Next = isGranted ? report.Next : null,
             Generation = old.Generation + 1,
             ReportedAt = report.At,
             Evicted = old.Evicted.Intersect(members.Ids()),
         };
-        roster = isChosen ? Choose(roster, old, group, report) : roster.With(group);
-        Membership nodes = roster.ActiveMembers();
-        return members.Equals(nodes) && roster.Groups.Values.All(each => each.Members.Equals(nodes))
-            ? UnpinEqual(roster)
-            : roster;
+        return UnpinIfAllAgree(roster, isChosen ? Choose(roster, old, group, report) : roster.With(group));
+    }
+
+    /// <summary>Removes the pins after a change that leaves every group with the members of the node list.</summary>
+    public static Roster UnpinIfAllAgree(Roster before, Roster after)
+    {
+        Membership nodes = after.ActiveMembers();
+        return !ReferenceEquals(before, after) && after.Groups.Values.All(group => group.Members.Equals(nodes))
+            ? UnpinEqual(after)
+            : after;
     }
 
     private static Roster Choose(Roster roster, UnplacedGroup old, UnplacedGroup group, ReportMembers report)

@@ -10,9 +10,10 @@ using Replication.Transport;
 
 namespace Replication.Placement;
 
-/// <summary>A node's part in placement. It keeps the node's replicas, moves the groups that the node leads, and
-/// coordinates the cluster while the node leads the catalog. Stepped, with one owner.</summary>
-/// <remarks>It stores nothing, and sends nothing in a cluster without placed groups.</remarks>
+/// <summary>A node's part of the controller. It keeps the node's replicas, changes the members and leaders of the
+/// groups that the node leads, and coordinates the cluster while the node leads the catalog. Stepped, with one owner.
+/// </summary>
+/// <remarks>It stores nothing. Without the record, placed groups and self-healing, it sends nothing.</remarks>
 internal sealed class PlacementAgent
 {
     private const int FastPollsPerInterval = 40;
@@ -24,7 +25,13 @@ internal sealed class PlacementAgent
     private readonly NodeTracker _tracker;
     private readonly LocalReplicas _replicas;
     private readonly LedGroups _led;
+    private readonly UnplacedGroups _unplaced;
+    private readonly ImpliedNodes _implied;
+    private readonly LeaderBalancer _balancer;
+    private readonly SelfHealing? _healing;
     private readonly SortedSet<NodeId> _behind = [];
+    private readonly SortedSet<long> _changed = [];
+    private CatalogDriver? _catalog;
     private PlacementCoordinator? _coordinator;
     private NodeReport? _report;
     private Instant? _steppedAt;
@@ -45,6 +52,10 @@ internal sealed class PlacementAgent
         _tracker = new NodeTracker(_context);
         _replicas = new LocalReplicas(_context);
         _led = new LedGroups(_context);
+        _unplaced = new UnplacedGroups(_context);
+        _implied = new ImpliedNodes(_context);
+        _balancer = new LeaderBalancer(_context, _tracker);
+        _healing = settings.IsAutomatic || settings.IsDryRun ? new(_context, _tracker, _balancer, _unplaced) : null;
         metrics?.Observe(
             MetricNames.PlacementMoving, "{move}", "Moves of replicas that are in progress in the cluster.",
             () => Measure(State.Moving.Count(group => !group.Move!.IsRepair)));
@@ -64,6 +75,23 @@ internal sealed class PlacementAgent
 
     /// <summary>Gets the cluster as this node sees it now. Thread-safe.</summary>
     public PlacementView View() => ViewWith(_node.CatalogStatus);
+
+    /// <summary>Gets the planner of node changes for <see cref="View"/>. Thread-safe.</summary>
+    public NodePlan Plan() => new(View(), _node, _context.Settings);
+
+    /// <summary>Notes that a peer has sent a message of any kind, which may be its report for self-healing.</summary>
+    public void Heard(NodeId from, HealthReport? report) =>
+        _tracker.HeardFrom(from, report?.Heard ?? []).Received(report);
+
+    /// <summary>Notes that a group's members have changed on this node. A step should follow.</summary>
+    public void MembersChanged(GroupId group) => _hasNews |= _changed.Add(group.Value);
+
+    /// <summary>Notes an operator's transfer of a placed group's leadership. A step should follow.</summary>
+    public void LeaderChosen(GroupId group, NodeId leader)
+    {
+        _balancer.Received(new ChooseLeader(group, leader));
+        _hasNews = true;
+    }
 
     /// <summary>Handles a peer's message. A step should follow.</summary>
     public void Received(NodeId from, PlacementMessage message)
@@ -94,8 +122,9 @@ internal sealed class PlacementAgent
             _hasNews = false;
             _context.IsNewInterval = Clock >= _intervalEndsAt;
             _intervalEndsAt = _context.IsNewInterval ? Clock + Interval : _intervalEndsAt;
-            Act();
-            bool isBusy = _led.IsBusy || _replicas.IsBusy;
+            Act(now);
+            bool isBusy = _led.IsBusy || _replicas.IsBusy || _unplaced.IsBusy || _implied.IsBusy || _balancer.IsBusy
+                || _catalog?.IsBusy == true || _healing?.IsBusy == true;
             int polls = isBusy && Clock - _changedAt < 2 * Interval ? FastPollsPerInterval
                 : isBusy || !State.Unspread.IsEmpty ? SlowPollsPerInterval
                 : 1;
@@ -127,8 +156,7 @@ internal sealed class PlacementAgent
 
                 break;
             case CommandBatch batch when _coordinator is not null:
-                foreach (MoveCommand command in batch.Commands.OfType<MoveCommand>()
-                    .Where(command => command.Generation >= State.Find(command.Group)?.Generation))
+                foreach (PlacementCommand command in batch.Commands.Where(IsForCatalog))
                 {
                     _context.Submit(command);
                 }
@@ -142,6 +170,8 @@ internal sealed class PlacementAgent
                 break;
             case ReplicaProbe { IsReply: true } reply:
                 _led.Received(from, reply);
+                _unplaced.Received(from, reply);
+                _catalog?.Members.Check.Received(from, reply);
                 break;
             case ReplicaProbe probe when _node.StatusOf(probe.Group) is { Damage: null } status
                 && (status.IsPlaced || probe.Generation < PlacedGroup.FirstGeneration)
@@ -150,19 +180,28 @@ internal sealed class PlacementAgent
                 _context.Send(from, probe with { IsReply = true });
                 break;
             case LeaderOrder order:
-                _led.Received(order);
+                _balancer.Received(order);
                 break;
         }
     }
 
-    private void Act()
+    private bool IsForCatalog(PlacementCommand command) => command switch
+    {
+        MoveCommand move => move.Generation >= State.Find(move.Group)?.Generation,
+        ReportMembers report => report.Generation >= State.Roster.Find(report.Group)?.Generation,
+        _ => command is SpreadLeaders or ChooseLeader && State.HasRecord,
+    };
+
+    private void Act(Instant now)
     {
         _context.Space.Step(State, Clock);
         GroupStatus? catalog = _node.CatalogStatus;
         PlacementView view = ViewWith(catalog);
         PlacementState state = view.State;
         _gossip.Keep(state);
-        (_changedAt, _version) = (state.Version == _version ? _changedAt : Clock, state.Version);
+        _context.Plan = new NodePlan(view, _node, _context.Settings);
+        _tracker.Observe(view);
+        (_changedAt, _version) = (state.Version == _version && _changed.Count == 0 ? _changedAt : Clock, state.Version);
         NodeId coordinator = FindCoordinator(catalog, view);
         _context.SubmitTo(coordinator);
         if (state.Version > 0)
@@ -172,8 +211,37 @@ internal sealed class PlacementAgent
             _led.Step(view, _replicas.Groups);
         }
 
+        _balancer.Step(_replicas.Groups);
+        _healing?.Step(now);
+        FollowNodeList(state, catalog);
         _context.Flush();
         Report(view, coordinator);
+    }
+
+    private void FollowNodeList(PlacementState state, GroupStatus? catalog)
+    {
+        _implied.IsBusy = !state.HasRecord && (_implied.IsBusy || _changed.Contains(_node.CatalogId.Value));
+        if (state.HasRecord)
+        {
+            foreach (long group in _changed)
+            {
+                _unplaced.Watch(new GroupId(group));
+            }
+
+            _unplaced.Step(state.Roster);
+            if (_catalog?.Members.Term != _coordinator?.Term)
+            {
+                _catalog = _coordinator is null ? null : new CatalogDriver(_context, _coordinator.Term);
+            }
+
+            _catalog?.Step(_context.Plan, catalog!);
+        }
+        else if (catalog is not null)
+        {
+            _implied.Step(catalog);
+        }
+
+        _changed.Clear();
     }
 
     private NodeId FindCoordinator(GroupStatus? catalog, PlacementView view)
@@ -201,7 +269,7 @@ internal sealed class PlacementAgent
     {
         if (leader == _node.Id)
         {
-            _led.Received(order);
+            _balancer.Received(order);
         }
         else
         {
@@ -213,7 +281,7 @@ internal sealed class PlacementAgent
     {
         // After a restart, a node may have replicas that its state does not show yet.
         PlacementState state = view.State;
-        bool isInUse = state.Count > 0 || _node.ReplicaCount > 0;
+        bool isInUse = state.HasRecord || state.Count > 0 || _node.ReplicaCount > 0;
         bool isForAll = _context.IsNewInterval || (isInUse && _report is null);
         if (!isForAll && (state.Unspread.IsEmpty || Clock < _reportAt))
         {
@@ -225,13 +293,15 @@ internal sealed class PlacementAgent
             [.. _replicas.Groups.Select(each => each.Id).Where(id => _node.StatusOf(id)?.Raft.Role == RaftRole.Leader)];
         NodeReport report = new(
             state.Version, _coordinator is not null, _context.Space.IsFull, _node.ReplicaCount, _tracker.Heard,
-            _led.Notes, led)
+            [.. _led.Notes.Concat(_unplaced.Notes).Append(_catalog?.Note).OfType<MoveNote>()], led)
         {
             Space = _context.Space.Report(state, _replicas.Groups, Clock),
         };
 
         // A node that was removed is in no list, and must still learn that it can free its replicas.
-        IEnumerable<NodeId> receivers = isForAll ? _behind.Union(isInUse ? view.Nodes.Select(node => node.Id) : [])
+        IEnumerable<NodeId> all =
+            view.Nodes.Select(node => node.Id).Concat(state.HasRecord ? _tracker.Peers.Select(peer => peer.Id) : []);
+        IEnumerable<NodeId> receivers = isForAll ? _behind.Union(isInUse ? all : [])
             : _report?.Version == state.Version && led.SequenceEqual(_report.Led) ? []
             : [coordinator];
         foreach (NodeId peer in receivers.Where(peer => peer != _node.Id && !peer.IsNone))
@@ -241,13 +311,9 @@ internal sealed class PlacementAgent
 
         _report = isInUse ? report : null;
         _tracker.Received(_node.Id, report);
-        if (!isInUse)
+        if (_context.IsNewInterval)
         {
-            _tracker.Clear();
-        }
-        else if (_context.IsNewInterval)
-        {
-            _tracker.Advance(view);
+            _tracker.Advance(view, expectsReports: isInUse);
         }
 
         if (isForAll)

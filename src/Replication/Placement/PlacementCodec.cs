@@ -30,7 +30,9 @@ internal static class PlacementCodec
     public static PlacementState ReadState(ReadOnlyMemory<byte> bytes) => Decode(bytes, ReadStateFields);
 
     public static byte[] WriteCommands(IReadOnlyList<PlacementCommand> commands) =>
-        Encode(commands, static (ref writer, list) => WriteList(ref writer, list, WriteCommand));
+        Encode(
+            commands, static (ref writer, list) => WriteList(ref writer, list, WriteCommand),
+            needsRecord: commands.Any(command => command is RosterCommand));
 
     /// <inheritdoc cref="Decode"/>
     public static PlacementCommand[] ReadCommands(ReadOnlyMemory<byte> bytes) =>

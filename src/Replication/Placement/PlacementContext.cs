@@ -29,6 +29,14 @@ internal sealed class PlacementContext(IPlacementNode node, PlacementSettings se
     /// <summary>Gets or sets whether this step is the first of an interval, in which lost work is repeated.</summary>
     public bool IsNewInterval { get; set; }
 
+    /// <summary>Gets or sets the plan for the cluster as of this step.</summary>
+    public NodePlan Plan { get; set; } = null!;
+
+    public PlacementView View => Plan.View;
+
+    /// <summary>Gets or sets how many probes were sent, so that no reply counts for a later one.</summary>
+    public long Probes { get; set; }
+
     public void Send(NodeId peer, PlacementPacket packet)
     {
         if (node.Transport.ProtocolVersionOf(peer) >= PlacementMessage.ProtocolVersion)

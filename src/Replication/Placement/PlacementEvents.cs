@@ -1,9 +1,11 @@
 using Microsoft.Extensions.Logging;
 using Replication.Placement.Planning;
+using Replication.Raft.Members;
 
 namespace Replication.Placement;
 
-/// <summary>Log events of placement, 3920 to 3959. A move from node 0 adds a replica, and one to node 0 removes one.
+/// <summary>Log events of placement, 3920 to 3959 and 5620 to 5659.
+/// A move from node 0 adds a replica, and one to node 0 removes one.
 /// </summary>
 internal static partial class PlacementEvents
 {
@@ -33,4 +35,11 @@ internal static partial class PlacementEvents
 
     [LoggerMessage(3926, LogLevel.Warning, "A placement message from node {Peer} was ignored. {Reason}")]
     public static partial void PlacementMessageIgnored(this ILogger logger, int peer, string reason);
+
+    [LoggerMessage(5620, LogLevel.Information, "Group {GroupName}: changing the members from {Present} to {Next}.")]
+    public static partial void ChangingMembers(
+        this ILogger logger, string groupName, Membership present, Membership next);
+
+    [LoggerMessage(5621, LogLevel.Information, "Node {Node} is now {State}, with the role {Role}.")]
+    public static partial void NodeChanged(this ILogger logger, int node, NodeState state, MemberRole role);
 }

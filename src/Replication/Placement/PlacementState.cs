@@ -98,7 +98,8 @@ internal sealed record PlacementState
         {
             RosterCommand change when HasRecord => Change(change),
             SetDraining { IsDraining: false } drain when Roster.Find(drain.Node)?.State == NodeState.Leaving => this,
-            SetDraining drain when Draining.Contains(drain.Node) != drain.IsDraining => Drain(drain),
+            SetDraining drain when Draining.Contains(drain.Node) != drain.IsDraining =>
+                Drain(drain) with { Roster = HasRecord ? Roster with { Generation = Roster.Generation + 1 } : Roster },
             RequestRebalance => Groups.Aggregate(this, (state, group) => state.WithUnspread(group)) with
             {
                 Roster = Roster with { Leaders = Roster.Empty.Leaders },
@@ -140,8 +141,8 @@ internal sealed record PlacementState
 
     private PlacementState Change(RosterCommand command) => command switch
     {
-        ChangeNodes change => With(Roster.Apply(change)),
-        ReportMembers report => With(Pinning.Apply(Roster, report, Draining)),
+        ChangeNodes change => With(Pinning.UnpinIfAllAgree(Roster, Roster.Apply(change))),
+        ReportMembers report => With(Pinning.Apply(Roster, report)),
         RecoverRoster recovery => With(Roster.Apply(recovery)),
         Unpin unpin when Roster.Find(unpin.Group) is { IsPinned: true } group =>
             With(Roster.With(group with { IsPinned = false }) with { Generation = Roster.Generation + 1 }),

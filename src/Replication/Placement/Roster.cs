@@ -19,7 +19,8 @@ internal sealed record Roster
     public ImmutableSortedDictionary<long, UnplacedGroup> Groups { get; init; } =
         ImmutableSortedDictionary<long, UnplacedGroup>.Empty;
 
-    /// <summary>Gets a number that rises whenever the intended members of a group may have changed.</summary>
+    /// <summary>Gets a number that rises when nodes, drains or pins change, and so voids what was planned before.
+    /// </summary>
     public long Generation { get; init; }
 
     /// <summary>Gets the incarnation of the cluster that the node list describes.</summary>
@@ -56,10 +57,11 @@ internal sealed record Roster
     public bool Admits(Membership founders) =>
         founders.Members.All(member => Find(member.Id) is not { State: NodeState.Removed });
 
-    /// <summary>Adds a group. Unless it names its first members, they are the node list.</summary>
+    /// <summary>Adds a group. Unless it names its first members, they are the node list, or unknown if it is
+    /// pinned.</summary>
     public Roster Add(UnplacedGroup group) => With(group with
     {
-        Members = group.Members.Members.Count > 0 ? new(group.Members.Members) : ActiveMembers(),
+        Members = group.IsKnown || group.IsPinned ? new(group.Members.Members) : ActiveMembers(),
         Evicted = [.. group.Members.Ids().Where(id => Find(id) is { State: NodeState.Leaving })],
     });
 
@@ -95,12 +97,14 @@ internal sealed record Roster
         }
 
         NodeId[] staying = [.. change.Nodes.Where(node => node.State <= NodeState.Active).Select(node => node.Id)];
-        return Groups.Values.Where(group => group.Lists(change.Evicted) || group.Evicted.Overlaps(staying)).Aggregate(
+        return Groups.Values.Where(group => Evicts(group) || group.Evicted.Overlaps(staying)).Aggregate(
             next,
             (roster, group) => roster.With(group with
             {
-                Evicted = group.Evicted.Except(staying).Union(group.Lists(change.Evicted) ? [change.Evicted] : []),
+                Evicted = group.Evicted.Except(staying).Union(Evicts(group) ? [change.Evicted] : []),
             }));
+
+        bool Evicts(UnplacedGroup group) => !change.Evicted.IsNone && (!group.IsKnown || group.Lists(change.Evicted));
     }
 
     /// <summary>Leaves one node. The others may be added again, with empty disks.</summary>

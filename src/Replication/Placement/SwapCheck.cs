@@ -1,4 +1,5 @@
 using Replication.Groups;
+using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Primitives;
 
@@ -7,13 +8,12 @@ namespace Replication.Placement;
 /// <summary>Finds a moment at which the future voters of a group are all caught up and alive.</summary>
 /// <remarks>Raft counts a node as active for an election timeout after it died, and longer in an idle group. So each
 /// one must also answer a probe that is sent after it has caught up.</remarks>
-internal sealed class SwapCheck(PlacementContext context)
+internal sealed class SwapCheck(PlacementContext context, GroupId group)
 {
     private readonly SortedSet<NodeId> _answered = [];
     private ReplicaProbe? _probe;
     private LogIndex _mark;
     private TimeSpan _endsAt;
-    private long _round;
 
     /// <summary>Gets a node that kept the last round from passing; none if there is none.</summary>
     public NodeId Laggard { get; private set; }
@@ -33,7 +33,7 @@ internal sealed class SwapCheck(PlacementContext context)
     }
 
     /// <summary>Advances the check. A success counts for this step only.</summary>
-    public bool Passes(PlacedGroup group, GroupStatus status, NodeId[] peers)
+    public bool Passes(long generation, GroupStatus status, NodeId[] peers)
     {
         if (context.Clock >= _endsAt)
         {
@@ -50,7 +50,7 @@ internal sealed class SwapCheck(PlacementContext context)
 
         if (_probe is null)
         {
-            _probe = new ReplicaProbe(group.Id, group.Generation, status.Raft.CurrentTerm, ++_round, IsReply: false);
+            _probe = new ReplicaProbe(group, generation, status.Raft.CurrentTerm, ++context.Probes, IsReply: false);
             _endsAt = context.Clock + context.Settings.Interval;
             _answered.Clear();
             Array.ForEach(peers, peer => context.Send(peer, _probe));

@@ -10,8 +10,7 @@ namespace Replication.Placement;
 /// <see cref="Next"/> are therefore an operator's choice.</remarks>
 internal sealed record UnplacedGroup(GroupId Id, string Name, bool IsPinned)
 {
-    /// <summary>Gets its first members, or those of the last report; nobody from a recovery to the next report.
-    /// </summary>
+    /// <summary>Gets its first members, or those of the last report; nobody unless <see cref="IsKnown"/>.</summary>
     public Membership Members { get; init; } = Membership.None;
 
     /// <summary>Gets the one change that the leader of <see cref="ReportedAt"/> may make; null for none.</summary>
@@ -25,6 +24,9 @@ internal sealed record UnplacedGroup(GroupId Id, string Name, bool IsPinned)
 
     /// <summary>Gets the members that must leave even if it is pinned, because their nodes were removed.</summary>
     public ImmutableSortedSet<NodeId> Evicted { get; init; } = [];
+
+    /// <summary>Gets whether it has reported its members since it was recovered, or adopted as pinned.</summary>
+    public bool IsKnown => Members.Members.Count > 0;
 
     /// <summary>Tells whether a node may be a member.</summary>
     public bool Lists(NodeId node) => Members.Find(node) is not null || Next?.Find(node) is not null;

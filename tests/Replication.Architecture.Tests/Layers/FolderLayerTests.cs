@@ -41,7 +41,6 @@ public sealed partial class FolderLayerTests
             [.. Leaves, "Replication.Sessions", "Replication.StateMachines", "Replication.Catalog.StoredCatalog"],
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
-        ["Replication.Healing"] = Groups,
         ["Replication.Placement"] = Groups,
         ["Replication.Catalog"] = [.. Seams, "Replication.Placement"],
         ["Replication.Backup"] =
@@ -70,7 +69,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Hosting"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.IKeyValueReader", "Replication.IKeyValueStore",
-            "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup", "Replication.Healing",
+            "Replication.IReplicatedLog", "Replication.Geo", "Replication.Backup",
             "Replication.Placement",
             "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
             "Replication.WriteFailedException",

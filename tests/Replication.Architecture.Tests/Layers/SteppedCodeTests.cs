@@ -7,7 +7,7 @@ public sealed class SteppedCodeTests
     [
         "Replication.Primitives", "Replication.Errors", "Replication.Codecs", "Replication.Sessions",
         "Replication.StateMachines", "Replication.Storage", "Replication.Groups", "Replication.Kv", "Replication.Log",
-        "Replication.Geo.State", "Replication.Geo.Merging", "Replication.Healing", "Replication.Catalog",
+        "Replication.Geo.State", "Replication.Geo.Merging", "Replication.Catalog",
         "Replication.Placement",
     ];
 

@@ -71,14 +71,16 @@ public sealed class NodeChangeTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_cluster_without_a_catalog_changes_its_nodes_and_founds_none(bool forwardsWrites)
+    [InlineData(true, true)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task Nodes_change_with_and_without_a_catalog(bool forwardsWrites, bool holdsUpgrade)
     {
         await using GrowingCluster cluster = await StartAsync(4, node =>
         {
             node.KeyValueStores.Add("other");
             node.Options.ForwardWrites = forwardsWrites;
+            node.Options.HoldUpgrade = holdsUpgrade;
         });
 
         await cluster.AddAsync(4);
@@ -87,7 +89,7 @@ public sealed class NodeChangeTests
 
         await LoopbackCluster.UntilAsync(() => Task.FromResult(
             cluster.Nodes[4].ListGroups().All(group => group.Status.Raft.Membership.ToString() == "(1 3 4)")));
-        Assert.Null(cluster.Nodes[1].CatalogGroup);
+        Assert.Equal(holdsUpgrade, cluster.Nodes[1].CatalogGroup is null);
     }
 
     [Fact]

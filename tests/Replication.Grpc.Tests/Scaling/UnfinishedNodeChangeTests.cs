@@ -11,23 +11,28 @@ public sealed class UnfinishedNodeChangeTests
 {
     private readonly ClusterMember[] _members = TestNode.Members(3);
 
-    [Fact]
-    public async Task A_canceled_addition_leaves_no_learner()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_canceled_addition_leaves_no_learner(bool holdsUpgrade)
     {
         await using LoopbackCluster cluster = new(_members)
         {
             Founders = 1,
-            Define = node => node.Options.ReadTimeout = node.Options.WriteTimeout = Patience,
+            Define = node => (node.Options.ReadTimeout, node.Options.WriteTimeout, node.Options.HoldUpgrade) =
+                (Patience, Patience, holdsUpgrade),
         };
         await cluster.StartAsync(1, 2);
         using CancellationTokenSource interrupt = new();
         Task adding = cluster[1].Cluster.AddNodeAsync(_members[1] with { NodeId = new(7) }, interrupt.Token);
-        await UntilAsync(() => Task.FromResult(adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"));
+        await UntilAsync(async () => adding.IsCompleted || MembersOf(cluster) == "(1 7:Learner)"
+            || (await cluster[1].Cluster.ListNodesAsync()).Count == 2);
 
         await interrupt.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => adding);
         Assert.Equal("(1)", MembersOf(cluster));
+        Assert.Single(await cluster[1].Cluster.ListNodesAsync());
     }
 
     [Fact]
@@ -38,7 +43,10 @@ public sealed class UnfinishedNodeChangeTests
         {
             Founders = 1,
             HostTimeOf = _ => clock,
-            Define = node => node.KeyValueStores[0] = node.Options.NodeId.Value == 3 ? "misspelled" : Store,
+
+            // With the record, node 3 would host the store anyway.
+            Define = node => (node.KeyValueStores[0], node.Options.HoldUpgrade) =
+                (node.Options.NodeId.Value == 3 ? "misspelled" : Store, true),
         };
         await cluster.StartAsync(1, 2, 3);
         await RepeatAsync(() => cluster[1].ChangeMembershipAsync(Store, new() { Learners = _members[1..] }));

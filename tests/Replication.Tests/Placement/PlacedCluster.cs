@@ -76,8 +76,8 @@ internal static class PlacedCluster
     {
         await via.Placement.FoundAsync(default);
         MembershipChange change = new() { Learners = [Member(id)] };
-        return await new MembershipSteps(via.CatalogGroup!.Client, via.NodeId, change, TimeProvider.System)
-            .RunAsync(default);
+        await via.ClusterCalls.ChangeNodeListAsync(change, default);
+        return true;
     });
 
     /// <summary>Gets the running hosts that have a replica, in order of id.</summary>

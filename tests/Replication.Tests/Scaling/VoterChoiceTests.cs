@@ -40,6 +40,15 @@ public sealed class VoterChoiceTests
     public void The_first_node_is_replaced_or_the_votes_stay_odd(string before, string? after, int unfit = 0) =>
         Assert.Equal(after, TextOf(ChoiceOf(before, unfit).Remove(Parse(before), new(1))));
 
+    [Theory]
+    [InlineData("AAABCbc", "AAaBCBc")]
+    [InlineData("AAAbc", "AaaBC")]
+    [InlineData("AAAbb", "AAAbb")]
+    [InlineData("AAAbc", "AAAbc", 5)]
+    [InlineData("ABCaa", "ABCaa")]
+    public void Votes_move_only_if_more_region_losses_are_survived(string before, string after, int unfit = 0) =>
+        Assert.Equal(after, TextOf(ChoiceOf(before, unfit).Spread(Parse(before), _ => false)));
+
     [Fact]
     public void A_learner_with_priority_zero_is_not_promoted() => Assert.Equal(
         "AAAab", TextOf(ChoiceOf("AAAab", 0).Grow([.. Parse("AAAa"), Parse("AAAab")[4] with { Priority = 0 }])));

@@ -36,7 +36,7 @@ internal sealed class HealingOracle(SimulatedCluster cluster, FaultPlan plan)
 
     /// <summary>Tells whether a node is no longer a member because self-healing or a move has replaced it.</summary>
     public bool WasReplaced(SimulatedGroup group, SimulatedNode node) =>
-        (Config.SelfHealing == SelfHealingMode.On || group.IsPlaced)
+        (Config.SelfHealing == SelfHealingMode.On || group.IsPlaced || Config.ChangesNodes)
         && group.Leader?.RaftOf(group).Membership is { } members && members.Find(new NodeId(node.Number)) is null;
 
     /// <summary>Tells whether a node is neither a spare nor replaced.</summary>

@@ -66,7 +66,8 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
         _seen[node] = (status.Membership, latest);
 
         // The founders are not in the log, so a node that joins does not know them.
-        bool isJoining = oracle.Group.IsPlaced && id == LogId.Zero && status.Membership.Members.Count == 0;
+        bool isJoining = (oracle.Group.IsPlaced || latest.Find(new NodeId(node)) is null) && id == LogId.Zero
+            && status.Membership.Members.Count == 0;
         if (!isJoining && !latest.Equals(status.Membership))
         {
             oracle.Violate("members-of-log", $"node {node} goes by the members {status.Membership}, but the latest in "

@@ -90,13 +90,9 @@ internal sealed class SimulatedNetwork
         }
 
         Delivered++;
-        receiver.Process!.Healer?.Received(link.From, message);
-        if (message is PlacementMessage placement)
-        {
-            receiver.Process.Mover!.Received(link.From, placement);
-        }
-
-        if (message is HealthReport or PlacementMessage || receiver.Process.Mover?.IsStalled(message.Group) == true
+        receiver.Process!.Controller?.Received(link.From, message);
+        if (message is HealthReport or PlacementMessage
+            || receiver.Process.Controller?.IsStalled(message.Group) == true
             || receiver.Process.Replicas.Find(_cluster.Group(message.Group).Index) is null)
         {
             _cluster.Recording?.Arrived(Now, message);

@@ -1,5 +1,6 @@
 using Replication.Groups;
 using Replication.Raft;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Sessions;
 using Replication.StateMachines;
@@ -116,7 +117,8 @@ internal sealed class GroupReplica
     private RaftConfig CoreConfig(SimulationConfig config, SimulatedNode node, GroupRecord? record) => new()
     {
         NodeId = new NodeId(node.Number),
-        Founders = record?.FoundersOn(new NodeId(node.Number)) ?? Of.Founders,
+        Founders = record?.FoundersOn(new NodeId(node.Number))
+            ?? (Of.Founders.Find(new NodeId(node.Number)) is null ? Membership.None : Of.Founders),
         Seed = config.Seed + ((ulong)node.Number * 1_000_003) + ((ulong)node.Boots * 7_919)
             + ((ulong)Of.Index * 15_485_863),
         HeartbeatInterval = TimeSpan.FromMilliseconds(config.HeartbeatMilliseconds),

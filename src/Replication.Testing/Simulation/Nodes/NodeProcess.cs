@@ -4,6 +4,7 @@ using Replication.Errors;
 using Replication.Groups.Persistence;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
+using Replication.Hosting;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
@@ -11,7 +12,6 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
-using Replication.Testing.Simulation.Healing;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
@@ -49,7 +49,7 @@ internal sealed class NodeProcess : ITransport
         Writer = new WalWriter(Log, LogInbox, Syncers);
         TurnContext turn = new()
         {
-            MembersChanged = (_, _) => { },
+            MembersChanged = (group, _) => Controller?.MembersChanged(group),
             Now = node.Clock.Now(node.Cluster.Now),
             Transport = this,
             Background = Background,
@@ -70,8 +70,7 @@ internal sealed class NodeProcess : ITransport
             Open(group, Log.Recovered.GetValueOrDefault(group.Id));
         }
 
-        Mover = config.IsPlaced ? new SimulatedMover(this, files) : null;
-        Healer = SimulatedHealer.StartIfEnabled(this);
+        Controller = config.IsPlaced || config.SelfHealing != SelfHealingMode.Off ? new(this, files) : null;
     }
 
     public SimulatedInbox Home { get; }
@@ -90,9 +89,7 @@ internal sealed class NodeProcess : ITransport
 
     public GroupExecutor Executor { get; }
 
-    public SimulatedHealer? Healer { get; }
-
-    public SimulatedMover? Mover { get; }
+    public SimulatedController? Controller { get; }
 
     public ReplicaSet Replicas { get; }
 

@@ -167,7 +167,7 @@ internal sealed partial class SimulatedNode : SimulationActor
             group.Scenarios.Sent(Number, message);
         }
 
-        if (Process?.Mover?.IsStalled(message.Group) != true)
+        if (Process?.Controller?.IsStalled(message.Group) != true)
         {
             Cluster.Network.Send(new NodeId(Number), receiver, message);
         }
@@ -366,7 +366,7 @@ internal sealed partial class SimulatedNode : SimulationActor
                 Cluster.Violate("executor-blocked", $"node {Number} reads a table file on its executor");
             }
 
-            process.Mover?.Replicas.TurnEnded();
+            process.Controller?.Replicas.TurnEnded();
             Record();
             foreach (GroupReplica replica in process.Replicas)
             {
@@ -400,7 +400,7 @@ internal sealed partial class SimulatedNode : SimulationActor
     private void Faulted(NodeProcess process, Exception error)
     {
         process.Fault = error;
-        process.Mover?.Replicas.TurnEnded();
+        process.Controller?.Replicas.TurnEnded();
         foreach (GroupReplica replica in process.Replicas)
         {
             replica.Of.Oracle.TurnFailed(Number, replica);

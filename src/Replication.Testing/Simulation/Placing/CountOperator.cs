@@ -26,9 +26,9 @@ internal sealed class CountOperator(SimulatedCluster cluster, FaultPlan plan)
         }
 
         bool hasRecord = cluster.Placement!.State.HasRecord;
-        if (cluster.Nodes[_random.Below(Config.Nodes)].Process?.Mover is { } mover)
+        if (cluster.Nodes[_random.Below(Config.Nodes)].Process?.Controller is { } controller)
         {
-            mover.Catalog.Propose(CatalogCodec.WriteChanges(hasRecord ? [DrawUpdate()] : Gate()));
+            controller.Catalog!.Propose(CatalogCodec.WriteChanges(hasRecord ? [DrawUpdate()] : Gate()));
         }
 
         SimulatedCallback.After(cluster, _random.LogBetween(200, hasRecord ? 12_000 : 2_000) * Millisecond, Step);

@@ -119,11 +119,16 @@ internal sealed class PlacedReplicas
         }
     }
 
-    // A planned fault would seldom hit the few flushes that a change takes.
     private void Save(GroupRecord record)
     {
         GroupCatalog.Write(_files, record);
-        if (Cluster.Config.Faults.HasFlag(FaultClasses.PowerLosses) && _random.Chance(0.1))
+        MayCrash(0.1);
+    }
+
+    /// <summary>May end the process soon. A planned fault would seldom hit the few flushes that a step takes.</summary>
+    public void MayCrash(double chance)
+    {
+        if (Cluster.Config.Faults.HasFlag(FaultClasses.PowerLosses) && _random.Chance(chance))
         {
             SimulatedCallback.After(_process, _random.Below(10_000 * Cluster.Config.FlushMicroseconds), Crash);
         }

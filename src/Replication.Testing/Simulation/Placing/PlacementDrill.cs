@@ -25,16 +25,19 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
 
     public void Run()
     {
+        NodeDrill? nodes = Config.ChangesNodes ? new(cluster, Await) : null;
+        nodes?.Run();
+
         // Nobody repeats the requests that were made during the faults.
         Await(FindUnfinished);
-        foreach (SimulatedNode node in cluster.Nodes)
+        foreach (SimulatedNode node in cluster.Nodes.Where(_ => nodes is null))
         {
             NodeId id = new(node.Number);
             bool drains = node.IsLost && Config.SelfHealing != SelfHealingMode.On;
             Ask(new SetDraining(id, drains), () => State.Draining.Contains(id) == drains);
         }
 
-        Await(() => cluster.Nodes.Any(node => node.Process?.Mover?.Agent.View().Nodes
+        Await(() => cluster.Nodes.Any(node => node.Process?.Controller?.Agent.View().Nodes
             .Any(peer => peer is { IsReachable: true, IsDiskFull: true }) == true) ? "a node counts as full" : null);
         Await(FindUnfinished);
         Rebalance();
@@ -51,6 +54,8 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
         {
             cluster.Violate("placement-still", $"a balanced cluster changed to {PlacementOracle.Describe(moved)}");
         }
+
+        nodes?.Restart();
     }
 
     private void Rebalance()
@@ -67,7 +72,7 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
             return null;
         }
 
-        cluster.Groups[^1].Leader?.Process!.Mover!.ProposeToCatalog([command]);
+        cluster.Groups[^1].Leader?.Process!.Controller!.ProposeToCatalog([command]);
         return $"the catalog does not apply {command}";
     });
 

@@ -27,17 +27,18 @@ internal sealed class PlacementOperator(SimulatedCluster cluster, FaultPlan plan
             return;
         }
 
-        if (Pick(cluster.Nodes).Process?.Mover is { } mover && (State.Count > 0 || !cluster.Config.StartsUnplaced))
+        if (Pick(cluster.Nodes).Process?.Controller is { } controller
+            && (State.Count > 0 || !cluster.Config.StartsUnplaced))
         {
             if (State.Count == 0)
             {
-                Create(mover);
+                Create(controller);
             }
             else
             {
                 PlacementCommand command = Draw();
-                cluster.Write($"operator asks node {mover.Id} for {command}");
-                mover.ProposeToCatalog([command]);
+                cluster.Write($"operator asks node {controller.Id} for {command}");
+                controller.ProposeToCatalog([command]);
                 MayStall(command);
             }
         }
@@ -52,21 +53,22 @@ internal sealed class PlacementOperator(SimulatedCluster cluster, FaultPlan plan
             && cluster.Node(move.From).Leads(cluster.Group(move.Group)) && _random.Chance(0.5))
         {
             cluster.Write($"{move.From} stalls{cluster.Suffix(cluster.Group(move.Group))}");
-            cluster.Node(move.From).Process!.Mover!.Stall(move.Group, _random.Between(2_000, 12_000) * Millisecond);
+            cluster.Node(move.From).Process!.Controller!
+                .Stall(move.Group, _random.Between(2_000, 12_000) * Millisecond);
         }
     }
 
-    private void Create(SimulatedMover mover)
+    private void Create(SimulatedController controller)
     {
         // A restored store starts on one node and grows. Until then it cannot survive the loss of that node.
         SimulationConfig config = cluster.Config;
         bool grows = PlacementProfile.MayGrow(config.Seed) && plan.Faults.All(fault => fault.Kind != FaultKind.Wipe);
         IReadOnlyList<NodeId[]>? places = PlacementPlanner.Place(
-            mover.Agent.View().ToPlannerInput(), SimulatedGroup.PlacedStore, config.Groups,
+            controller.Agent.View().ToPlannerInput(), SimulatedGroup.PlacedStore, config.Partitions,
             grows ? 1 : config.PlacedReplicas);
         if (places is not null)
         {
-            mover.Catalog.Propose(CatalogCodec.WriteChanges([.. cluster.Groups.Zip(places, Creation)]));
+            controller.Catalog!.Propose(CatalogCodec.WriteChanges([.. cluster.Groups.Zip(places, Creation)]));
         }
     }
 

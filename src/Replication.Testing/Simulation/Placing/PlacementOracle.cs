@@ -24,6 +24,8 @@ internal sealed class PlacementOracle(SimulatedCluster cluster)
     /// <summary>Gets how many rebalances have begun.</summary>
     public int Rebalances { get; private set; }
 
+    public RosterOracle Roster { get; } = new(cluster);
+
     /// <summary>A node's catalog has changed.</summary>
     public void Applied(CatalogMachine catalog)
     {
@@ -34,6 +36,7 @@ internal sealed class PlacementOracle(SimulatedCluster cluster)
         }
 
         State = catalog.Placement;
+        Roster.Applied(before, State);
         Rebalances += State.IsRebalancing && !before.IsRebalancing ? 1 : 0;
         foreach (PlacedGroup placed in State.Groups.Where(placed => placed != before.Find(placed.Id)))
         {

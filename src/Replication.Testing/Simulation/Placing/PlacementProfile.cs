@@ -74,6 +74,27 @@ internal static class PlacementProfile
             : config;
     }
 
+    /// <summary>Draws a cluster with the record and unplaced groups too, whose nodes change.</summary>
+    public static SimulationConfig DrawNodes(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Placement, 4);
+        (int nodes, int unplaced) = (5 + random.Below(3), 1 + random.Below(3));
+        SimulationConfig config = Draw(seed);
+        return config with
+        {
+            Nodes = nodes,
+            Groups = 2 + unplaced,
+            UnplacedGroups = unplaced,
+            ChangesReplicas = false,
+            StartsUnplaced = false,
+            PlacedReplicas = 3,
+            ExcludedNode = nodes > 5 && random.Chance(0.3) ? nodes : 0,
+            OperationsPerSecond = 25,
+            Faults = config.Faults | FaultClasses.PowerLosses,
+            FaultIntervalMilliseconds = random.LogBetween(3_000, 12_000),
+        };
+    }
+
     /// <summary>May add the permanent loss of a node, or an outage that self-healing takes for one.</summary>
     public static void AddFaults(SimulationConfig config, List<PlannedFault> faults)
     {

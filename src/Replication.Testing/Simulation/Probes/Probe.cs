@@ -401,4 +401,13 @@ internal enum Probe
 
     /// <summary>A heartbeat of an earlier term asked a node to confirm its round.</summary>
     RoundOfEarlierTerm,
+
+    /// <summary>A recorded replacement of a node finished during the faults.</summary>
+    NodeReplaced,
+
+    /// <summary>A node left the cluster without a successor during the faults.</summary>
+    NodeRemoved,
+
+    /// <summary>The record pinned a group that an operator had changed.</summary>
+    GroupPinned,
 }

@@ -20,7 +20,6 @@ internal sealed class CatalogAgent : IAsyncDisposable
     private readonly CatalogContext _host;
     private readonly CatalogReplica _replica;
     private readonly CatalogFounder _founder;
-    private readonly CatalogFollower _follower;
     private readonly StoreSurvey _survey;
     private readonly HostRuntime _runtime;
     private readonly RecordLoop _recording;
@@ -42,23 +41,25 @@ internal sealed class CatalogAgent : IAsyncDisposable
         (_host, _stopping) = (host, _stop.Token);
         _replica = new CatalogReplica(host, Wake);
         _founder = new CatalogFounder(host, _replica, Wake, _stopping);
-        _follower = new CatalogFollower(host);
         _survey = new StoreSurvey(host, runtime);
         CatalogClient client = new(host, _founder, _stopping);
         _runtime = runtime;
         _recording = new RecordLoop(host, runtime, _replica, _founder, client, TryAsync);
         _founder.Absent = () => Record.Absent;
         PlacementGate gate = new(host, _survey);
-        PlacedStores placed = new(host, _replica, client, _follower, _survey, gate);
-        Calls = new CatalogCalls(host, _replica, client, _follower, placed);
         _placing = new PlacementLoop(host, runtime, _replica, client, TryAsync);
+        CatalogWaits waits = new(host, _placing);
+        PlacedStores placed = new(host, _replica, client, waits, _survey, gate);
+        Calls = new CatalogCalls(host, _replica, client, waits, placed);
         Placement = new HostPlacement(host, _replica, client, gate, _placing.Agent);
         PlacementDescription description = new(host, Placement);
         NodeChanges nodes = new(
-            host, _replica, _follower, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
-        Cluster = new ClusterCalls(host, Placement, description, nodes, client);
-        runtime.Healing?.Placement = _placing.Agent;
+            host, _replica, waits, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
+        NodeIntents intents = new(host, client, _placing, waits);
+        Cluster = new ClusterCalls(host, Placement, description, nodes, intents, waits, client);
         Calls.Counts = new ReplicaCounts(host, client, Placement, _survey, Cluster, () => Record);
+        runtime.MembersObserver = _placing.MembersChanged;
+        runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;
         runtime.Router.PlacementReceived = _placing.Received;
         runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
         host.Groups.CatalogMachine.Changed = Applied;
@@ -80,10 +81,8 @@ internal sealed class CatalogAgent : IAsyncDisposable
 
     public void Received(NodeId from, CatalogMessage message) => _inbox.Writer.TryWrite((from, message));
 
-    /// <summary>Lets the catalog follow a membership change before the caller stops the nodes that it removed. A
-    /// failure is logged, and left to the background loop.</summary>
-    public Task FollowAsync(CancellationToken token) =>
-        TryAsync("change the catalog's members", _follower.SettleAsync).WaitAsync(token);
+    /// <inheritdoc cref="PlacementLoop.LeaderChosen"/>
+    public void LeaderChosen(HostedGroup group, NodeId leader) => _placing.LeaderChosen(group.Id, leader);
 
     /// <summary>Creates a per-node group. Once the founders are no longer the members, it waits for the catalog, where
     /// a declaration may have given its name other first members.</summary>
@@ -232,9 +231,12 @@ internal sealed class CatalogAgent : IAsyncDisposable
         while (true)
         {
             await Task.Delay(Interval, _host.Time, _stopping).ConfigureAwait(false);
-            await (_founder.IsUnfinished
-                ? TryAsync("finish founding the catalog", token => _founder.FindAsync(mayFound: true, token))
-                : TryAsync("change the catalog's members", _follower.FollowAsync)).ConfigureAwait(false);
+            if (_founder.IsUnfinished)
+            {
+                await TryAsync("finish founding the catalog", token => _founder.FindAsync(mayFound: true, token))
+                    .ConfigureAwait(false);
+            }
+
             await TryAsync("record epoch floors in the catalog", Calls.ShareFloorsAsync).ConfigureAwait(false);
         }
     }

@@ -1,5 +1,6 @@
 using Replication.Catalog;
 using Replication.Errors;
+using Replication.Hosting.Placing;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -9,7 +10,7 @@ namespace Replication.Hosting.Cataloging;
 
 /// <summary>Creates, lists and deletes the cluster's stores and logs. Thread-safe.</summary>
 internal sealed class CatalogCalls(
-    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogFollower follower, PlacedStores placed)
+    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogWaits waits, PlacedStores placed)
 {
     /// <summary>Gets or sets what changes replica counts. It is set before any call.</summary>
     public ReplicaCounts Counts { get; set; } = null!;
@@ -182,7 +183,7 @@ internal sealed class CatalogCalls(
         HostedGroup catalog, string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
     {
         CatalogClient.ThrowIfFull(Applied.Judge(new(new GroupRecord(default, name, kind), 0)), name);
-        await follower.FollowAsync(token).ConfigureAwait(false);
+        await waits.FollowAsync(token).ConfigureAwait(false);
         Membership members = new(CatalogContext.MembersOf(catalog).Members);
         await (approve?.Invoke(members) ?? Task.CompletedTask).ConfigureAwait(false);
         return host.WithFirstEpoch(

@@ -53,7 +53,7 @@ internal sealed record CatalogContext(
 
     /// <summary>Gets the members that the catalog would start with; nobody if this node cannot tell yet.</summary>
     /// <remarks>Groups that an earlier release founded on too few nodes do not count, however many they are.</remarks>
-    public Membership FirstMembers() => CatalogMembers.Choose(
+    public Membership FirstMembers() => MemberLists.MostCommon(
         LiveMembers(ReferenceGroups()).GroupBy(members => members.Members.Count(member => member.Votes))
             .MaxBy(same => same.Key)?.ToArray() ?? [],
         MembersWithoutGroups());

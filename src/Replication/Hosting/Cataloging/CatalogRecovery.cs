@@ -16,7 +16,8 @@ internal static class CatalogRecovery
     public static bool IsRecovering(this CatalogContext host) =>
         host.Incarnation > 1 && host.Groups.Catalog?.Client.Status is { Raft.Membership.Members: [var only] } status
         && only.Id == host.Self
-        && (!HasReplayed(status) || host.Groups.CatalogMachine.Placement.Groups.Any(each => IsOutdated(host, each)));
+        && (!HasReplayed(status) || IsRosterOutdated(host)
+            || host.Groups.CatalogMachine.Placement.Groups.Any(each => IsOutdated(host, each)));
 
     /// <summary>Tells whether a replica leads, and has applied all that earlier leaders committed.</summary>
     public static bool HasReplayed(GroupStatus status) =>
@@ -46,8 +47,14 @@ internal static class CatalogRecovery
         IEnumerable<KeptGroup> kept = isKept[true].Select(group =>
             new KeptGroup(group.Id, host.Groups.Find(group.Name)?.Client.Status.Raft.MembershipIndex ?? LogIndex.Zero));
         RecoverPlacement recovery = new(host.Self, [.. kept]);
-        await client.ProposeAsync([recovery], token).ConfigureAwait(false);
+        RecoverRoster roster = new(CatalogContext.MembersOf(host.Groups.Catalog).Members[0], host.Incarnation);
+        await client.ProposeAsync(IsRosterOutdated(host) ? [roster, recovery] : [recovery], token)
+            .ConfigureAwait(false);
     }
+
+    private static bool IsRosterOutdated(CatalogContext host) =>
+        host.Groups.CatalogMachine.Placement is { HasRecord: true, Roster: var roster }
+        && roster.Incarnation < host.Incarnation;
 
     private static bool IsOutdated(CatalogContext host, PlacedGroup group) => group.Nodes.Count > 0
         && host.Groups.CatalogMachine.State.Groups.TryGetValue(group.Name, out CatalogChange? creation)

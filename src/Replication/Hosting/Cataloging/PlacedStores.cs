@@ -1,6 +1,7 @@
 using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Hosting.Placing;
 using Replication.Placement;
 using Replication.Placement.Planning;
 using Replication.Primitives;
@@ -14,7 +15,7 @@ namespace Replication.Hosting.Cataloging;
 /// <summary>Creates and deletes placed stores and logs, each with one command for all partitions. Thread-safe.
 /// </summary>
 internal sealed class PlacedStores(
-    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogFollower follower, StoreSurvey survey,
+    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogWaits waits, StoreSurvey survey,
     PlacementGate gate)
 {
     private PlacementState Placement => host.Groups.CatalogMachine.Placement;
@@ -36,7 +37,7 @@ internal sealed class PlacedStores(
                 return store;
             }
 
-            await follower.FollowAsync(token).ConfigureAwait(false);
+            await waits.FollowAsync(token).ConfigureAwait(false);
             await gate.RequireAsync(token).ConfigureAwait(false);
             if (await PlanAsync(name, kind, layout, token).ConfigureAwait(false) is { } changes)
             {

@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Replication.Catalog;
+using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
@@ -13,7 +15,7 @@ using Replication.Transport;
 namespace Replication.Hosting.Placing;
 
 /// <summary>Steps a host's <see cref="PlacementAgent"/>, and carries out its actions in the background. Until the
-/// cluster uses placement, it has no timer.</summary>
+/// node has a catalog or self-healing, it has no timer.</summary>
 internal sealed class PlacementLoop : IPlacementNode
 {
     private const int MaxProposals = 64;
@@ -30,6 +32,11 @@ internal sealed class PlacementLoop : IPlacementNode
     // Senders repeat themselves, so a full queue may drop messages.
     private readonly Channel<(NodeId From, PlacementMessage Message)> _inbox =
         Channel.CreateBounded<(NodeId, PlacementMessage)>(1024);
+
+    // What other threads have seen since the last step.
+    private readonly ConcurrentDictionary<NodeId, HealthReport?> _heard = [];
+    private readonly ConcurrentDictionary<GroupId, bool> _changed = [];
+    private readonly ConcurrentDictionary<GroupId, NodeId> _chosen = [];
 
     // Only the loop uses these.
     private readonly Dictionary<GroupId, Task> _changes = [];
@@ -50,6 +57,11 @@ internal sealed class PlacementLoop : IPlacementNode
             CommitRuleOf = host.CommitRuleOf,
         };
         Agent = new PlacementAgent(this, settings, host.Logger, runtime.Metrics);
+        if (options.SelfHealing != SelfHealingMode.Off)
+        {
+            string mode = settings.IsDryRun ? "in a dry run" : "on";
+            host.Logger.HealingStarted(mode, options.ReplaceVoterAfter, options.MoveLeaderAfter);
+        }
     }
 
     public PlacementAgent Agent { get; }
@@ -72,6 +84,15 @@ internal sealed class PlacementLoop : IPlacementNode
 
     public int ReplicaCount => _host.Records.PlacedCount;
 
+    public GroupId CatalogId => _host.Groups.Catalog?.Id ?? default;
+
+    public IEnumerable<GroupId> Groups => _runtime.GroupIds;
+
+    public IEnumerable<NodeId> Peers =>
+        _runtime.Memberships().Where(members => members.Find(Id) is not null).SelectMany(members => members.Ids());
+
+    public IEnumerable<GroupId> ReferenceGroups => _host.ReferenceGroups().Select(group => group.Id);
+
     /// <summary>Asks for a step. Thread-safe.</summary>
     public void Wake() => _wake.Writer.TryWrite(true);
 
@@ -82,12 +103,43 @@ internal sealed class PlacementLoop : IPlacementNode
         Wake();
     }
 
+    /// <summary>Sees every peer message. Thread-safe.</summary>
+    public void Heard(NodeId from, PeerMessage message)
+    {
+        if (message is HealthReport report)
+        {
+            _heard[from] = report;
+        }
+        else if (!_heard.ContainsKey(from))
+        {
+            // The lookup takes no lock, and nearly always finds the peer.
+            _heard.TryAdd(from, null);
+        }
+    }
+
+    /// <summary>Asks the agent to look at a group's members. Thread-safe.</summary>
+    public void MembersChanged(GroupId group)
+    {
+        if (_host.Groups.Catalog is not null && _changed.TryAdd(group, true))
+        {
+            Wake();
+        }
+    }
+
+    /// <summary>Tells the agent of an operator's transfer of a placed group's leadership. Thread-safe.</summary>
+    public void LeaderChosen(GroupId group, NodeId leader)
+    {
+        _chosen[group] = leader;
+        Wake();
+    }
+
     /// <summary>Runs until the host stops. An error of the agent is a broken invariant, and faults the host.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         try
         {
-            while (!_host.UsesPlacement && !_replica.State.HasPlaced && _inbox.Reader.Count == 0)
+            while (_host.Groups.Catalog is null && _inbox.Reader.Count == 0
+                && _host.Definition.Options.SelfHealing == SelfHealingMode.Off)
             {
                 await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
             }
@@ -122,6 +174,22 @@ internal sealed class PlacementLoop : IPlacementNode
     }
 
     public GroupStatus? StatusOf(GroupId group) => _runtime.FindPlace(group)?.Group.Status;
+
+    public FlushSummary ReadFlushes(Instant now) => _runtime.Vitals.Flushes;
+
+    // Any other group is missing only until this node has created it.
+    public bool IsDormant(UnplacedGroup group) => _runtime.FindPlace(group.Id) is null
+        && (_replica.State.Find(group.Name) is { IsLocal: true } || _host.Records.IsRemoved(group.Id)
+            || _host.Groups.Find(group.Name) is not null);
+
+    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) =>
+        _proposals.Add(_try("change the catalog's members", async token =>
+        {
+            await Task.WhenAll(groups.Select(_runtime.FindPlace).OfType<GroupPlace>()
+                .Select(place => place.Hosted.Client.ReadIndexForManyAsync(mayUseLease: false, token).AsTask()))
+                .ConfigureAwait(false);
+            done();
+        }));
 
     public ReplicaRecord RecordOf(GroupId group) =>
         _host.Records.Find(group) is { } record ? new(record.Generation, !record.IsFreed) : default;
@@ -185,6 +253,18 @@ internal sealed class PlacementLoop : IPlacementNode
     public void Free(PlacedGroup group) => Change(group, "free", token =>
         _host.Changes.FreeAsync(group.Name, group.Id, group.Generation, group.SettledAt).WaitAsync(token));
 
+    private static void Drain<TKey, TValue>(ConcurrentDictionary<TKey, TValue> seen, Action<TKey, TValue> take)
+        where TKey : notnull
+    {
+        foreach ((TKey key, _) in seen)
+        {
+            if (seen.TryRemove(key, out TValue? value))
+            {
+                take(key, value);
+            }
+        }
+    }
+
     private Instant Step(Instant now)
     {
         _proposals.RemoveAll(proposal => proposal.IsCompleted);
@@ -198,6 +278,9 @@ internal sealed class PlacementLoop : IPlacementNode
             Agent.Received(arrival.From, arrival.Message);
         }
 
+        Drain(_heard, Agent.Heard);
+        Drain(_changed, (group, _) => Agent.MembersChanged(group));
+        Drain(_chosen, Agent.LeaderChosen);
         return Agent.Step(now);
     }
 

@@ -1,3 +1,4 @@
+using Replication.Diagnostics;
 using Replication.Errors;
 using Replication.Hosting.Cataloging;
 using Replication.Hosting.Placing;
@@ -12,10 +13,12 @@ namespace Replication.Hosting.Scaling;
 /// <summary>Runs the calls of <see cref="ClusterAdmin"/> on a host. Thread-safe.</summary>
 internal sealed class ClusterCalls(
     CatalogContext host, HostPlacement placement, PlacementDescription description, NodeChanges changes,
-    CatalogClient client) : IClusterCalls
+    NodeIntents intents, CatalogWaits waits, CatalogClient client) : IClusterCalls
 {
     /// <summary>Gets whether this node knows that it is in the cluster, and is no witness.</summary>
     public bool IsDataNode => changes.Nodes.Find(host.Self) is { HoldsData: true };
+
+    private bool HasRecord => placement.View.Placement.HasRecord;
 
     /// <summary>Gets this node's copy of the placement; null if it knows no placed group.</summary>
     /// <param name="plans">Whether to plan a rebalance.</param>
@@ -55,7 +58,22 @@ internal sealed class ClusterCalls(
                     await MarkAsync(node.NodeId, false, either).ConfigureAwait(false);
                 }
 
-                await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
+                // The cluster may get its record during the call.
+                if (!await WaitForGateAsync(either).ConfigureAwait(false))
+                {
+                    await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
+                }
+
+                if (HasRecord)
+                {
+                    await intents.AddAsync(node, NodeId.None, approve, patience, either).ConfigureAwait(false);
+                }
+
+                if (changes.OwnGroups is not [])
+                {
+                    await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
+                }
+
                 return true;
             },
             token);
@@ -68,6 +86,16 @@ internal sealed class ClusterCalls(
         NodeId old, ClusterMember added, Func<string, Membership, Task> approve, TimeSpan patience,
         CancellationToken token)
     {
+        if (old == added.NodeId)
+        {
+            throw NodeErrors.Refusal($"Node {old} cannot replace itself. Give the new node an id that was never used.");
+        }
+
+        if (await RunAsync(ReplaceInRecordAsync, token).ConfigureAwait(false))
+        {
+            return;
+        }
+
         await AddAsync(added, approve, patience, token).ConfigureAwait(false);
         if (placement.View.Placement.ReplicasOn(old) > 0)
         {
@@ -76,18 +104,51 @@ internal sealed class ClusterCalls(
         }
 
         await RemoveAsync(old, token).ConfigureAwait(false);
+
+        async Task<bool> ReplaceInRecordAsync(CancellationToken either)
+        {
+            if (!await WaitForGateAsync(either).ConfigureAwait(false))
+            {
+                return false;
+            }
+
+            ThrowIfIdIsInUse(added.NodeId);
+            await intents.AddAsync(added, old, approve, patience, either).ConfigureAwait(false);
+            if (changes.OwnGroups is not [] && !added.IsWitness)
+            {
+                await changes.AddAsync(added, approve, patience, either).ConfigureAwait(false);
+                await changes.RemoveAsync(old, either).ConfigureAwait(false);
+            }
+
+            // The operator can add the new node to a per-node group only now.
+            changes.ThrowIfInPerNodeGroup(old);
+            return true;
+        }
     }
 
-    /// <summary>Lets a pinned group follow the node list again.</summary>
+    /// <summary>Lets a pinned group follow the node list again, and waits until it has those members.</summary>
     public Task UnpinAsync(string group, CancellationToken token) => RunAsync(
-        async either => placement.View.Placement.Roster.Groups.Values.FirstOrDefault(each => each.Name == group)
-            is { } found && await placement.ProposeAsync(new Unpin(found.Id), either).ConfigureAwait(false),
+        async either =>
+        {
+            UnplacedGroup found = placement.View.Placement.Roster.Groups.Values.FirstOrDefault(g => g.Name == group)
+                ?? throw NodeErrors.Refusal(
+                    $"The cluster's record has no unplaced group '{group}'. Change its members with 'replication "
+                    + "members --groups'.");
+            await intents.UnpinAsync(found, either).ConfigureAwait(false);
+            return true;
+        },
         token);
 
     public Task<bool> RemoveAsync(NodeId node, CancellationToken token) => RunAsync(
         async either =>
         {
             ThrowIfNotEmpty(node);
+            if (await WaitForGateAsync(either).ConfigureAwait(false) && changes.OwnGroups is [])
+            {
+                changes.ThrowIfInPerNodeGroup(node);
+                return await intents.RemoveAsync(node, either).ConfigureAwait(false);
+            }
+
             changes.CheckRemoval(node);
 
             // After the mark, neither a move nor a new store can choose the node.
@@ -96,7 +157,8 @@ internal sealed class ClusterCalls(
             try
             {
                 ThrowIfNotEmpty(node);
-                return await changes.RemoveAsync(node, either).ConfigureAwait(false);
+                bool wasMember = await changes.RemoveAsync(node, either).ConfigureAwait(false);
+                return (HasRecord && await intents.RemoveAsync(node, either).ConfigureAwait(false)) || wasMember;
             }
             catch (ReplicationException e) when (hasMarked && IsRefusal(e) && changes.IsInAllGroups(node))
             {
@@ -108,9 +170,9 @@ internal sealed class ClusterCalls(
         token);
 
     public Task ChangeAsync(MembershipChange change, CancellationToken token) => RunAsync(
-        either =>
+        async either =>
         {
-            if (host.Groups.Catalog is not { } catalog || host.ReferenceGroups() is not [])
+            if (host.Groups.Catalog is null || host.ReferenceGroups() is not [])
             {
                 throw new ClusterException(
                     ClusterError.Refused,
@@ -128,22 +190,65 @@ internal sealed class ClusterCalls(
                 ThrowIfIdIsInUse(member.NodeId);
             }
 
-            return new MembershipSteps(catalog.Client, host.Self, change, host.Time).RunAsync(either);
+            await ChangeNodeListAsync(change, either).ConfigureAwait(false);
+            return true;
         },
         token);
+
+    /// <summary>Changes the record's node list, or else the members of the catalog, which must exist.</summary>
+    public async Task ChangeNodeListAsync(MembershipChange change, CancellationToken token)
+    {
+        if (!await WaitForGateAsync(token).ConfigureAwait(false))
+        {
+            await new MembershipSteps(host.Groups.Catalog!.Client, host.Self, change, host.Time).RunAsync(token)
+                .ConfigureAwait(false);
+        }
+
+        if (HasRecord)
+        {
+            await intents.ChangeAsync(change, token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Makes an operator's change to one group. Its leader then reports it to the record.</summary>
+    public async Task<Membership> ChangeGroupAsync(HostedGroup group, MembershipChange change, CancellationToken token)
+    {
+        await waits.AwaitReportAsync(group, token).ConfigureAwait(false);
+        Roster before = placement.View.Placement.Roster;
+        Membership members =
+            await new MembershipSteps(group.Client, host.Self, change, host.Time).RunAsync(token).ConfigureAwait(false);
+        try
+        {
+            await waits.SettleAsync([group], before, token).ConfigureAwait(false);
+            if (IsMissedByRecord(change, members))
+            {
+                await intents.RecordAsync(change, token).ConfigureAwait(false);
+                await waits.SettleAsync([], before, token).ConfigureAwait(false);
+            }
+        }
+        catch (Exception e) when (e is ReplicationException or ObjectDisposedException)
+        {
+            // The group has changed, which is what the caller asked for.
+            host.Logger.CatalogWorkFailed("change the catalog's members", e.Message);
+        }
+
+        return members;
+    }
 
     public Task SetDrainingAsync(NodeId node, bool isDraining, CancellationToken token) => RunAsync(
         either => changes.Nodes.Find(node) is not null || placement.View.Placement.ReplicasOn(node) > 0
             ? MarkAsync(node, isDraining, either)
-            : throw new ClusterException(
-                ClusterError.UnknownNode,
-                $"Node {node} is not in the cluster. Its nodes are "
-                    + $"{string.Join(", ", changes.Nodes.Members.Select(member => member.Id))}."),
+            : throw NodeErrors.Unknown(node, changes.Nodes),
         token);
 
     public Task SetRebalancingAsync(bool isRebalancing, CancellationToken token) => RunAsync(
         async either =>
         {
+            if (isRebalancing && HasRecord)
+            {
+                await intents.SpreadAsync(either).ConfigureAwait(false);
+            }
+
             // A cluster that has never placed a group keeps its format.
             if (placement.View.Placement.Version > 0)
             {
@@ -168,7 +273,8 @@ internal sealed class ClusterCalls(
         }
 
         // The catalog follows these groups, so a node that leaves them leaves the cluster.
-        if (change.Removed.Count > 0 && placement.View.Placement.Version > 0
+        if (change.Removed.Count > 0
+            && placement.View.Placement is { Count: > 0 } or { Version: > 0, HasRecord: false }
             && host.ReferenceGroups().Any(each => each.Name == group))
         {
             await placement.ReadAsync(token).ConfigureAwait(false);
@@ -181,6 +287,25 @@ internal sealed class ClusterCalls(
 
     private static bool IsRefusal(Exception failure) =>
         failure is ClusterException or QuorumUnavailableException { Reason: RejectReason.MajorityNotActive };
+
+    // A node that has promised is about to get the record, unless another has failed meanwhile.
+    private async Task<bool> WaitForGateAsync(CancellationToken token) =>
+        await waits.UntilAsync(() => HasRecord || !host.HasPromised, host.Definition.Options.ReadTimeout, token)
+            .ConfigureAwait(false) && HasRecord;
+
+    // No leader reports a change to per-node groups, nor one that was made just before the cluster got its record.
+    private bool IsMissedByRecord(MembershipChange change, Membership members)
+    {
+        PlacementState state = placement.View.Placement;
+        Membership nodes = state.Roster.ActiveMembers();
+        bool isEverywhere = state.Roster.Groups.IsEmpty
+            ? state.Count == 0 && changes.OwnGroups.Select(CatalogContext.MembersOf).All(IsSame)
+            : state.Roster.Groups.Values.All(group => group.IsPinned && IsSame(group.Members));
+        return state.HasRecord && isEverywhere && !IsSame(nodes)
+            && change.ApplyTo(nodes).SequenceEqual(members.Members);
+
+        bool IsSame(Membership other) => other.Members.SequenceEqual(members.Members);
+    }
 
     // An empty node with that id would take over the votes of the old one.
     private void ThrowIfIdIsInUse(NodeId node)
@@ -213,6 +338,11 @@ internal sealed class ClusterCalls(
         if (state.Draining.Contains(node) == isDraining || (state.Version == 0 && !description.IsReachable(node)))
         {
             return false;
+        }
+
+        if (state.Roster.Find(node) is { State: NodeState.Leaving } && changes.Nodes.Find(node) is not null)
+        {
+            throw NodeErrors.Refusal($"Node {node} is being removed. To keep it, add it again.");
         }
 
         try

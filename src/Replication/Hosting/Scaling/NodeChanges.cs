@@ -1,5 +1,7 @@
 using Replication.Errors;
 using Replication.Hosting.Cataloging;
+using Replication.Hosting.Placing;
+using Replication.Placement;
 using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft;
@@ -7,20 +9,19 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 using Replication.Transport;
+using static Replication.Hosting.Scaling.NodeErrors;
 
 namespace Replication.Hosting.Scaling;
 
-/// <summary>Adds a node to the catalog and the unplaced groups, or removes it. Each step is derived from a group's
-/// present members and accepted only while they are unchanged, so calls may overlap and be repeated. Thread-safe.
+/// <summary>Adds or removes a node where no record can hold that intent, as a direct change to each group. Each step
+/// is accepted only while the group's members are unchanged, so calls may overlap and be repeated. Thread-safe.
 /// </summary>
 internal sealed class NodeChanges(
-    CatalogContext host, CatalogReplica replica, CatalogFollower follower, Func<NodeId, bool> isReachable,
+    CatalogContext host, CatalogReplica replica, CatalogWaits waits, Func<NodeId, bool> isReachable,
     Func<NodeId, bool> isDraining)
 {
     private const int MaxParallelGroups = 32;
-    private static readonly TimeSpan MaxPatience = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan MaxCatchUp = TimeSpan.FromMinutes(2);
-    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(20);
 
     private delegate RaftMember[] Choice(HostedGroup group, Membership present);
 
@@ -28,6 +29,17 @@ internal sealed class NodeChanges(
     public Membership Nodes => host.Groups.Catalog is { } catalog ? MembersOf(catalog)
         : host.FirstMembers() is { Members.Count: > 0 } settled ? settled
         : host.ReferenceGroups().Select(MembersOf).FirstOrDefault(Membership.None);
+
+    /// <summary>Gets the per-node groups that are meant for the whole cluster, although its record does not list them:
+    /// those without their own first members, or all if there is no other group.</summary>
+    public HostedGroup[] OwnGroups => host.Placement switch
+    {
+        { HasRecord: false } => [],
+        { Count: 0, Roster.Groups.Count: 0 } when host.ReferenceGroups() is [] =>
+            [.. host.Groups.All.Where(group => !group.Record.IsPlaced && Has(group, host.Self))],
+        var state => [.. host.ReferenceGroups().Where(group => !group.Record.IsFromCatalog
+            && state.Roster.Find(group.Id) is null && state.Find(group.Id) is null)],
+    };
 
     /// <param name="node">The node.</param>
     /// <param name="approve">Is given each group that the node is to join, and may refuse by throwing.</param>
@@ -38,15 +50,7 @@ internal sealed class NodeChanges(
     {
         RaftMember learner = node.InGroup(MemberRole.Learner);
         RaftMember? listed = Nodes.Find(node.NodeId);
-        if (listed is { } old && (old.Address, old.Region, old.HoldsData) != (learner.Address, learner.Region, true))
-        {
-            throw Refusal(
-                $"Node {old.Id} is already in the cluster, at {old.Address}"
-                + (old.Region.Length > 0 ? $" in region '{old.Region}'" : " without a region")
-                + ". Give a new node an id that was never used. To change this one, use 'replication members'. "
-                + "If it was added by mistake, remove it first.");
-        }
-
+        ThrowIfDifferent(listed, node);
         HashSet<GroupId> approved = [];
         patience = patience < MaxPatience ? patience : MaxPatience;
         await ApproveAsync(Groups()).ConfigureAwait(false);
@@ -68,8 +72,10 @@ internal sealed class NodeChanges(
         }
 
         await ChangeAllAsync(Join, ApproveAsync, token).ConfigureAwait(false);
-        if (!await WaitAsync(() => Nodes.Find(learner.Id) is not null && isReachable(learner.Id), patience, token)
-            .ConfigureAwait(false))
+        if (!await waits.UntilAsync(
+            () => (host.Placement.HasRecord || Nodes.Find(learner.Id) is not null) && isReachable(learner.Id),
+            patience,
+            token).ConfigureAwait(false))
         {
             throw Silent(node);
         }
@@ -81,7 +87,7 @@ internal sealed class NodeChanges(
             now.Find(learner.Id) is { } known && (known.Votes || listed is not null) ? [.. now.Members]
             : now.Members.Count(member => member.Id != learner.Id) < Membership.MembersMax
                 ? [.. now.Members.Where(member => member.Id != learner.Id).Append(learner).OrderBy(m => m.Id)]
-                : throw Refusal($"The cluster has its limit of {Membership.MembersMax} nodes. Remove one first.");
+                : throw Full();
 
         async Task ApproveAsync(HostedGroup[] groups)
         {
@@ -97,17 +103,23 @@ internal sealed class NodeChanges(
     {
         HostedGroup[] groups = Groups();
         Array.ForEach(groups, group => Without(node, group, MembersOf(group), groups[0]));
-        if (host.Groups.All.Except(groups).FirstOrDefault(
-            group => !group.Record.IsPlaced && Has(group, node) && Has(group, host.Self)) is { } own)
+        ThrowIfInPerNodeGroup(node);
+        if (groups is [])
+        {
+            throw Refusal("The cluster has no store or log yet, so its nodes are fixed. Create one first.");
+        }
+    }
+
+    public void ThrowIfInPerNodeGroup(NodeId node)
+    {
+        IEnumerable<HostedGroup> others = host.Placement is { HasRecord: true, Roster: var roster }
+            ? host.Groups.All.Except(OwnGroups).Where(group => roster.Find(group.Id) is null)
+            : host.Groups.All.Except(Groups());
+        if (others.FirstOrDefault(g => !g.Record.IsPlaced && Has(g, node) && Has(g, host.Self)) is { } own)
         {
             throw Refusal(
                 $"Node {node} is a member of '{own.Name}', which has its own member list. Remove it there first, "
                 + "with 'replication members --groups'.");
-        }
-
-        if (groups is [])
-        {
-            throw Refusal("The cluster has no store or log yet, so its nodes are fixed. Create one first.");
         }
     }
 
@@ -120,21 +132,12 @@ internal sealed class NodeChanges(
         HostedGroup[] groups = Groups();
         bool wasMember = Nodes.Find(node) is not null || groups.Any(group => Has(group, node));
         await ChangeAllAsync((group, now) => Without(node, group, now, groups[0]), null, token).ConfigureAwait(false);
-        return Nodes.Find(node) is null ? wasMember : throw Unsettled();
+        return host.Placement.HasRecord || Nodes.Find(node) is null ? wasMember : throw Unsettled();
     }
 
     private static Membership MembersOf(HostedGroup group) => CatalogContext.MembersOf(group);
 
     private static bool Has(HostedGroup group, NodeId node) => MembersOf(group).Find(node) is not null;
-
-    private static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
-
-    private static ClusterException Silent(ClusterMember node) => Refusal(
-        $"Node {node.NodeId} does not respond at {node.Address}. Initialize it with 'replication init --join true' "
-        + "and this cluster's id, start it, and add it again. Its log says why a connection is refused.");
-
-    private static QuorumUnavailableException Unsettled() => new(
-        "The catalog has not finished the change of its members. Repeat the call.", RejectReason.NoQuorum, default);
 
     // It has its own time limit, because the caller may be gone.
     private async Task UndoAsync(HostedGroup group, RaftMember learner)
@@ -142,14 +145,15 @@ internal sealed class NodeChanges(
         using CancellationTokenSource limit = new(host.Definition.Options.WriteTimeout, host.Time);
         await ChangeAsync(group, (_, now) => [.. now.Members.Where(member => member != learner)], limit.Token)
             .ConfigureAwait(false);
-        await follower.FollowAsync(limit.Token).ConfigureAwait(false);
+        await waits.FollowAsync(limit.Token).ConfigureAwait(false);
     }
 
     private async Task<ClusterException?> FindProblemAsync(
         ClusterMember node, TimeSpan patience, CancellationToken token)
     {
         (ITransport network, NodeId id) = (host.Definition.Transport, node.NodeId);
-        if (!await WaitAsync(() => id == host.Self || network.IsConnectedTo(id), patience, token).ConfigureAwait(false))
+        if (!await waits.UntilAsync(() => id == host.Self || network.IsConnectedTo(id), patience, token)
+            .ConfigureAwait(false))
         {
             return Silent(node);
         }
@@ -166,29 +170,23 @@ internal sealed class NodeChanges(
     }
 
     // The catalog follows the unplaced groups by itself, so it is changed directly only if there are none.
-    private HostedGroup[] Groups() => host.ReferenceGroups() is { Length: > 0 } groups
-        ? [.. groups.OrderBy(group => group.Name, StringComparer.Ordinal)]
+    private HostedGroup[] Groups() => OwnGroups is { Length: > 0 } own ? own
+        : host.ReferenceGroups() is { Length: > 0 } groups
+            ? [.. groups.OrderBy(group => group.Name, StringComparer.Ordinal)]
         : host.Groups.Catalog is { } catalog && Has(catalog, host.Self) ? [catalog] : [];
 
     // All groups prefer the voters of the first one, so that they agree even if a call is interrupted.
-    private VoterChoice ChoiceFor(HostedGroup group, HostedGroup first)
-    {
-        Membership model = MembersOf(first);
-        IEnumerable<RaftMember> fit = Nodes.Members
-            .Where(node => isReachable(node.Id) && (model.IsVoter(node.Id) || !isDraining(node.Id)))
-            .OrderBy(node => (!model.IsVoter(node.Id), isDraining(node.Id), -node.Priority, node.Id));
-        return new([.. fit.Select(node => node.Id)], group.Client.Status.CommitRule);
-    }
+    private VoterChoice ChoiceFor(HostedGroup group, HostedGroup first) =>
+        VoterChoice.Among(Nodes.Members, MembersOf(first), isReachable, isDraining, group.Client.Status.CommitRule);
 
     private RaftMember[] Without(NodeId node, HostedGroup group, Membership present, HostedGroup first) =>
-        ChoiceFor(group, first).Remove(present.Members, node) ?? throw Refusal(
-            $"Without node {node}, '{group.Name}' would have too few voters with data to commit a write. Add another "
-            + "node first.");
+        ChoiceFor(group, first).Remove(present.Members, node) ?? throw TooFew(node, $"'{group.Name}'");
 
     private async Task ChangeAllAsync(Choice choose, Func<HostedGroup[], Task>? approve, CancellationToken token)
     {
         // A store that is created meanwhile starts with the catalog's old members, and is changed in the next round.
         HashSet<HostedGroup> done = [];
+        Roster before = host.Placement.Roster;
         while (Groups().Except(done).ToArray() is [var first, .. var rest] groups)
         {
             await (approve?.Invoke(groups) ?? Task.CompletedTask).ConfigureAwait(false);
@@ -199,8 +197,9 @@ internal sealed class NodeChanges(
             }
 
             done.UnionWith(groups);
-            await follower.SettleAsync(token).ConfigureAwait(false);
-            if (!await WaitAsync(HasFollowed, host.Definition.Options.WriteTimeout, token).ConfigureAwait(false))
+            await waits.SettleAsync(groups, before, token).ConfigureAwait(false);
+            if (!await waits.UntilAsync(() => waits.HasFollowed, host.Definition.Options.WriteTimeout, token)
+                .ConfigureAwait(false))
             {
                 throw Unsettled();
             }
@@ -208,11 +207,6 @@ internal sealed class NodeChanges(
             await replica.ReconcileAsync(token).ConfigureAwait(false);
         }
     }
-
-    private bool HasFollowed() => host.Groups.Catalog?.Client.Status.Raft is not { } catalog
-        || catalog.Membership.Find(host.Self) is null
-        || (!catalog.Membership.IsJoint && catalog.CommitIndex >= catalog.MembershipIndex
-            && follower.TargetOf(catalog.Membership).Members.SequenceEqual(catalog.Membership.Members));
 
     private async Task ChangeAsync(HostedGroup group, Choice choose, CancellationToken token)
     {
@@ -229,7 +223,9 @@ internal sealed class NodeChanges(
 
         RaftMember[] Next(Membership present)
         {
-            RaftMember[] next = choose(group, present);
+            // If the cluster has just got the record, only the controller may change the catalog.
+            RaftMember[] next =
+                group.Record.IsCatalog && host.Placement.HasRecord ? [.. present.Members] : choose(group, present);
             NodeId[] promoted = [.. next.Where(m => m.Votes && !present.IsVoter(m.Id)).Select(m => m.Id)];
             if (promoted.Length > 0 && host.Time.GetElapsedTime(start) > MaxCatchUp)
             {
@@ -247,20 +243,5 @@ internal sealed class NodeChanges(
                         + "leader.",
                     RejectReason.NotLeader, status.Leader);
         }
-    }
-
-    private async Task<bool> WaitAsync(Func<bool> isDone, TimeSpan limit, CancellationToken token)
-    {
-        for (long start = host.Time.GetTimestamp(); !isDone();)
-        {
-            if (host.Time.GetElapsedTime(start) >= limit)
-            {
-                return false;
-            }
-
-            await Task.Delay(Pause, host.Time, token).ConfigureAwait(false);
-        }
-
-        return true;
     }
 }

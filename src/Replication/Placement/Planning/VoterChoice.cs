@@ -13,6 +13,17 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] r
 {
     public const int MaxVoters = 5;
 
+    /// <summary>Creates a choice that prefers the voters of a model, and gives no vote to a draining node.</summary>
+    public static VoterChoice Among(
+        IEnumerable<RaftMember> nodes, Membership model, Func<NodeId, bool> isHealthy, Func<NodeId, bool> isDraining,
+        params CopyRule[] rules)
+    {
+        IEnumerable<RaftMember> fit = nodes
+            .Where(node => isHealthy(node.Id) && (model.IsVoter(node.Id) || !isDraining(node.Id)))
+            .OrderBy(node => (!model.IsVoter(node.Id), isDraining(node.Id), -node.Priority, node.Id));
+        return new([.. fit.Select(node => node.Id)], rules);
+    }
+
     /// <summary>Promotes learners to reach three or five votes, unless that makes the loss of a region worse.</summary>
     public RaftMember[] Grow(IReadOnlyList<RaftMember> members) =>
         Promotions([.. members], MaxVoters).FirstOrDefault(next => IsNoWorse(next, members)) ?? [.. members];

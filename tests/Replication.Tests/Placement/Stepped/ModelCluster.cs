@@ -56,7 +56,7 @@ internal sealed class ModelCluster : ILogger
 
     public ModelNode this[int node] => Nodes[node - 1];
 
-    public ModelGroup this[GroupId group] => Groups[(int)group.Value - 1];
+    public ModelGroup this[GroupId group] => group == default ? Catalog : Groups[(int)group.Value - 1];
 
     public ModelGroup Add(string name, int replicas, params int[] nodes)
     {

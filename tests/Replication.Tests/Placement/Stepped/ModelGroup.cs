@@ -12,6 +12,7 @@ internal sealed class ModelGroup(ModelCluster cluster, GroupId id, Membership fo
 {
     private long _term = 1;
     private long _index = 1;
+    private long _membersIndex;
 
     public GroupId Id => id;
 
@@ -47,6 +48,7 @@ internal sealed class ModelGroup(ModelCluster cluster, GroupId id, Membership fo
     public void Change(Membership members)
     {
         (Members, _index) = (members, _index + 1);
+        _membersIndex = _index;
         History.Add(members.ToString());
     }
 
@@ -87,7 +89,7 @@ internal sealed class ModelGroup(ModelCluster cluster, GroupId id, Membership fo
             CommitIndex = new(_index),
             LastLogId = new(new(_term), new(_index)),
             Membership = Members,
-            MembershipIndex = new(_index),
+            MembershipIndex = new(_membersIndex),
         },
         Peers = node != Leader ? [] : [.. Members.Members.Where(member => member.Id != node).Select(ProgressOf)],
         AppliedId = new(new(_term), new(_index)),

@@ -1,3 +1,4 @@
+using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Placement;
@@ -46,6 +47,25 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
     /// <summary>Gets or sets how often the agent has looked at a group.</summary>
     public int Reads { get; set; }
 
+    /// <summary>Gets the unplaced groups whose code it lacks.</summary>
+    public HashSet<GroupId> Dormant { get; } = [];
+
+    public GroupId CatalogId => default;
+
+    // Only a cluster with the record models the groups' own self-healing.
+    public IEnumerable<GroupId> Groups =>
+        State.HasRecord ? State.Roster.Groups.Values.Select(group => group.Id).Append(CatalogId) : [];
+
+    public IEnumerable<NodeId> Peers => State.Roster.Groups.Values.SelectMany(group => group.Members.Ids());
+
+    public IEnumerable<GroupId> ReferenceGroups => [];
+
+    public FlushSummary ReadFlushes(Instant now) => default;
+
+    public bool IsDormant(UnplacedGroup group) => Dormant.Contains(group.Id);
+
+    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) => throw new NotSupportedException();
+
     /// <summary>Starts a new process, which has yet to replay the catalog.</summary>
     public void Restart()
     {
@@ -60,7 +80,8 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
         }
     }
 
-    public GroupStatus? StatusOf(GroupId group) => RecordOf(group).IsHeld ? cluster[group].StatusOn(id) : null;
+    public GroupStatus? StatusOf(GroupId group) =>
+        RecordOf(group).IsHeld || Holds(group) ? cluster[group].StatusOn(id) : null;
 
     public ReplicaRecord RecordOf(GroupId group)
     {
@@ -95,13 +116,20 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
         _records[group.Id] = new(group.Generation, IsHeld: false);
     }
 
-    public bool Holds(GroupId group) => _records.GetValueOrDefault(group).IsHeld;
+    public bool Holds(GroupId group) => _records.GetValueOrDefault(group).IsHeld || group == CatalogId
+        || (cluster.State.Roster.Find(group) is not null && !Dormant.Contains(group));
 
     public void Delete(GroupId group) => _records.Remove(group);
 
-    public int ProtocolVersionOf(NodeId peer) => PlacementMessage.ProtocolVersion;
+    public int ProtocolVersionOf(NodeId peer) => PeerMessageCodec.VersionMax;
 
-    public void Send(NodeId receiver, PeerMessage message) => cluster.Send(id, receiver, (PlacementMessage)message);
+    public void Send(NodeId receiver, PeerMessage message)
+    {
+        if (message is PlacementMessage placement)
+        {
+            cluster.Send(id, receiver, placement);
+        }
+    }
 
     public void SetMembers(IReadOnlyList<ClusterMember> members) => throw new NotSupportedException();
 

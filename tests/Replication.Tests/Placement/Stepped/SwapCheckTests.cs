@@ -23,7 +23,7 @@ public sealed class SwapCheckTests
         GroupId id = _cluster.Add("orders", 3, 1, 2, 3).Id;
         _group = _cluster.State.Find(id)!;
         _context = new(_cluster[1], _cluster.Settings, _cluster);
-        _check = new(_context);
+        _check = new(_context, _group.Id);
     }
 
     // The reply to the newest probe.
@@ -145,6 +145,6 @@ public sealed class SwapCheckTests
         _context.Clock += intervals * ModelCluster.Interval;
         GroupStatus status = _cluster[_group.Id].StatusOn(_context.Self);
         status = status with { Raft = status.Raft with { CommitIndex = _commit }, Peers = [CaughtUp(Second), _third] };
-        return _check.Passes(_group, status, [Second, Third]);
+        return _check.Passes(_group.Generation, status, [Second, Third]);
     }
 }

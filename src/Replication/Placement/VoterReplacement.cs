@@ -1,11 +1,15 @@
+using Replication.Placement.Planning;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Healing;
+namespace Replication.Placement;
 
-/// <summary>Decides whether a group replaces a dead voter, and with which learner.</summary>
-internal sealed class VoterReplacement(IHealingNode node, HealingSettings settings, Func<NodeId, PeerHealth> peers)
+/// <summary>Decides whether a group replaces a dead voter, and with which learner. With the record, the decision for
+/// the catalog is one for the node list.</summary>
+internal sealed class VoterReplacement(PlacementContext context, Func<NodeId, PeerHealth> peers)
 {
+    private PlacementSettings Settings => context.Settings;
+
     /// <summary>Gets a possible replacement if there is one, else an impossible one; null if no voter is dead.
     /// </summary>
     public Decision? Decide(LedGroup group)
@@ -13,7 +17,7 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
         Decision? blocked = null;
 
         // Data voters first: a spare does more good in their place than in a witness's.
-        foreach (RaftMember voter in group.Members.Where(member => member.Votes && IsOverdue(group, member.Id))
+        foreach (RaftMember voter in MembersOf(group).Where(member => member.Votes && IsOverdue(group, member.Id))
             .OrderBy(member => !member.HoldsData))
         {
             Decision decision = Decide(group, voter);
@@ -29,8 +33,8 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
     }
 
     // A node that is silent, but not for long enough yet, needs no decision. One that is alive elsewhere is reported.
-    private bool IsOverdue(LedGroup group, NodeId voter) => group.SilenceOf(voter) >= settings.ReplaceVoterAfter
-        && (peers(voter).Silence >= settings.ReplaceVoterAfter || peers(voter).Silence < settings.ReportLifetime);
+    private bool IsOverdue(LedGroup group, NodeId voter) => group.SilenceOf(voter) >= Settings.DeadAfter
+        && (peers(voter).Absence >= Settings.DeadAfter || peers(voter).Absence < Settings.ReportLifetime);
 
     private Decision Decide(LedGroup group, RaftMember voter)
     {
@@ -39,14 +43,14 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
             HealingGoal.ReplaceVoter,
             $"replace {role} {voter.Id}",
             $"it has not responded for {Decision.Seconds(group.SilenceOf(voter.Id))}, no node has heard from it for "
-                + $"{Decision.Seconds(peers(voter.Id).Silence)}, and the members are {group.Status.Raft.Membership}");
+                + $"{Decision.Seconds(peers(voter.Id).Absence)}, and the members are {group.Status.Raft.Membership}");
         if (ObstacleOfGroup(group, voter) is { } obstacle)
         {
             return decision with { Obstacle = obstacle };
         }
 
         List<string> refusals = [];
-        foreach (RaftMember spare in group.Members.Where(member => member.Role == MemberRole.Learner)
+        foreach (RaftMember spare in MembersOf(group).Where(member => member.Role == MemberRole.Learner)
             .OrderBy(member => member.Region != voter.Region).ThenByDescending(member => member.Priority))
         {
             if (ObstacleOfSpare(group, voter, spare) is { } refusal)
@@ -61,7 +65,17 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
                 Evidence = $"{decision.Evidence}; the learner is caught up and has responded for "
                     + Decision.Seconds(group.UptimeOf(spare.Id)),
                 Target = spare.Id,
-                Members = FaultTolerance.Replace(group.Members, voter, spare),
+                Members = ChoiceOf(group).Replace(MembersOf(group), voter.Id, spare),
+            };
+        }
+
+        if (FindOutsider(group, voter) is { } outsider)
+        {
+            return decision with
+            {
+                Action = $"add node {outsider.Id} as a spare for {role} {voter.Id}",
+                Target = outsider.Id,
+                Members = [.. group.Members.Append(outsider).OrderBy(member => member.Id)],
             };
         }
 
@@ -71,14 +85,41 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
         };
     }
 
+    // A pinned group gets no learners from the node list, so it may lack the spare that the cluster has.
+    private RaftMember? FindOutsider(LedGroup group, RaftMember voter) =>
+        context.View.State.Roster.Find(group.Id) is not { IsPinned: true }
+        || group.Members.Any(member => !member.Votes && Fits(group, voter, member))
+            ? null
+            : context.Plan.Nodes.Members.Where(node => group.Status.Raft.Membership.Find(node.Id) is null)
+                .Select(MemberLists.AsLearner).Where(node => Fits(group, voter, node))
+                .OrderBy(node => node.Region != voter.Region).Cast<RaftMember?>().FirstOrDefault();
+
+    private bool Fits(LedGroup group, RaftMember voter, RaftMember node) =>
+        context.View.HealthOf(node.Id).IsUsable && Allows(group, node.Id) && LossOf(group, voter, node) is null;
+
+    private bool IsNodeList(LedGroup group) => context.View.State.HasRecord && group.Id == context.Node.CatalogId;
+
+    private IReadOnlyList<RaftMember> MembersOf(LedGroup group) =>
+        IsNodeList(group) ? context.Plan.Nodes.Members : group.Members;
+
+    private VoterChoice ChoiceOf(LedGroup group) =>
+        new([], IsNodeList(group) ? context.Plan.Rules : [group.Status.CommitRule]);
+
+    private string? LossOf(LedGroup group, RaftMember voter, RaftMember spare) =>
+        ChoiceOf(group).LossOf(MembersOf(group), voter, spare);
+
+    private bool Allows(LedGroup group, NodeId node) => IsNodeList(group)
+        ? context.Plan.GroupThatExcludes(node) is null
+        : context.Node.AllowsPlacement(group.Status.Name, node);
+
     private string? ObstacleOfGroup(LedGroup group, RaftMember voter)
     {
-        if (peers(voter.Id).Silence < settings.ReplaceVoterAfter)
+        if (peers(voter.Id).Absence < Settings.DeadAfter)
         {
             return "its node is alive; check that it has this group and can reach this node";
         }
 
-        if (group.IsChanging || group.UndisturbedFor < settings.ReplaceVoterAfter)
+        if (group.IsChanging || group.UndisturbedFor < Settings.DeadAfter)
         {
             return "the members or the leader are changing, or an operator changed the members recently";
         }
@@ -89,7 +130,7 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
         }
 
         // The other nodes would forget its address and region.
-        if (node.GroupThatNeeds(voter.Id) is { } placed)
+        if (context.View.GroupThatNeeds(voter.Id) is { } placed)
         {
             return $"its replica of '{placed}' must be replaced first; see 'replication rebalance --status'";
         }
@@ -105,19 +146,20 @@ internal sealed class VoterReplacement(IHealingNode node, HealingSettings settin
 
     private string? ObstacleOfSpare(LedGroup group, RaftMember voter, RaftMember spare)
     {
-        if (FaultTolerance.Loss(group.Members, voter, spare, group.Status.CommitRule) is { } loss)
+        if (LossOf(group, voter, spare) is { } loss)
         {
             return loss;
         }
 
         // An idle group asks its members rarely, so a missing report is the earlier sign of a failure.
-        if (group.UptimeOf(spare.Id) < settings.SpareUptime || peers(spare.Id).HasStoppedReporting)
+        if (group.UptimeOf(spare.Id) < Settings.SpareUptime || peers(spare.Id).HasStoppedReporting)
         {
             return "has not been responding steadily";
         }
 
         return !group.IsCaughtUp(spare.Id) ? "is not caught up"
-            : !node.AllowsPlacement(group.Status.Name, spare.Id) ? "is excluded by a residency rule"
+            : !Allows(group, spare.Id) ? "is excluded by a residency rule"
+            : context.View.State.Draining.Contains(spare.Id) ? "is draining"
             : null;
     }
 }

@@ -2,7 +2,8 @@ using Microsoft.Extensions.Logging;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
-using Replication.Healing;
+using Replication.Placement;
+using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Members;
@@ -15,7 +16,7 @@ namespace Replication.Tests.Healing;
 
 /// <summary>The cases that the simulator does not have. Node 1 leads, voter 3 is dead, and node 4 is a learner.
 /// </summary>
-public sealed class HealerTests
+public sealed class VoterReplacementTests
 {
     private const int ReplaceSeconds = 20;
 
@@ -78,6 +79,7 @@ public sealed class HealerTests
     [InlineData("behind", "learner 4 is not caught up")]
     [InlineData("dead", "learner 4 has not been responding steadily")]
     [InlineData("excluded", "learner 4 is excluded by a residency rule")]
+    [InlineData("draining", "learner 4 is draining")]
     [InlineData("needed", "its replica of 'single' must be replaced first")]
     [InlineData("copies", "cannot commit the change: 3 data copies are required")]
     public void An_obstacle_is_logged_once_and_nothing_is_proposed(string obstacle, string text)
@@ -85,7 +87,8 @@ public sealed class HealerTests
         Leader leader = new() { IsAllowed = obstacle != "excluded", Rule = new(obstacle == "copies" ? 3 : 1) };
         leader.Members.RemoveAll(member => obstacle == "none" && !member.Votes);
         leader.Behind.Add(obstacle == "behind" ? 4 : 0);
-        leader.NeededBy = obstacle == "needed" ? "single" : null;
+        leader.State = obstacle == "needed" ? leader.State.Add(new(new(2), "single", 1, [new(3)]))
+            : leader.State.Apply(new SetDraining(new(4), obstacle == "draining"));
         leader.Dead.Add(obstacle == "dead" ? 4 : 0);
 
         leader.Run(ReplaceSeconds + 10);
@@ -127,17 +130,18 @@ public sealed class HealerTests
             Role: at == regions.Length - 1 ? MemberRole.Learner
                 : char.IsUpper(region) ? MemberRole.Witness : MemberRole.Voter))];
 
-        Assert.Equal(isAllowed, FaultTolerance.Loss(members, members[0], members[^1], CopyRule.Majority) is null);
+        Assert.Equal(
+            isAllowed, new VoterChoice([], CopyRule.Majority).LossOf(members, members[0], members[^1]) is null);
     }
 
-    private sealed class Leader : IHealingNode, ITransport, ILogger
+    private sealed class Leader : IPlacementNode, ITransport, ILogger
     {
-        private readonly Healer _healer;
+        private readonly PlacementAgent _agent;
 
         public Leader()
         {
             TimeSpan delay = TimeSpan.FromSeconds(ReplaceSeconds);
-            _healer = new Healer(this, new HealingSettings(false, TimeSpan.FromSeconds(1), delay, delay), this);
+            _agent = new(this, new(TimeSpan.FromSeconds(1), delay, delay) { IsAutomatic = true }, this);
         }
 
         public List<RaftMember> Members { get; } =
@@ -161,7 +165,23 @@ public sealed class HealerTests
 
         public HealthReport? ReportOfNode2 { get; set; }
 
-        public string? NeededBy { get; set; }
+        public PlacementState State { get; set; } = PlacementState.Empty;
+
+        public GroupStatus? CatalogStatus => null;
+
+        public GroupId CatalogId => default;
+
+        public IEnumerable<NodeId> Peers => Members.Select(member => member.Id);
+
+        public IEnumerable<GroupId> ReferenceGroups => Groups;
+
+        public int RefusedCopies => 0;
+
+        public long? FreeBytes => null;
+
+        public int GroupCount => 1;
+
+        public int ReplicaCount => 0;
 
         public Instant Now { get; set; }
 
@@ -181,17 +201,17 @@ public sealed class HealerTests
             {
                 if (ReportOfNode2 is not null)
                 {
-                    _healer.Received(new NodeId(2), ReportOfNode2);
+                    _agent.Heard(new NodeId(2), ReportOfNode2);
                 }
 
-                _healer.Step(Now);
+                _agent.Step(Now);
                 Now += TimeSpan.FromSeconds(1);
             }
         }
 
         public FlushSummary ReadFlushes(Instant now) => default;
 
-        public GroupStatus StatusOf(GroupId group) => new()
+        public GroupStatus? StatusOf(GroupId group) => group.Value != 1 ? null : new()
         {
             Name = "kv",
             Raft = new() { Role = RaftRole.Leader, Leader = Id, CommitIndex = new(9), Membership = new(Members) },
@@ -208,7 +228,21 @@ public sealed class HealerTests
 
         public bool AllowsPlacement(string group, NodeId peer) => IsAllowed;
 
-        public string? GroupThatNeeds(NodeId peer) => NeededBy;
+        public ReplicaRecord RecordOf(GroupId group) => default;
+
+        public bool IsDormant(UnplacedGroup group) => false;
+
+        public void CatchUp(IReadOnlyList<GroupId> groups, Action done) => throw new NotSupportedException();
+
+        public void ProposeToCatalog(IReadOnlyList<PlacementCommand> commands) => throw new NotSupportedException();
+
+        public void Found(PlacedGroup group) => throw new NotSupportedException();
+
+        public void Adopt(PlacedGroup group) => throw new NotSupportedException();
+
+        public void Join(PlacedGroup group) => throw new NotSupportedException();
+
+        public void Free(PlacedGroup group) => throw new NotSupportedException();
 
         public void Propose(GroupId group, Proposal proposal) =>
             Proposed.Add($"{MembershipRequest.TryRead(proposal.Payload)}");

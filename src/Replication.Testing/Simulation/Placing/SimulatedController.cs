@@ -1,29 +1,37 @@
 using Microsoft.Extensions.Logging;
 using Replication.Catalog;
+using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Proposals;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Placement;
 using Replication.Primitives;
+using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Testing.Simulation.Nodes;
+using Replication.Testing.Simulation.Probes;
 using Replication.Transport;
 
 namespace Replication.Testing.Simulation.Placing;
 
-/// <summary>Steps the production <see cref="PlacementAgent"/> in a simulated process.</summary>
-internal sealed class SimulatedMover : IPlacementNode, ILogger
+/// <summary>Steps the production <see cref="PlacementAgent"/> in a simulated process, and shows its actions to the
+/// oracles.</summary>
+internal sealed class SimulatedController : IPlacementNode, ILogger
 {
     private const long WakeNanoseconds = 100_000;
+    private const double CrashChance = 0.04;
     private readonly NodeProcess _process;
     private readonly Queue<(NodeId From, PlacementMessage Message)> _inbox = new();
     private (GroupId Group, GroupStatus? Status, long Until) _stall;
     private long _stepAt = long.MaxValue;
 
-    public SimulatedMover(NodeProcess process, IFileSystem files)
+    // Self-healing logs an action just before it starts it.
+    private bool _isHealing;
+
+    public SimulatedController(NodeProcess process, IFileSystem files)
     {
         _process = process;
         SimulationConfig config = Cluster.Config;
@@ -33,15 +41,16 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
             TimeSpan.FromMilliseconds(config.MoveLeaderAfterMilliseconds))
         {
             IsAutomatic = config.SelfHealing == SelfHealingMode.On,
+            IsDryRun = config.SelfHealing == SelfHealingMode.DryRun,
             MaxMoves = config.MaxConcurrentMoves,
             CommitRuleOf = _ => config.CommitRule,
             RefillAfter = TimeSpan.FromSeconds(10),
         };
-        Catalog = (SimulatedCatalog)process.Replicas[Cluster.Groups[^1].Index].Subject;
+        Catalog = process.Replicas[Cluster.Groups[^1].Index].Subject as SimulatedCatalog;
         Replicas = new PlacedReplicas(process, files);
         Agent = new PlacementAgent(this, settings, this);
         Replicas.Changed += Wake;
-        Catalog.Catalog.Changed = () =>
+        Catalog?.Catalog.Changed = () =>
         {
             Cluster.Placement!.Applied(Catalog.Catalog);
             Wake();
@@ -51,7 +60,7 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
 
     public PlacementAgent Agent { get; }
 
-    public SimulatedCatalog Catalog { get; }
+    public SimulatedCatalog? Catalog { get; }
 
     public PlacedReplicas Replicas { get; }
 
@@ -70,17 +79,49 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
 
     public int ReplicaCount => Replicas.Count;
 
-    public PlacementState State => Catalog.Catalog.Placement;
+    public PlacementState State => Catalog?.Catalog.Placement ?? PlacementState.Empty;
 
-    public GroupStatus? CatalogStatus => StatusOf(Cluster.Groups[^1].Id);
+    public GroupStatus? CatalogStatus => Catalog is null ? null : StatusOf(CatalogId);
+
+    public GroupId CatalogId => Catalog is null ? default : Cluster.Groups[^1].Id;
+
+    public IEnumerable<GroupId> Groups => _process.Replicas.Select(replica => replica.Of.Id);
+
+    public IEnumerable<NodeId> Peers => _process.Replicas.Select(replica => replica.Group.Raft.Membership)
+        .Where(members => members.Find(Id) is not null).SelectMany(members => members.Ids());
+
+    // No run changes an unplaced group while it has a catalog without the record.
+    public IEnumerable<GroupId> ReferenceGroups => [];
 
     private SimulatedCluster Cluster => _process.Node.Cluster;
 
-    public void Received(NodeId from, PlacementMessage message)
+    public void Received(NodeId from, PeerMessage message)
     {
-        _inbox.Enqueue((from, message));
+        if (Cluster.Config.SelfHealing != SelfHealingMode.Off)
+        {
+            Cluster.Healing.Delivered(from.Value, Id.Value);
+            Agent.Heard(from, message as HealthReport);
+        }
+
+        if (message is PlacementMessage placement)
+        {
+            _inbox.Enqueue((from, placement));
+            Wake();
+        }
+    }
+
+    public void MembersChanged(GroupId group)
+    {
+        Agent.MembersChanged(group);
         Wake();
     }
+
+    public FlushSummary ReadFlushes(Instant now) => _process.Executor.Turn.Disk.Flushes.Read(now);
+
+    public bool IsDormant(UnplacedGroup group) => ReplicaOf(group.Id) is null;
+
+    public void CatchUp(IReadOnlyList<GroupId> groups, Action done) =>
+        throw new NotSupportedException("The catalog follows no group here.");
 
     /// <summary>Models a host on which one group's executor hangs while the catalog's runs. The replica exchanges no
     /// messages and is not freed, and the agent keeps seeing its last status.</summary>
@@ -96,11 +137,36 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
 
     public bool AllowsPlacement(string store, NodeId node) => node.Value != Cluster.Config.ExcludedNode;
 
-    public void ProposeToCatalog(IReadOnlyList<PlacementCommand> commands) =>
-        Catalog.Propose(CatalogMachine.CommandOf(commands));
+    public void ProposeToCatalog(IReadOnlyList<PlacementCommand> commands)
+    {
+        if (_isHealing && commands.OfType<ChangeNodes>().FirstOrDefault() is { } change
+            && change.Nodes.Any(node => node is { State: NodeState.Leaving }) && change.Evicted.IsNone)
+        {
+            Roster roster = Agent.State.Roster;
+            Membership nodes = new(roster.Apply(change).ActiveMembers().Members, roster.ActiveMembers().Members);
+            Cluster.Healing.Replacing(_process.Node, Cluster.Groups[^1], nodes);
+        }
+
+        Catalog!.Propose(CatalogMachine.CommandOf(commands));
+        if (commands.OfType<RosterCommand>().Any())
+        {
+            Replicas.MayCrash(CrashChance);
+        }
+    }
 
     public void Propose(GroupId group, Proposal proposal)
     {
+        Membership change = MembershipRequest.TryRead(proposal.Payload)!;
+        if (Agent.State.Roster.Find(group) is not null || (group == CatalogId && Agent.State.HasRecord))
+        {
+            Cluster.Placement!.Roster.Changing(Cluster.Group(group), change);
+            Replicas.MayCrash(CrashChance);
+        }
+        else if (StatusOf(group) is { IsPlaced: false })
+        {
+            Cluster.Healing.Replacing(_process.Node, Cluster.Group(group), change);
+        }
+
         if (ReplicaOf(group) is { } replica)
         {
             proposal.Group = replica;
@@ -110,6 +176,11 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
 
     public void TransferLeadership(GroupId group, NodeId target)
     {
+        if (_isHealing)
+        {
+            Cluster.Healing.Moving(_process.Node, Cluster.Group(group), target.Value);
+        }
+
         if (ReplicaOf(group) is { } replica)
         {
             Cluster.Group(group).Oracle.TransferAsked(Id.Value);
@@ -147,14 +218,32 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public bool IsEnabled(LogLevel logLevel) => Cluster.Trace is not null;
+    public bool IsEnabled(LogLevel logLevel) => true;
 
     public void Log<TState>(
         LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-        Func<TState, Exception?, string> formatter) =>
-        Cluster.Write($"{Id} logs {eventId.Id}: {formatter(state, exception)}");
+        Func<TState, Exception?, string> formatter)
+    {
+        string line = formatter(state, exception);
+        Cluster.Write($"{Id} logs {eventId.Id}: {line}");
+        _isHealing |= eventId.Id == 5301;
+        Probe? probe = eventId.Id switch
+        {
+            5301 when line.Contains("slow node", StringComparison.Ordinal) => Probe.SlowLeaderMoved,
+            5301 when line.Contains("for balance", StringComparison.Ordinal) => Probe.LeaderBalanced,
+            5302 when line.Contains("replace", StringComparison.Ordinal) => Probe.VoterReplaced,
+            5304 => Probe.HealingDryRun,
+            5305 => Probe.HealingBlocked,
+            _ => null,
+        };
+        if (probe is { } reached)
+        {
+            Cluster.Probes.Reached(reached);
+        }
+    }
 
-    private GroupRecord? Listed(PlacedGroup group) => Catalog.Catalog.State.Groups.GetValueOrDefault(group.Name)?.Group;
+    private GroupRecord? Listed(PlacedGroup group) =>
+        Catalog!.Catalog.State.Groups.GetValueOrDefault(group.Name)?.Group;
 
     private ReplicaGroup? ReplicaOf(GroupId group) => _process.Replicas.Find(Cluster.Group(group).Index)?.Group;
 
@@ -186,10 +275,11 @@ internal sealed class SimulatedMover : IPlacementNode, ILogger
             }
 
             StepAfter(_process.Node.Clock.TrueTime(Agent.Step(_process.Node.Clock.Now(Cluster.Now))));
+            _isHealing = false;
         }
         catch (Exception error)
         {
-            Cluster.Violate("unexpected-error", $"placement on node {Id}: {error}", error);
+            Cluster.Violate("unexpected-error", $"the controller on node {Id}: {error}", error);
         }
     }
 }

@@ -1,13 +1,13 @@
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Healing;
+namespace Replication.Placement;
 
 /// <summary>Lets one node of the cluster act at a time.</summary>
 /// <remarks>A node announces that it waits, and acts once that has reached its peers, no peer acts, and no peer with a
 /// lower id waits. This excludes others only while reports arrive. Safety does not depend on it: a group accepts one
 /// change at a time, and only for the members that the decision was based on.</remarks>
-internal sealed class HealingTurn(NodeId self, HealingSettings settings)
+internal sealed class HealingTurn(NodeId self, PlacementSettings settings)
 {
     private TimeSpan _since;
 

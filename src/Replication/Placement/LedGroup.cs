@@ -4,9 +4,9 @@ using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
-namespace Replication.Healing;
+namespace Replication.Placement;
 
-/// <summary>What this node has observed of a group during one term as its leader. Times are those of the healer's
+/// <summary>What this node has observed of a group during one term as its leader. Times are those of the agent's
 /// clock.</summary>
 internal sealed class LedGroup(GroupId id, GroupStatus first, TimeSpan since)
 {
@@ -51,13 +51,16 @@ internal sealed class LedGroup(GroupId id, GroupStatus first, TimeSpan since)
 
     /// <summary>Takes a new status of the same term.</summary>
     /// <param name="status">The status.</param>
-    /// <param name="now">The healer's clock.</param>
+    /// <param name="now">The agent's clock.</param>
     /// <param name="isNewInterval">Whether an interval has passed since the last call that said so.</param>
     public void Observe(GroupStatus status, TimeSpan now, bool isNewInterval)
     {
         IReadOnlyList<RaftMember> members = status.Raft.Membership.Members;
         bool isChanged = !ReferenceEquals(members, Members) && !members.SequenceEqual(Members);
-        if (isChanged && !members.SequenceEqual(Proposed))
+
+        // The catalog keeps a replaced voter as a learner for a while.
+        if (isChanged && !members.Where(each => each.Votes || Proposed.Contains(each) || Find(each.Id) is null)
+            .SequenceEqual(Proposed))
         {
             (_changedAt, Proposed) = (now, []);
         }

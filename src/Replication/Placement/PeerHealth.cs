@@ -1,11 +1,11 @@
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
-namespace Replication.Healing;
+namespace Replication.Placement;
 
-/// <summary>What this node knows about another node, across all groups. Times are those of the healer's clock.
+/// <summary>What this node knows about another node, across all groups. Times are those of the agent's clock.
 /// </summary>
-internal sealed class PeerHealth(NodeId id, HealingSettings settings, TimeSpan createdAt)
+internal sealed class PeerHealth(NodeId id, PlacementSettings settings, TimeSpan createdAt)
 {
     // Small latencies differ by large factors without harm, so a slow node must exceed both limits.
     private const int SlowFactor = 4;
@@ -25,7 +25,7 @@ internal sealed class PeerHealth(NodeId id, HealingSettings settings, TimeSpan c
 
     public NodeId Id => id;
 
-    /// <summary>Gets its latest report; null if it has sent none lately.</summary>
+    /// <summary>Gets its latest report for self-healing; null if it has sent none lately.</summary>
     public HealthReport? Report { get; private set; }
 
     /// <summary>Gets whether it used to send reports and has stopped.</summary>
@@ -35,7 +35,13 @@ internal sealed class PeerHealth(NodeId id, HealingSettings settings, TimeSpan c
     public bool IsHeardDirectly { get; set; }
 
     /// <summary>Gets for how long neither this node nor a reporting peer has heard from it.</summary>
-    public TimeSpan Silence => _now - _heardAt;
+    public TimeSpan Absence => _now - _heardAt;
+
+    /// <summary>Gets or sets its latest report on the placement, however old.</summary>
+    public NodeReport? Placement { get; set; }
+
+    /// <summary>Gets or sets the age of that report, in whole intervals.</summary>
+    public TimeSpan Silence { get; set; }
 
     /// <summary>Gets for how long this node's flushes have been much slower than its flushes.</summary>
     public TimeSpan FasterFor { get; private set; }
@@ -52,12 +58,12 @@ internal sealed class PeerHealth(NodeId id, HealingSettings settings, TimeSpan c
     /// <summary>Notes that some node has heard from it.</summary>
     public void IsAlive() => _isAlive = true;
 
-    public void Received(HealthReport report) => _arrived = report;
+    public void Received(HealthReport? report) => _arrived = report ?? _arrived;
 
     public void HandedOver() => _handedOverAt.Enqueue(_now);
 
     /// <summary>Takes in what has arrived. Dating it now, and not earlier, can only shorten a silence.</summary>
-    public void Advance(TimeSpan now, int ownLeaders)
+    public void Advance(TimeSpan now)
     {
         _now = now;
         _heardAt = _isAlive ? now : _heardAt;
@@ -75,10 +81,13 @@ internal sealed class PeerHealth(NodeId id, HealingSettings settings, TimeSpan c
         {
             _handedOverAt.Dequeue();
         }
+    }
 
+    public void CompareLeaders(int ownLeaders)
+    {
         if (Report is null || ownLeaders - Report.Leaders < 2)
         {
-            _balancedAt = now;
+            _balancedAt = _now;
         }
     }
 
@@ -87,6 +96,6 @@ internal sealed class PeerHealth(NodeId id, HealingSettings settings, TimeSpan c
     {
         bool isFaster = Report is { } report && IsMuchSlower(ownLatency, report.FlushLatency);
         TimeSpan change = isFaster ? settings.Interval : -RecoveryFactor * settings.Interval;
-        FasterFor = new TimeSpan(Math.Clamp((FasterFor + change).Ticks, 0, settings.MoveLeaderAfter.Ticks));
+        FasterFor = new TimeSpan(Math.Clamp((FasterFor + change).Ticks, 0, settings.BalanceAfter.Ticks));
     }
 }

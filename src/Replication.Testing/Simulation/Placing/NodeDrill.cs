@@ -1,0 +1,150 @@
+using Replication.Hosting;
+using Replication.Placement;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Testing.Simulation.Nodes;
+
+namespace Replication.Testing.Simulation.Placing;
+
+/// <summary>After the faults, requires that the recorded node changes finish, that every unplaced group reaches its
+/// intended members, and that leaders spread after a restart.</summary>
+internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> until)
+{
+    private PlacementState State => cluster.Placement!.State;
+
+    private Roster Roster => State.Roster;
+
+    private SimulatedGroup[] Groups => cluster.Placement!.Roster.Groups;
+
+    private SimulatedGroup Catalog => cluster.Groups[^1];
+
+    private NodeId Lost => cluster.Founders.Ids().FirstOrDefault(node => cluster.Node(node).IsLost);
+
+    public void Run()
+    {
+        until(() => State.Count == 0 || Roster.Groups.Count < Groups.Length ? "a group is not listed" : null);
+
+        // Nobody repeats the requests that were made during the faults.
+        Ask(_ => Undrain(), () => Lost.IsNone ? FindUnfinished() : null);
+        Ask(plan => Undrain() ?? AddAll(plan), () => FindUnadmitted() ?? FindUnhealed());
+        Ask(
+            plan => Undrain() ?? AddAll(plan) ?? (PlacementCommand?)UnpinAll()
+                ?? (Roster.Find(Lost)?.State is NodeState.Active or NodeState.Joining ? plan.Remove(Lost) : null),
+            FindUnfinished);
+        if (cluster.Config.ExcludedNode == 0 && cluster.Violation is null)
+        {
+            ChangeAllGroups();
+        }
+    }
+
+    /// <summary>Gives one node all the leaders that it can have, and restarts another.</summary>
+    public void Restart()
+    {
+        if (cluster.Violation is not null)
+        {
+            return;
+        }
+
+        NodeId[] holders = [.. State.Groups.First().Nodes.Where(node => node != Lost)];
+        foreach (PlacedGroup group in State.Groups.Where(group => group.IsOn(holders[0])))
+        {
+            cluster.Group(group.Id).Leader?.Process!.Controller!.TransferLeadership(group.Id, holders[0]);
+        }
+
+        cluster.RunUntil(cluster.Now + 1_000_000_000);
+        cluster.Node(holders[^1]).Kill();
+        cluster.Node(holders[^1]).StartAt(cluster.Now + 1_000_000);
+        until(() => (
+            from placed in State.Groups
+            from node in placed.Nodes
+            let leader = cluster.Group(placed.Id).Leader
+            where leader is null || (node != Lost && Led(leader) - Led(cluster.Node(node)) >= 2)
+            select $"node {leader?.Number} leads two partitions more than node {node}").FirstOrDefault());
+
+        int Led(SimulatedNode node) => State.Groups.Count(group => cluster.Group(group.Id).Leader == node);
+    }
+
+    private static Membership MembersOf(SimulatedGroup group) => group.Oracle.Members.Committed;
+
+    private void ChangeAllGroups()
+    {
+        RaftMember moved = Roster.ActiveMembers().Members[0] with { Address = "moved" };
+        until(() =>
+        {
+            foreach (SimulatedGroup group in Groups.Where(group => !MembersOf(group).Members.Contains(moved)))
+            {
+                NodeOperator.Edit(group, present => present.Members.Select(old => old.Id == moved.Id ? moved : old));
+            }
+
+            return MembersOf(Catalog).Members.Contains(moved) && UnpinAll() is null
+                ? FindUnfinished()
+                : "a change to all groups has not become the node list";
+        });
+    }
+
+    // Submits commands until there is none to submit and no problem is left.
+    private void Ask(Func<NodePlan, PlacementCommand?> next, Func<string?> findProblem) => until(() =>
+    {
+        if (Catalog.Leader?.Process!.Controller is not { Agent.State.HasRecord: true } controller)
+        {
+            return "the catalog has no leader";
+        }
+
+        if (next(controller.Agent.Plan()) is not { } command)
+        {
+            return findProblem();
+        }
+
+        cluster.Placement!.Roster.Asked(command);
+        controller.ProposeToCatalog([command]);
+        return $"the catalog does not apply {command}";
+    });
+
+    private PlacementCommand? Undrain() => State.Draining.Where(node => Roster.Find(node)?.State != NodeState.Leaving)
+        .Select(PlacementCommand (node) => new SetDraining(node, IsDraining: false)).FirstOrDefault();
+
+    private Unpin? UnpinAll() =>
+        Roster.Groups.Values.Where(group => group.IsPinned).Select(group => new Unpin(group.Id)).FirstOrDefault();
+
+    private ChangeNodes? AddAll(NodePlan plan) => cluster.Founders.Members
+        .Where(node => node.Id != Lost && Roster.Find(node.Id)?.State is not (NodeState.Active or NodeState.Joining))
+        .Select(node => plan.Add(node, NodeId.None)).FirstOrDefault();
+
+    private string? FindUnadmitted() => Roster.NodesIn(NodeState.Joining).Where(node => node.Id != Lost)
+        .Select(node => $"node {node.Id} still joins").FirstOrDefault();
+
+    private string? FindUnhealed() => cluster.Config is not { SelfHealing: SelfHealingMode.On, NamedRegions: 0 }
+        ? null
+        : Groups.Append(Catalog)
+            .Where(group => MembersOf(group).IsVoter(Lost) && Roster.ActiveMembers().Ids()
+                .Any(node => !MembersOf(group).IsVoter(node) && node.Value != cluster.Config.ExcludedNode))
+            .Select(group => $"{group.Name} has a lost voter and a spare: {MembersOf(group)}").FirstOrDefault();
+
+    private string? FindUnfinished()
+    {
+        // A node cannot leave while its replicas, or a pinned group, have nowhere to go.
+        NodeRecord? leaving = Roster.NodesIn(NodeState.Leaving).FirstOrDefault(node =>
+            State.ReplicasOn(node.Id) == 0 && !Roster.Groups.Values.Any(IsStranded));
+        return FindUnadmitted()
+            ?? Groups.Where(group => !HasIntendedMembers(group))
+                .Select(group => $"{RosterOracle.Describe(Roster.Find(group.Id)!)} has {MembersOf(group)}")
+                .FirstOrDefault()
+            ?? (leaving is not null ? $"node {leaving.Id} still leaves"
+            : MembersOf(Catalog).Members.Where(node => node.Votes || Roster.Find(node.Id)?.State != NodeState.Leaving)
+                .SequenceEqual(Roster.ActiveMembers().Members) ? null
+            : $"the catalog has {MembersOf(Catalog)}, and the node list is {Roster.ActiveMembers()}");
+    }
+
+    private static bool IsStranded(UnplacedGroup group) =>
+        group.IsPinned && group.Members.Members.VoterIds().All(group.Evicted.Contains);
+
+    private bool HasIntendedMembers(SimulatedGroup group)
+    {
+        (UnplacedGroup recorded, Membership members) = (Roster.Find(group.Id)!, MembersOf(group));
+        return !members.IsJoint && recorded.Next is null && members.Members.SequenceEqual(recorded.Members.Members)
+            && (recorded.IsPinned
+                ? IsStranded(recorded) || !members.Ids().Any(recorded.Evicted.Contains)
+                : members.Members.SequenceEqual(
+                    Roster.ActiveMembers().Members.Where(node => node.Id.Value != cluster.Config.ExcludedNode)));
+    }
+}

@@ -1,0 +1,49 @@
+using Replication.Errors;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+
+namespace Replication.Hosting.Scaling;
+
+/// <summary>The refusals of node changes, with or without the record.</summary>
+internal static class NodeErrors
+{
+    /// <summary>How long a new node has to respond.</summary>
+    public static readonly TimeSpan MaxPatience = TimeSpan.FromMinutes(1);
+
+    public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
+
+    public static ClusterException Silent(ClusterMember node) => Refusal(
+        $"Node {node.NodeId} does not respond at {node.Address}. Initialize it with 'replication init --join true' "
+        + "and this cluster's id, start it, and add it again. Its log says why a connection is refused.");
+
+    public static ClusterException Full() =>
+        Refusal($"The cluster has its limit of {Membership.MembersMax} nodes. Remove one first.");
+
+    public static ClusterException TooFew(NodeId node, string subject) => Refusal(
+        $"Without node {node}, {subject} would have too few voters with data to commit a write. Add another node "
+        + "first.");
+
+    public static ClusterException Unknown(NodeId node, Membership nodes) => new(
+        ClusterError.UnknownNode,
+        $"Node {node} is not in the cluster. Its nodes are {string.Join(", ", nodes.Ids())}.");
+
+    public static QuorumUnavailableException Unsettled() => new(
+        "The catalog has not finished the change of its members. Repeat the call.", RejectReason.NoQuorum, default);
+
+    public static void ThrowIfDifferent(RaftMember? listed, ClusterMember node)
+    {
+        RaftMember added = node.InGroup();
+        if (listed is { } old
+            && (old.Address, old.Region, old.HoldsData) != (added.Address, added.Region, added.HoldsData))
+        {
+            throw Refusal(
+                $"Node {old.Id} is already in the cluster, at {old.Address}"
+                + (old.Region.Length > 0 ? $" in region '{old.Region}'" : " without a region")
+                + ". Give a new node an id that was never used. To change this one, use 'replication members'. "
+                + "If it was added by mistake, remove it first.");
+        }
+    }
+}

@@ -1,0 +1,304 @@
+using Replication.Errors;
+using Replication.Groups.Proposals;
+using Replication.Hosting.Cataloging;
+using Replication.Hosting.Placing;
+using Replication.Placement;
+using Replication.Placement.Planning;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
+using static Replication.Hosting.Scaling.NodeErrors;
+
+namespace Replication.Hosting.Scaling;
+
+/// <summary>Checks a node change, writes it to the record, and waits until the controller has carried it out.
+/// Thread-safe.</summary>
+internal sealed class NodeIntents(CatalogContext host, CatalogClient client, PlacementLoop loop, CatalogWaits waits)
+{
+    private static readonly TimeSpan MaxStandstill = TimeSpan.FromSeconds(20);
+
+    private Roster Roster => loop.Agent.State.Roster;
+
+    /// <summary>Adds a node, in the place of <paramref name="old"/> unless that is none.</summary>
+    public async Task AddAsync(
+        ClusterMember node, NodeId old, Func<string, Membership, Task> approve, TimeSpan patience,
+        CancellationToken token)
+    {
+        long start = host.Time.GetTimestamp();
+        bool isNew = Roster.Find(node.NodeId) is not { State: NodeState.Active or NodeState.Joining };
+        _ = PlanAddition(loop.Agent.Plan(), node, old);
+        foreach (UnplacedGroup group in Roster.Groups.Values.Where(group => !group.IsPinned || group.Lists(old)))
+        {
+            await approve(group.Name, group.Members).ConfigureAwait(false);
+        }
+
+        try
+        {
+            await RecordAsync(plan => PlanAddition(plan, node, old), token).ConfigureAwait(false);
+            await AwaitAdmissionAsync(node, patience, token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is ClusterException or OperationCanceledException && (isNew || !old.IsNone))
+        {
+            await WithdrawAsync(node.NodeId).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
+        }
+
+        await ReachAsync(
+            new() { Added = [node.NodeId], Removed = old.IsNone ? [] : [old] },
+            old.IsNone ? $"Adding node {node.NodeId}" : $"Replacing node {old}",
+            patience - host.Time.GetElapsedTime(start),
+            token).ConfigureAwait(false);
+    }
+
+    /// <returns>Whether the node was a member.</returns>
+    public async Task<bool> RemoveAsync(NodeId node, CancellationToken token)
+    {
+        bool wasMember = IsMember(Roster, node);
+        await RecordAsync(plan => IsMember(plan.Roster, node) ? PlanRemoval(plan, node) : null, token)
+            .ConfigureAwait(false);
+        await ReachAsync(new() { Removed = [node] }, $"Removing node {node}", TimeSpan.MaxValue, token)
+            .ConfigureAwait(false);
+        return wasMember;
+    }
+
+    /// <summary>Gives nodes the roles and addresses that an operator has chosen.</summary>
+    public async Task ChangeAsync(MembershipChange change, CancellationToken token)
+    {
+        await RecordAsync(change, token).ConfigureAwait(false);
+        NodeId[] added = [.. change.Voters.Concat(change.Learners).Select(node => node.NodeId).Except(change.Removed)];
+        await ReachAsync(new() { Added = added, Removed = change.Removed }, "The change", TimeSpan.MaxValue, token)
+            .ConfigureAwait(false);
+    }
+
+    public Task RecordAsync(MembershipChange change, CancellationToken token) => RecordAsync(
+        plan =>
+        {
+            RaftMember[] members = change.ApplyTo(plan.Nodes);
+
+            // Encoding throws the same argument errors as in a direct change.
+            _ = MembershipRequest.ToPayload(members, plan.Nodes);
+            Array.ForEach(members, member => ThrowIfLost(plan, member.Id));
+            ThrowIfUnavailable(plan, members);
+            return plan.Roster.ChangeTo(members, isChosen: true);
+        },
+        token);
+
+    /// <summary>Moves votes to other regions, if the cluster then survives the loss of more of them.</summary>
+    public async Task SpreadAsync(CancellationToken token)
+    {
+        if (await RecordAsync(plan => plan.Spread(), token).ConfigureAwait(false) is { } change)
+        {
+            NodeGoal goal = new() { Added = [.. change.Nodes.Select(node => node.Id)] };
+            await ReachAsync(goal, "Spreading the voters", TimeSpan.MaxValue, token).ConfigureAwait(false);
+        }
+    }
+
+    public async Task UnpinAsync(UnplacedGroup group, CancellationToken token)
+    {
+        await client.ProposeAsync([new Unpin(group.Id)], token).ConfigureAwait(false);
+        await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
+        await ReachAsync(
+            new() { Unpinned = group.Id }, $"Putting '{group.Name}' on every node", TimeSpan.MaxValue, token)
+            .ConfigureAwait(false);
+    }
+
+    private static bool IsMember(Roster roster, NodeId node) =>
+        roster.Find(node) is { State: not NodeState.Removed } || roster.Groups.Values.Any(group => group.Lists(node));
+
+    private static ChangeNodes? PlanAddition(NodePlan plan, ClusterMember node, NodeId old)
+    {
+        (Roster roster, NodeId id) = (plan.Roster, node.NodeId);
+        ThrowIfLost(plan, id);
+        ThrowIfDifferent(plan.Nodes.Find(id), node);
+        int others = roster.Nodes.Values.Count(each => each.State != NodeState.Removed && each.Id != id);
+        if (others >= Membership.MembersMax)
+        {
+            throw Full();
+        }
+
+        if (old.IsNone)
+        {
+            return plan.Add(node.InGroup(), roster.Find(id)?.Replaces ?? NodeId.None);
+        }
+
+        NodeRecord replaced = plan.Find(old) ?? throw Unknown(old, plan.Nodes);
+        NodeId successor = roster.Nodes.Values.FirstOrDefault(each => each.Replaces == old)?.Id ?? replaced.Successor;
+        if (successor != id && roster.Find(successor) is { State: NodeState.Joining or NodeState.Active })
+        {
+            throw Refusal($"Node {successor} has taken the place of node {old}. Replace or remove that node instead.");
+        }
+
+        if (node.IsWitness && replaced.Member.HoldsData)
+        {
+            throw Refusal($"Node {old} holds data, so a witness cannot replace it.");
+        }
+
+        ChangeNodes change = plan.Add(node.InGroup(), old);
+        return replaced.Successor == id && plan.Nodes.Find(id) is not null ? null
+            : plan.Admit(change.Nodes[0]) is not null ? change
+            : throw Refusal(
+                $"With node {id} in the place of node {old}, the nodes could not satisfy the commit rules. Use a node "
+                + $"in the region of node {old}.");
+    }
+
+    private static ChangeNodes PlanRemoval(NodePlan plan, NodeId node)
+    {
+        if (plan.GroupThatCannotLose(node) is { } group)
+        {
+            throw Refusal(
+                $"Without node {node}, '{group}' would have too few voters with data to commit a write. Replace the "
+                + $"node, or run 'replication store update {group} --replicas all' first.");
+        }
+
+        ChangeNodes change = plan.Remove(node) ?? throw TooFew(node, "the cluster");
+        ThrowIfUnavailable(plan, plan.Roster.Apply(change).ActiveMembers().Members);
+        return change;
+    }
+
+    private static void ThrowIfLost(NodePlan plan, NodeId node)
+    {
+        if (plan.Roster.Find(node) is { IsLost: true })
+        {
+            throw Refusal($"A recovery has given node {node} up for good. Use an id that was never used.");
+        }
+    }
+
+    // The groups would refuse these members too, but the change would stay recorded.
+    private static void ThrowIfUnavailable(NodePlan plan, IReadOnlyList<RaftMember> members)
+    {
+        NodeId[] voters = [.. members.VoterIds()];
+        int down = voters.Count(id => plan.View.HealthOf(id) is { Member: not null, IsReachable: false });
+        RejectReason reason = plan.Rules.Any(rule => rule.Obstacle(members) is not null) ? RejectReason.CopyRuleUnmet
+            : 2 * down >= voters.Length ? RejectReason.MajorityNotActive
+            : RejectReason.None;
+        if (reason != RejectReason.None)
+        {
+            throw MembershipSteps.Refusal("the cluster", members, reason, NodeId.None);
+        }
+    }
+
+    private static ReplicationException Unfinished(
+        NodePlan plan, string what, (string Name, MoveNote? Note)[] groups, bool isCopying)
+    {
+        PlacementView view = plan.View;
+        HashSet<string> names = [.. groups.Select(group => group.Name)];
+        PlacementPlan moves = view.Plan(balance: false);
+        string[] causes =
+        [
+            .. moves.Blocked.Select(move => (move.Group, Obstacle: (string?)move.Obstacle))
+                .Concat(moves.Moves.Select(move => (move.Group, Obstacle: view.ObstacleOf(move))))
+                .Select(move => (view.State.Find(move.Group)!.Name, move.Obstacle))
+                .Concat(groups.Select(group => (group.Name, group.Note?.Obstacle)))
+                .Where(each => each.Obstacle is not null && names.Contains(each.Name))
+                .DistinctBy(each => each.Obstacle).Take(3).Select(each => $"'{each.Name}': {each.Obstacle}"),
+        ];
+        string cause = isCopying ? "Data is still being copied."
+            : causes is [] ? $"'{groups[0].Name}' has no leader, or cannot commit. Run 'replication doctor'."
+            : string.Join(' ', causes);
+        string message = $"{what} has not finished. {cause} It continues when it can; repeat the call to wait for it.";
+        return isCopying || causes is []
+            ? new QuorumUnavailableException(message, RejectReason.NoQuorum, NodeId.None)
+            : new ClusterException(ClusterError.Blocked, message);
+    }
+
+    // Returns the change that was recorded; null if there was nothing to do.
+    private async Task<ChangeNodes?> RecordAsync(Func<NodePlan, ChangeNodes?> decide, CancellationToken token)
+    {
+        while (decide(loop.Agent.Plan()) is { } change && (change.Nodes.Count > 0 || !change.Evicted.IsNone))
+        {
+            // A read might not follow, because the change can take this node out of the catalog.
+            bool isRecorded = await client.ProposeAsync([change], token).ConfigureAwait(false);
+            if (!await waits.UntilAsync(
+                () => Roster.Generation > change.Generation, host.Definition.Options.WriteTimeout, token)
+                .ConfigureAwait(false))
+            {
+                throw Unsettled();
+            }
+
+            if (isRecorded)
+            {
+                return change;
+            }
+        }
+
+        return null;
+    }
+
+    private async Task AwaitAdmissionAsync(ClusterMember node, TimeSpan patience, CancellationToken token)
+    {
+        NodeId id = node.NodeId;
+        if (!await waits.UntilAsync(IsAdmitted, patience < MaxPatience ? patience : MaxPatience, token)
+            .ConfigureAwait(false))
+        {
+            throw Silent(node);
+        }
+
+        bool IsAdmitted()
+        {
+            NodePlan plan = loop.Agent.Plan();
+            if (plan.Roster.Find(id) is not ({ State: NodeState.Joining } or { Replaces.IsNone: false }))
+            {
+                return node.IsWitness || plan.View.HealthOf(id).IsReachable;
+            }
+
+            // The version is 1 until a handshake has told it.
+            bool isConnected = plan.View.Members.Find(id) is not null && loop.Transport.IsConnectedTo(id)
+                && loop.Transport.ProtocolVersionOf(id) > 1;
+            if (isConnected && plan.ProblemOf(plan.Roster.Nodes[id]) is { } problem && loop.Transport.IsConnectedTo(id))
+            {
+                throw Refusal(problem);
+            }
+
+            return false;
+        }
+    }
+
+    // It has its own time limit, because the caller may be gone. A node that was admitted meanwhile stays.
+    private async Task WithdrawAsync(NodeId node)
+    {
+        using CancellationTokenSource limit = new(host.Definition.Options.WriteTimeout, host.Time);
+        await client.ReadAsync(mayFound: false, limit.Token).ConfigureAwait(false);
+        if (await RecordAsync(Withdrawal, limit.Token).ConfigureAwait(false) is { Evicted.IsNone: false })
+        {
+            await ReachAsync(new() { Removed = [node] }, "The withdrawal", TimeSpan.MaxValue, limit.Token)
+                .ConfigureAwait(false);
+        }
+
+        ChangeNodes? Withdrawal(NodePlan plan) => plan.Roster.Find(node) switch
+        {
+            { State: NodeState.Joining } => plan.Remove(node),
+            { Replaces.IsNone: false } active => new(plan.Roster.Generation, [active with { Replaces = NodeId.None }]),
+            _ => null,
+        };
+    }
+
+    private async Task ReachAsync(NodeGoal goal, string what, TimeSpan patience, CancellationToken token)
+    {
+        long start = host.Time.GetTimestamp();
+        (int fewest, long progressAt) = (int.MaxValue, start);
+        while (loop.Agent.Plan() is var plan && goal.Unfinished(plan, loop).ToArray() is { Length: > 0 } groups)
+        {
+            if (goal.IsWithdrawn(plan.Roster))
+            {
+                throw new ClusterException(ClusterError.Canceled, $"{what} was canceled by a later change.");
+            }
+
+            bool isCopying = groups.Any(group => group.Note is { Phase: MovePhase.Copying, Obstacle: null });
+            progressAt = isCopying || groups.Length < fewest ? host.Time.GetTimestamp() : progressAt;
+            fewest = Math.Min(fewest, groups.Length);
+            if (host.Time.GetElapsedTime(progressAt) > MaxStandstill || host.Time.GetElapsedTime(start) > patience)
+            {
+                throw Unfinished(plan, what, groups, isCopying);
+            }
+
+            host.Changes.ThrowIfStopped();
+            await Task.Delay(CatalogWaits.Pause * (1 + (groups.Length / 100)), host.Time, token).ConfigureAwait(false);
+        }
+
+        // The goal does not cover the catalog's last step if that removes this node.
+        await waits.UntilAsync(
+            () => !goal.Removed.Contains(host.Self) || waits.HasFollowed, host.Definition.Options.WriteTimeout, token)
+            .ConfigureAwait(false);
+    }
+}
