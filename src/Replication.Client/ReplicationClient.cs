@@ -120,6 +120,8 @@ public sealed class ReplicationClient : IDisposable
     /// <inheritdoc cref="ReplicaHost.Cluster"/>
     public ClusterAdmin Cluster { get; }
 
+    internal RemoteRecovery Recovery => new(_caller);
+
     /// <inheritdoc cref="ReplicaHost.CreateStoreAsync(string, GroupKind, CancellationToken)"/>
     public Task<StoreInfo> CreateStoreAsync(
         string name, GroupKind kind = GroupKind.KeyValueStore, CancellationToken cancellationToken = default) =>

@@ -270,6 +270,7 @@ public sealed class GrpcTransport
             .Add(new LeaseService(_keyValue))
             .Add(new LogService(_keyValue.Calls, _time))
             .Add(new StateMachineService(_keyValue.Calls, _logger))
+            .Add(new RecoveryService(_membership, _errors))
             .Add(new ClusterService(_membership, _errors))
             .Add(_membership);
         GrpcListener listener = new(

@@ -70,6 +70,12 @@ public sealed class RaftCore
     /// </summary>
     public IReadOnlyList<PeerStatus> Peers { get; }
 
+    /// <inheritdoc cref="CandidateRules.IsEligible"/>
+    internal bool IsEligible => _candidate.IsEligible;
+
+    /// <summary>Gets whether all output so far is persisted.</summary>
+    internal bool IsDurable => _state.Ledger.DurableSequence == _state.Ledger.Sequence;
+
     private Instant Deadline => _state.Role == RaftRole.Leader
         ? _leader.Deadline
         : Instant.Min(_state.Clock.Deadline, _state.Forwarded.Deadline);
@@ -131,6 +137,19 @@ public sealed class RaftCore
         return _state.Outbox.Output;
     }
 
+    /// <summary>Lists the last entry of each term after the commit index, in order.</summary>
+    internal List<LogId> ListTail()
+    {
+        List<LogId> ends = [];
+        for (LogId end = _state.Log.Last; end.Index > _state.CommitIndex;)
+        {
+            ends.Insert(0, end);
+            end = _state.Log.LastAtMost(end.Index, new Term(end.Term.Value - 1));
+        }
+
+        return ends;
+    }
+
     private void Dispatch(RaftInput input)
     {
         switch (input)
@@ -183,6 +202,13 @@ public sealed class RaftCore
             case FoundersKnown known when _state.Log.Last == LogId.Zero && _state.Membership.Members.Count == 0:
                 _state.Log.Reset(LogId.Zero, known.Founders);
                 _state.FollowMembership();
+                break;
+            case RecoveryWritten written:
+                _follower.OnRecoveryWritten(written.Message);
+                break;
+            case WitnessRestarted restarted:
+                _state.RestartBehind(restarted.Start, restarted.Members);
+                _invariants.WitnessRestarted();
                 break;
             case Compacted compacted:
                 _state.Log.CompactTo(compacted.UpTo);

@@ -201,6 +201,20 @@ internal sealed class RaftState
         Clock.RankIn(Membership);
     }
 
+    /// <summary>Discards the log of a witness, including what it took for committed.</summary>
+    public void RestartBehind(LogId start, Membership members)
+    {
+        if (start.Term > CurrentTerm)
+        {
+            EnterTerm(start.Term, NodeId.None);
+        }
+
+        Log.Reset(start, members);
+        Outbox.PersistSnapshot(start);
+        (CommitIndex, CompactionFloor) = (start.Index, LogIndex.Zero);
+        FollowMembership();
+    }
+
     /// <summary>Raises the compaction floor; a lower one changes nothing.</summary>
     /// <param name="floor">The floor.</param>
     public void RaiseFloor(LogIndex floor) => CompactionFloor = LogIndex.Max(CompactionFloor, floor);

@@ -21,7 +21,9 @@ internal static class RecoverQuorumCommand
                 "--accept-data-loss is missing: nothing was changed. Run this on every surviving node, and continue "
                     + "with the one whose last entry has the highest term, then the highest index. Make sure that no "
                     + "other node ever restarts with its old directory. "
-                    + (plan.LostGroups.Count > 0 ? "The placed groups listed above would be lost entirely. " : "")
+                    + (plan.LostGroups.Count == 0 ? ""
+                    : "The placed groups listed above would be lost entirely. 'replication recover' keeps those that "
+                        + "another survivor has. ")
                     + $"Then add --accept-data-loss {plan.Found.Identity.ClusterId}.");
         }
 

@@ -33,6 +33,8 @@ internal interface IServedHost
     /// <summary>Gets what adds empty nodes; null if the host cannot.</summary>
     Hosting.Enrolling.NodeEnrollment? Enrollment => null;
 
+    Hosting.Recovering.RecoveryCalls? Recovery => null;
+
     /// <summary>Finds a store; null if this host has none of that name.</summary>
     IServedStore? FindStore(string group);
 

@@ -51,6 +51,8 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     public Hosting.Enrolling.NodeEnrollment Enrollment => host.Enrollment;
 
+    public Hosting.Recovering.RecoveryCalls Recovery => host.Recovery;
+
     public IEnumerable<GroupStatus> Statuses => StatusesOf(host);
 
     public IServedStore? FindStore(string group) =>

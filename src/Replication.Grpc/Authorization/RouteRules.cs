@@ -187,6 +187,12 @@ internal sealed class RouteRules
         Change<RemoveNodeRequest>("RemoveNode", r => $" -{r.NodeId}");
         Change<DrainNodeRequest>("DrainNode", r => $" {r.NodeId}{(r.Cancel ? " cancel" : "")}");
         Change<RebalanceRequest>("Rebalance", r => r.Cancel ? " cancel" : "");
+        Add<RecoverRequest>("ClusterRecovery/Recover", (call, r) =>
+        {
+            string steps = string.Concat(r.LostNodes.Take(16).Select(node => $" -{node}"));
+            (call with { Operation = call.Operation + steps + (r.AcceptDataLoss.Length > 0 ? "" : " plan") })
+                .Demand(Write | Admin, AccessPolicy.AllStores);
+        });
         Add<ChangeNodesRequest>(
             "ClusterNodes/ChangeNodes",
             (call, r) => Describe(call, r.Change ?? new()).Demand(Admin, AccessPolicy.AllStores));

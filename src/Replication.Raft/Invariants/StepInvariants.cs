@@ -40,6 +40,9 @@ internal sealed class StepInvariants
         Remember();
     }
 
+    /// <summary>Accepts that a recovery has taken the commit index of a witness back.</summary>
+    public void WitnessRestarted() => (_commit, _floor) = (_state.CommitIndex, _state.CompactionFloor);
+
     private void CheckHardState()
     {
         Invariant.Check(_state.CurrentTerm >= _term, "the current term never falls");

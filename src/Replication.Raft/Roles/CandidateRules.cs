@@ -7,9 +7,12 @@ namespace Replication.Raft.Roles;
 internal sealed class CandidateRules(RaftState state, LeaderRules leader)
 {
     /// <summary>Gets whether this node is, or may still be needed as, a voter of the group.</summary>
-    public bool MayStand => state.Log.Memberships.MayStand(state.Self, state.CommitIndex)
-        && !IsReplaying
+    public bool MayStand => IsEligible
         && state.Now >= SuspendedUntil;
+
+    /// <summary>Gets whether this node's log allows it to stand.</summary>
+    public bool IsEligible => state.Log.Memberships.MayStand(state.Self, state.CommitIndex) && !IsReplaying
+        && !RecoveryTerms.IsBehind(state.Log.Last, state.CurrentTerm);
 
     /// <summary>Gets or sets until when this node cannot lead.</summary>
     public Instant SuspendedUntil { get; set; }

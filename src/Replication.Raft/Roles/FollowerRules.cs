@@ -56,6 +56,19 @@ internal sealed class FollowerRules(RaftState state, CandidateRules candidate)
         }
     }
 
+    /// <summary>Takes the term and the entries of a recovery from lost nodes.</summary>
+    public void OnRecoveryWritten(AppendEntries message)
+    {
+        Invariant.Check(state.Log.Holds(message.PrevLogId), "a held replica keeps the log that it has reported");
+        if (message.Term > state.CurrentTerm)
+        {
+            state.EnterTerm(message.Term, NodeId.None);
+        }
+
+        TakeOver(message);
+        state.Clock.Draw(state.Now);
+    }
+
     /// <summary>Notes the leader's sign of life.</summary>
     /// <param name="message">A message of the current term.</param>
     public void OnHeartbeat(Heartbeat message)

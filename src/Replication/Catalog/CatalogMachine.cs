@@ -60,8 +60,15 @@ internal sealed class CatalogMachine : IStateMachine
             return ExecuteAll(changes);
         }
 
+        PlacementCommand[] commands = PlacementCodec.ReadCommands(placement);
+        if (commands is [AdoptKnownState known])
+        {
+            (_placement, _state) = (known.State, _state.WithPage(known.From, changes));
+            return CatalogVerdict.Accepted;
+        }
+
         PlacementState before = _placement;
-        _placement = PlacementCodec.ReadCommands(placement).Aggregate(before, (state, each) => state.Apply(each));
+        _placement = commands.Aggregate(before, (state, each) => state.Apply(each));
         return _placement.Version > before.Version ? CatalogVerdict.Accepted : CatalogVerdict.Obsolete;
     }
 

@@ -5,6 +5,7 @@ using Replication.Groups.Moving;
 using Replication.Groups.Persistence;
 using Replication.Groups.Proposals;
 using Replication.Groups.Reads;
+using Replication.Groups.Recovering;
 using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
@@ -135,6 +136,8 @@ internal sealed class ReplicaGroup : IDisposable
     public GroupSnapshots Snapshots { get; }
 
     public MemberResources Resources { get; }
+
+    public ReplicaRecovery Recovery => new(this, _core, _log);
 
     /// <summary>Gets the scrub and repair of the group's files; null unless the built-in engine holds them.</summary>
     public GroupRepair? Repair { get; }
@@ -267,6 +270,7 @@ internal sealed class ReplicaGroup : IDisposable
         Slot.Wake();
         switch (message)
         {
+            case SnapshotOffer or RepairEntries when RecoveryTerms.IsHold(Raft.CurrentTerm):
             case var _ when _isIsolated:
             case var _ when _duties?.Intercept(this, _turn, from, message) == true:
                 break;

@@ -29,6 +29,9 @@ internal sealed class PeerMessageRouter(
     /// <summary>Gets or sets the receiver of the placement agents' messages.</summary>
     public Action<NodeId, PlacementMessage>? PlacementReceived { get; set; }
 
+    /// <summary>Gets or sets the receiver of the recovery agents' messages.</summary>
+    public Action<NodeId, RecoveryMessage>? RecoveryReceived { get; set; }
+
     /// <summary>Gets or sets what recognizes placed groups, which nobody has to create by hand.</summary>
     public Func<GroupId, bool> IsPlaced { get; set; } = _ => false;
 
@@ -46,6 +49,13 @@ internal sealed class PeerMessageRouter(
     /// <inheritdoc/>
     public void Received(NodeId from, PeerMessage message)
     {
+        // The handshake refuses a lost node too, but a connection may be older than the recovery.
+        if (parts.Directory.Refuses(from))
+        {
+            parts.Metrics.Dropped();
+            return;
+        }
+
         Observer?.Invoke(from, message);
         if (message is HealthReport)
         {
@@ -72,6 +82,12 @@ internal sealed class PeerMessageRouter(
                 PlacementReceived?.Invoke(from, placement);
             }
 
+            return;
+        }
+
+        if (message is RecoveryMessage recovery)
+        {
+            RecoveryReceived?.Invoke(from, recovery);
             return;
         }
 

@@ -333,6 +333,8 @@ public sealed class ReplicaHost : IAsyncDisposable
 
     internal Scaling.ClusterCalls ClusterCalls => _catalog.Cluster;
 
+    internal Recovering.RecoveryCalls Recovery => _catalog.Recovery;
+
     internal CatalogCalls Catalog => _catalog.Calls;
 
     internal RecordStatus Record => _catalog.Record;

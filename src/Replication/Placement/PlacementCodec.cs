@@ -56,6 +56,7 @@ internal static class PlacementCodec
         {
             writer.Write((byte)state.Level);
             RosterCodec.Write(ref writer, state.Roster);
+            writer.Write(state.LastRecovery);
         }
     }
 
@@ -75,6 +76,7 @@ internal static class PlacementCodec
                 ? ClusterLevel.None
                 : (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)ClusterLevel.Record),
             Roster = reader.End ? Roster.Empty : RosterCodec.Read(ref reader),
+            LastRecovery = reader.End ? 0 : ReadNumber(ref reader),
         };
 
     private static void WriteGroup(ref MessagePackWriter writer, PlacedGroup group)
@@ -119,6 +121,12 @@ internal static class PlacementCodec
                 break;
             case RosterCommand roster:
                 RosterCommandCodec.Write(ref writer, roster);
+                break;
+            case RecordRecovery recovery:
+                recovery.Write(ref writer);
+                break;
+            case AdoptKnownState adoption:
+                adoption.Write(ref writer);
                 break;
             case RequestRebalance:
                 writer.Write(RequestRebalanceTag);
@@ -173,6 +181,8 @@ internal static class PlacementCodec
         SetDrainingTag => new SetDraining(ReadNode(ref reader), reader.ReadBoolean()),
         >= RosterCommandCodec.FirstTag and <= RosterCommandCodec.LastTag and var tag =>
             RosterCommandCodec.Read(ref reader, tag),
+        RecordRecovery.Tag => RecordRecovery.Read(ref reader),
+        AdoptKnownState.Tag => AdoptKnownState.Read(ref reader),
         RequestRebalanceTag => new RequestRebalance(),
         CancelRebalanceTag => new CancelRebalance(),
         EndRebalanceTag => new EndRebalance(ReadNumber(ref reader)),

@@ -33,6 +33,12 @@ internal sealed record PlacementState
     /// <summary>Gets <see cref="CompletedMoves"/> as of the start of the latest rebalance.</summary>
     public long CompletedBeforeRebalance { get; init; }
 
+    /// <summary>Gets the number of the last recovery from lost nodes; 0 for none.</summary>
+    public long LastRecovery { get; init; }
+
+    /// <summary>Gets the nodes that recoveries have shut out.</summary>
+    public IEnumerable<NodeId> LostNodes => Roster.Nodes.Values.Where(node => node.IsLost).Select(node => node.Id);
+
     public bool IsRebalancing { get; init; }
 
     /// <summary>Gets whether the latest rebalance was cancelled before it ended.</summary>
@@ -119,6 +125,7 @@ internal sealed record PlacementState
             NodeReservation reservation => reservation.ApplyTo(this),
             EndSpread end when Unspread.Contains(new(end.Store, end.Since)) =>
                 this with { Unspread = Unspread.Remove(end.Store) },
+            RecordRecovery recovery when HasRecord => recovery.ApplyTo(this),
             RecoverPlacement recovery => Recover(recovery.Node, recovery.Kept.ToLookup(k => k.Id, k => k.AloneAt)),
             MoveCommand step when Find(step.Group) is { } group && group.Generation == step.Generation =>
                 Advance(group, step),
@@ -173,7 +180,14 @@ internal sealed record PlacementState
         };
 
     private PlacementState Recover(NodeId node, ILookup<GroupId, LogIndex> kept) => Groups.Aggregate(
-        Empty with { Decisions = Decisions + 1, CompletedMoves = CompletedMoves, Level = Level, Roster = Roster },
+        Empty with
+        {
+            Decisions = Decisions + 1,
+            CompletedMoves = CompletedMoves,
+            Level = Level,
+            Roster = Roster,
+            LastRecovery = LastRecovery,
+        },
         (state, group) => state.With(
             new PlacedGroup(group.Id, group.Name, group.Replicas, kept.Contains(group.Id) ? [node] : [])
             {

@@ -20,7 +20,8 @@ internal sealed class StateGossip(PlacementContext context)
     public StateCopy Read(GroupStatus? catalog)
     {
         StateCopy known = Volatile.Read(ref _known);
-        return catalog is not null && catalog.Raft.MembershipIndex >= known.MembersIndex
+        return catalog is not null
+            && (catalog.Raft.MembershipIndex >= known.MembersIndex || State.LastRecovery > known.State.LastRecovery)
             ? new StateCopy(State, catalog.Raft.Membership, catalog.Raft.MembershipIndex)
             : known with { State = State };
     }
@@ -30,7 +31,10 @@ internal sealed class StateGossip(PlacementContext context)
     {
         if (state.Version > _known.State.Version)
         {
-            Volatile.Write(ref _known, _known with { State = state });
+            // A recovery may have shortened the catalog's log, so that its members have a lower index.
+            bool isRecovered = state.LastRecovery > _known.State.LastRecovery;
+            Volatile.Write(
+                ref _known, isRecovered ? new(state, Membership.None, default) : _known with { State = state });
         }
     }
 

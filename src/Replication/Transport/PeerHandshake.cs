@@ -100,6 +100,12 @@ public sealed class PeerHandshake
             return $"the peer identifies as node {peer.NodeId}, which is this node: correct its node id or the address";
         }
 
+        if (_directory.Refuses(peer.NodeId))
+        {
+            return $"node {peer.NodeId} was declared lost by 'replication recover': stop it, wipe its directory, and "
+                + "add it as a new node with 'replication node add'";
+        }
+
         if (!expected.IsNone && peer.NodeId != expected)
         {
             return $"node {expected} was dialled, but node {peer.NodeId} answered: correct the address of node "

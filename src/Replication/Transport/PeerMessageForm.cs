@@ -53,6 +53,10 @@ internal static partial class PeerMessageForm
                 WriteHead(ref writer, PeerMessageKind.Catalog, catalog.Group, HeadFields + 1);
                 writer.Write(catalog.Packet.AsSpan());
                 break;
+            case RecoveryMessage recovery:
+                WriteHead(ref writer, PeerMessageKind.Recovery, recovery.Group, HeadFields + 1);
+                writer.Write(recovery.Packet.AsSpan());
+                break;
             case PlacementMessage placement:
                 WriteHead(ref writer, PeerMessageKind.Placement, placement.Group, HeadFields + 1);
                 writer.Write(placement.Packet.AsSpan());
@@ -99,6 +103,8 @@ internal static partial class PeerMessageForm
                 return new FormatReport(group, reader.ReadInt64(), reader.ReadByte(), NumberList.Read(ref reader));
             case PeerMessageKind.Catalog:
                 return new CatalogMessage(reader.ReadBytesArray());
+            case PeerMessageKind.Recovery:
+                return new RecoveryMessage(reader.ReadBytesArray());
             case PeerMessageKind.Placement:
                 return new PlacementMessage(reader.ReadBytesArray());
             case PeerMessageKind.ResourceReport:
@@ -145,7 +151,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.SnapshotRefusal => SnapshotRefusalFields,
             PeerMessageKind.ResourceReport => ResourceReportFields,
             PeerMessageKind.FormatReport => FormatReportFields,
-            PeerMessageKind.Catalog or PeerMessageKind.Placement => HeadFields + 1,
+            PeerMessageKind.Catalog or PeerMessageKind.Placement or PeerMessageKind.Recovery => HeadFields + 1,
             _ => throw new MalformedMessageException(
                 $"Peer message kind {(byte)kind} is unknown in protocol version {PeerMessageCodec.VersionMax}."),
         };

@@ -28,4 +28,5 @@ internal enum PeerMessageKind : byte
     TracedProposal = 48,
     RepairReport = 49,
     RepairEntries = 50,
+    Recovery = 60,
 }

@@ -43,6 +43,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Groups"] = Seams,
         ["Replication.Placement"] = Groups,
         ["Replication.Catalog"] = [.. Seams, "Replication.Placement"],
+        ["Replication.Recovery"] = [.. Groups, "Replication.Placement", "Replication.Catalog"],
         ["Replication.Backup"] =
         [
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
@@ -73,7 +74,7 @@ public sealed partial class FolderLayerTests
             "Replication.Placement",
             "Replication.Partitioning", "Replication.IKeyValueHistory", "Replication.RetrySchedule",
             "Replication.WriteFailedException",
-            "Replication.Catalog", "Replication.Access.AccessDeniedException",
+            "Replication.Catalog", "Replication.Access.AccessDeniedException", "Replication.Recovery",
         ],
 
         // The root namespace holds the entry points for applications, and may use every folder.

@@ -25,26 +25,23 @@ namespace Replication.Backup.Restoring;
 /// <summary>Writes the checkpoint of a restored group, with new members and without sessions or links.</summary>
 /// <remarks>Several nodes restore an unplaced group, so its state must depend only on the arguments.</remarks>
 internal sealed class GroupRestore(
-    BackupLocation location, IFileSystem files, RestoreOptions options, Membership members, RestoredCluster cluster,
-    long entropy)
+    BackupLocation location, IFileSystem files, RestoreOptions options, Membership members, EpochFloors floors,
+    int incarnation, long entropy)
 {
     // Versions and session ids are log indexes. Those that the old cluster issued after the backup must not come back.
     private const long IndexGap = 1L << 40;
-
-    private readonly EpochFloors _floors = cluster.Floors;
 
     public static ReadOnlyMemory<byte> AttachmentOf(Membership members, HybridTimestamp timestamp) =>
         SessionedStateMachine.WithSessions(
             GroupApplier.Attachment(members, timestamp), new ClientSessionTable(SessionLimits.Default));
 
-    public StorePosition Run(RestorePlan plan, out LogId last, out bool isEtcd)
+    public StorePosition Run(RestorePlan plan, string folder, out LogId last, out bool isEtcd)
     {
         isEtcd = false;
 
         // A store replays its increments. A log starts from its newest copy, and takes older records from the others.
         GroupCopy copy = plan.Last.Kind == GroupKind.ReplicatedLog ? plan.Copies.Last() : plan.Full;
         GroupState state = copy.State;
-        string folder = DirectoryLayout.StateOf(GroupId.FromName(state.Name));
         long index = plan.Copies.Max(each => each.State.Index) + IndexGap;
         last = new LogId(new Term(plan.Last.Term + 1), new LogIndex(index));
         using BlockingStream.Reader data = new(location, copy.Files);
@@ -101,6 +98,8 @@ internal sealed class GroupRestore(
     private StoreHead? Install(
         IKeyValueEngine engine, RestorePlan plan, GroupCopy copy, Stream data, LogId id, out bool isEdge)
     {
+        // The term keeps the number of the group's last recovery, which must not start another epoch.
+        int reached = incarnation + (int)RecoveryTerms.NumberOf(id.Term);
         bool isStore = copy.State.Kind == GroupKind.KeyValueStore;
         KeyValueStateReader reader =
             new(data, copy.Files[0].Name, isStore ? KeyValueStateKind.Store : KeyValueStateKind.Log, id);
@@ -108,7 +107,7 @@ internal sealed class GroupRestore(
         isEdge = saved is { Geo.Source.IsWhole: false };
         StoreHead? head = saved is null ? null : saved with
         {
-            Incarnation = cluster.Incarnation,
+            Incarnation = reached,
             Geo = GeoState.None,
             Progress = CopyProgress.None,
             Holds = [],
@@ -119,14 +118,14 @@ internal sealed class GroupRestore(
 
         // A fenced store of release 0.2 knows its successor's epoch only from the link.
         head?.LearnEpoch(saved!.Geo.Epoch);
-        RestoreEpochs.Prepare(head, copy.State.Store, _floors);
+        RestoreEpochs.Prepare(head, copy.State.Store, floors);
         bool keepsNumbers = isStore;
         LogChain? chain = copy.IsIncremental ? new(location, plan, reader, id) : null;
         if (!isStore && engine is IRevisionEngine && installation is StateInstallation log)
         {
             log.IsLog = true;
             log.Metadata = RestoreEpochs.BranchLog(
-                chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, cluster.Incarnation, _floors, entropy);
+                chain?.EncodeHead() ?? reader.Metadata, copy.State.Store, reached, floors, entropy);
             keepsNumbers = log.Metadata is not null;
         }
         else if (!isStore && reader.Metadata is { } metadata && LogHead.Decode(metadata).Settings.Encode() is not [])

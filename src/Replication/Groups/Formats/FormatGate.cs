@@ -52,9 +52,9 @@ internal abstract class FormatGate(NodeId self)
     /// <summary>Gets whether the group has never applied a command.</summary>
     protected abstract bool IsNew { get; }
 
-    /// <summary>Gets whether the cluster was recovered since the current epoch began, or ever if there is none.
+    /// <summary>Tells whether the group was recovered since the current epoch began, or ever if there is none.
     /// </summary>
-    protected abstract bool IsRecovered { get; }
+    protected abstract bool IsRecovered(Term term);
 
     /// <summary>Tells whether this node leads and has applied an entry of its term, and so knows the whole committed
     /// state.</summary>
@@ -72,9 +72,9 @@ internal abstract class FormatGate(NodeId self)
     /// <summary>Writes wait for a new epoch, for the entry that starts the first one, and, so that the first write to
     /// a new group already has the newest format, briefly for the members' replies.</summary>
     public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => _isHolding = Format > GroupFormat.First
-        ? IsRecovered
+        ? IsRecovered(group.Raft.CurrentTerm)
         : _term != group.Raft.CurrentTerm
-            ? Agrees(turn) || IsRecovered
+            ? Agrees(turn) || IsRecovered(group.Raft.CurrentTerm)
             : _proposer.IsInFlight || IsNewGroupWaiting(group, turn);
 
     /// <summary>Reads of a new group wait for its format, so that no backup or link sees an older one.</summary>
@@ -102,7 +102,7 @@ internal abstract class FormatGate(NodeId self)
 
         int target = current < GroupFormat.Upgraded ? Negotiate(group, turn, leads) ?? current : current;
         Instant deadline = Instant.Never;
-        if (leads && (target > current || (current > GroupFormat.First && IsRecovered)))
+        if (leads && (target > current || (current > GroupFormat.First && IsRecovered(group.Raft.CurrentTerm))))
         {
             Propose(group, turn, target);
             deadline = _proposer.ReadyAt;

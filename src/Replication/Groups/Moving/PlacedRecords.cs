@@ -8,6 +8,11 @@ namespace Replication.Groups.Moving;
 /// <summary>How a node's record of a placed group changes when the group arrives and leaves.</summary>
 internal static class PlacedRecords
 {
+    private const int RecoveryShift = 32;
+
+    /// <summary>Gets a generation above all that lost nodes can have reached from a known one.</summary>
+    public static long AfterRecovery(long generation) => ((generation >> RecoveryShift) + 1) << RecoveryShift;
+
     /// <summary>Gets the record with which a node founds, joins or keeps a group.</summary>
     /// <param name="known">The node's record; null if it never had the group.</param>
     /// <param name="wanted">The group as the catalog lists it.</param>
@@ -22,7 +27,7 @@ internal static class PlacedRecords
         {
             IsFreed = false,
             Generation = wanted.Generation,
-            AbsentAt = LogIndex.Max(known.AbsentAt, wanted.AbsentAt),
+            AbsentAt = AbsenceOf(known, wanted.Generation, wanted.AbsentAt),
         },
     };
 
@@ -42,7 +47,11 @@ internal static class PlacedRecords
         IsFreed = true,
         Founders = Membership.None,
         Generation = generation,
-        AbsentAt = LogIndex.Max(known.AbsentAt, removal.Index),
+        AbsentAt = AbsenceOf(known, generation, removal.Index),
         Freed = known.Freed.Add(new HardState(raft.CurrentTerm, raft.VotedFor), raft.LastLogId),
     };
+
+    // A recovery may have shortened the log, so an index from before it means nothing.
+    private static LogIndex AbsenceOf(GroupRecord known, long generation, LogIndex index) =>
+        generation >= AfterRecovery(known.Generation) ? index : LogIndex.Max(known.AbsentAt, index);
 }

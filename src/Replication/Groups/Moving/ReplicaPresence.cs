@@ -51,6 +51,12 @@ internal sealed class ReplicaPresence(
     /// <summary>Tells whether this node's log agrees that it has not been a member since a committed entry.</summary>
     public bool IsRemovedBy(LogId removal)
     {
+        // A later recovery may continue from this replica.
+        if (RecoveryTerms.NumberOf(Raft.CurrentTerm) > RecoveryTerms.NumberOf(removal.Term))
+        {
+            return false;
+        }
+
         if (Raft.LastLogId.Term < removal.Term || Raft.LastLogId.Index < removal.Index)
         {
             // Entries of an older term beyond a committed one can never be committed.

@@ -24,6 +24,9 @@ internal abstract class GroupClient
     /// <summary>Gets the term of <see cref="Status"/>, which a host reads without copying the rest.</summary>
     public virtual long StatusTerm => Status.Raft.CurrentTerm.Value;
 
+    /// <summary>Gets the term if a host runs the group, which a recovery can then affect; otherwise zero.</summary>
+    public virtual Term HostedTerm => Term.Zero;
+
     /// <summary>Gets whether this node holds none of the group's data.</summary>
     public abstract bool IsWitness { get; }
 
@@ -77,6 +80,13 @@ internal abstract class GroupClient
         if (!IsServing)
         {
             throw GroupRemovedException.Moved(Name);
+        }
+
+        if (RecoveryTerms.IsHold(HostedTerm))
+        {
+            throw new QuorumUnavailableException(
+                $"Group {Name} has lost its majority, and waits for 'replication recover'.",
+                RejectReason.NoQuorum, NodeId.None);
         }
 
         if (Repair?.Damage is { } damage)

@@ -42,6 +42,8 @@ internal sealed class HostedGroupClient : GroupClient
 
     public override long StatusTerm => _group.StatusTerm;
 
+    public override Term HostedTerm => new(_group.StatusTerm);
+
     public override bool IsWitness => _group.IsWitness;
 
     public override GroupRepair? Repair => _group.Repair;

@@ -137,6 +137,9 @@ internal sealed class GroupSnapshots : ISnapshotOwner
 
     public void MembersAre(Membership membership) => _sender.MembersAre(membership);
 
+    /// <summary>Drops an incomplete snapshot, and returns whether no installation is left to finish.</summary>
+    public bool StopReceiving() => _receiver.Stop() && _received is null;
+
     public void LeadershipLost() => _sender.StopOffering();
 
     /// <summary>Holds an item that reads the state machine until the running installation has finished.</summary>

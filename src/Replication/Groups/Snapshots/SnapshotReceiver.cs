@@ -170,6 +170,17 @@ internal sealed class SnapshotReceiver
     /// <summary>The snapshot that was handed over is installed, durably: its file goes.</summary>
     public void Installed() => _worker.Post("Removing an installed snapshot", _folder.DropReceived, Forget);
 
+    /// <summary>Drops an incomplete snapshot, and returns whether none is left.</summary>
+    public bool Stop()
+    {
+        if (_incoming is { Stage: IncomingStage.Pulling or IncomingStage.Paused })
+        {
+            Drop();
+        }
+
+        return _incoming is null;
+    }
+
     private void Forget() => _incoming = null;
 
     private void Begin(in SnapshotFileId file)

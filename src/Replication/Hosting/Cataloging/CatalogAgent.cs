@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Replication.Catalog;
 using Replication.Diagnostics;
 using Replication.Hosting.Placing;
+using Replication.Hosting.Recovering;
 using Replication.Hosting.Scaling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -24,6 +25,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
     private readonly HostRuntime _runtime;
     private readonly RecordLoop _recording;
     private readonly PlacementLoop _placing;
+    private readonly RecoveryLoop _recovering;
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationToken _stopping;
 
@@ -63,6 +65,9 @@ internal sealed class CatalogAgent : IAsyncDisposable
         runtime.Router.PlacementReceived = _placing.Received;
         runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
         host.Groups.CatalogMachine.Changed = Applied;
+        _recovering = new RecoveryLoop(host, runtime, Placement, TryAsync);
+        _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
+        Recovery = new RecoveryCalls(host, _recovering, client);
     }
 
     public CatalogCalls Calls { get; }
@@ -71,12 +76,14 @@ internal sealed class CatalogAgent : IAsyncDisposable
 
     public ClusterCalls Cluster { get; }
 
+    public RecoveryCalls Recovery { get; }
+
     public RecordStatus Record => _recording.Status;
 
     private bool IsInUse => _host.Groups.Catalog is not null || _founder.IsUnfinished;
 
     public void Start() => _loops = Task.WhenAll(
-        Task.Run(() => _recording.RunAsync(_stopping)),
+        Task.Run(() => _recording.RunAsync(_stopping)), Task.Run(() => _recovering.RunAsync(_stopping)),
         Task.Run(ReceiveAllAsync), Task.Run(MaintainAsync), Task.Run(() => _placing.RunAsync(_stopping)));
 
     public void Received(NodeId from, CatalogMessage message) => _inbox.Writer.TryWrite((from, message));
@@ -127,6 +134,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
     {
         await _stop.CancelAsync().ConfigureAwait(false);
         await _loops.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Recovery.StopAsync().ConfigureAwait(false);
         _stop.Dispose();
     }
 

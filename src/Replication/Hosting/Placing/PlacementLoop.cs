@@ -66,6 +66,9 @@ internal sealed class PlacementLoop : IPlacementNode
 
     public PlacementAgent Agent { get; }
 
+    /// <summary>Gets or sets what tells whether a recovery from lost nodes is unfinished.</summary>
+    public Func<bool> IsPaused { get; set; } = () => false;
+
     public NodeId Id => _host.Self;
 
     public ITransport Transport => _host.Definition.Transport;
@@ -149,7 +152,11 @@ internal sealed class PlacementLoop : IPlacementNode
             using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
             while (_runtime.Fault is null)
             {
-                if (_host.IsRecovering())
+                if (IsPaused())
+                {
+                    timer.Change(RecoveryDelay, never);
+                }
+                else if (_host.IsRecovering())
                 {
                     await _try("record the quorum recovery", token => _host.RecoverAsync(_client, token))
                         .ConfigureAwait(false);

@@ -29,7 +29,8 @@ internal sealed class EpochFloorDuty(KvStateMachine machine, StoreEnvironment en
         }
 
         // The epoch of a recovery comes first, because it marks where the history was cut.
-        if (!leads || !IsDue || machine.PublishedHead is not { } head || head.Incarnation < environment.Incarnation())
+        if (!leads || !IsDue || machine.PublishedHead is not { } head
+            || head.Incarnation < environment.IncarnationIn(group.Raft.CurrentTerm))
         {
             return Instant.Never;
         }

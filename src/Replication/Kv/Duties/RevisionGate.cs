@@ -2,6 +2,7 @@ using Replication.Groups;
 using Replication.Groups.Formats;
 using Replication.Groups.Scheduling;
 using Replication.Kv.Machine;
+using Replication.Raft.Primitives;
 
 namespace Replication.Kv.Duties;
 
@@ -21,14 +22,15 @@ internal sealed class RevisionGate(
 
     protected override bool IsNew => machine.LogTime == default;
 
-    protected override bool IsRecovered => (machine.PublishedHead?.Incarnation ?? 1) < environment.Incarnation();
+    protected override bool IsRecovered(Term term) =>
+        (machine.PublishedHead?.Incarnation ?? 1) < environment.IncarnationIn(term);
 
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format)
     {
         long chunkBytes = Math.Min(options.ChunkBytes, machine.RevisionEngine!.MaxRecordBytes / 4);
         long[] limits = retention.LimitsFor(group, turn, historyBytes: 0).ToNumbers();
         StoreCommandKind kind = format == GroupFormat.Upgraded ? StoreCommandKind.Upgrade : StoreCommandKind.Begin;
-        return StoreCommand.Of(kind, [environment.Entropy, environment.Incarnation(), chunkBytes, .. limits])
-            .ToPayload();
+        long incarnation = environment.IncarnationIn(group.Raft.CurrentTerm);
+        return StoreCommand.Of(kind, [environment.Entropy, incarnation, chunkBytes, .. limits]).ToPayload();
     }
 }

@@ -156,7 +156,10 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         if (RevisionEngine is not null && StoreCommand.TryRead(command, out StoreCommand header) && header.IsKnown)
         {
             _revisions = RevisionMachine.TryEnable(RevisionEngine, context, header, Timers)?.In(_partition);
-            _revisions?.StartIn(FirstEpoch, IdBase);
+
+            // A store that a recovery has emptied starts above the epochs of all earlier recoveries.
+            long epoch = FirstEpoch + RecoveryTerms.NumberOf(context.Id.Term);
+            _revisions?.StartIn((int)Math.Min(epoch, HistoryIds.LastEpoch), IdBase);
             StoreResult.Write(result, _revisions is null ? StoreError.RevisionsUnavailable : StoreError.None);
             return;
         }

@@ -32,6 +32,9 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     public StoreDuties? Duties => duties;
 
+    /// <inheritdoc cref="StoreEnvironment.IncarnationIn"/>
+    public long Incarnation => Environment.IncarnationIn(group.HostedTerm);
+
     /// <summary>Gets the published head; null until this node has applied the entry that turns revisions on.</summary>
     public StoreHead? Head => duties?.Machine.PublishedHead;
 
@@ -132,7 +135,7 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
         }
 
         // Until a recovered store has begun its epoch, a lost position can look like one of the current history.
-        for (int waits = 0; position.HistoryId != 0 && head.Incarnation < Environment.Incarnation(); head = Head!)
+        for (int waits = 0; position.HistoryId != 0 && head.Incarnation < Incarnation; head = Head!)
         {
             if (++waits > EpochWaits)
             {

@@ -31,7 +31,7 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
 
     protected override bool IsNew => machine.LinkEngine is { PublishedTimestamp.Value: 0 };
 
-    protected override bool IsRecovered => (machine.PublishedHead?.Incarnation ?? 1) < incarnation();
+    protected override bool IsRecovered(Term term) => (machine.PublishedHead?.Incarnation ?? 1) < IncarnationIn(term);
 
     public Instant Run(ReplicaGroup group, TurnContext turn)
     {
@@ -42,7 +42,10 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 
     protected override byte[] EntryFor(ReplicaGroup group, TurnContext turn, int format) =>
-        new LogUpkeep(incarnation(), entropy) { Upgrades = format == GroupFormat.Upgraded }.ToPayload();
+        new LogUpkeep(IncarnationIn(group.Raft.CurrentTerm), entropy) { Upgrades = format == GroupFormat.Upgraded }
+            .ToPayload();
+
+    private long IncarnationIn(Term term) => incarnation() + RecoveryTerms.NumberOf(term);
 
     private Instant RunRetention(ReplicaGroup group, TurnContext turn)
     {

@@ -25,6 +25,7 @@ public sealed class DataDirectory : IDisposable
     private readonly SortedDictionary<NodeId, KnownPeer> _peers;
     private readonly IDisposable _lock;
     private volatile IdentityContent _content;
+    private volatile NodeId[] _refused = [];
     private StorageFailedException? _fault;
 
     private DataDirectory(IFileSystem files, IdentityContent content, IDisposable heldLock)
@@ -334,6 +335,11 @@ public sealed class DataDirectory : IDisposable
             return [.. _peers.Keys.Union(Members.Select(member => member.NodeId))];
         }
     }
+
+    /// <summary>Takes note of the nodes that the <see cref="RecoveryFile"/> lists as lost.</summary>
+    internal void Refuse(IEnumerable<NodeId> lost) => _refused = [.. lost];
+
+    internal bool Refuses(NodeId peer) => _refused.AsSpan().Contains(peer);
 
     /// <summary>Gets what is remembered of a peer; null if it was never seen.</summary>
     internal KnownPeer? Known(NodeId peer)

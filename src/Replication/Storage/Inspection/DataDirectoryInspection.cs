@@ -120,6 +120,7 @@ public sealed class DataDirectoryInspection
         reader.Collect(() => GroupKindsFile.Read(directory.Files));
         reader.Collect(() => EpochFloors.Read(directory.Files));
         reader.Collect(() => CatalogVote.Read(directory.Files, directory.Incarnation));
+        reader.Collect(() => RecoveryFile.Read(directory.Files));
         List<GroupInspection> groups = [];
         foreach (GroupId id in logs.Keys.Union(catalog.Keys).Union(reader.ListStates()).Except(removed).ToArray())
         {

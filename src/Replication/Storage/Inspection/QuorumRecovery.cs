@@ -130,8 +130,9 @@ public sealed class QuorumRecovery
             text.Append(CultureInfo.InvariantCulture, $"""
 
                 LOST ENTIRELY, because this node has no complete replica: {string.Join(", ", LostGroups)}.
-                These placed groups stay unavailable, even if their own nodes are intact. Before you recover, export
-                them from those nodes, or restore a backup instead.
+                These placed groups stay unavailable, even if their own nodes are intact. To keep them, start all
+                surviving nodes and run 'replication recover --lost-nodes IDS' instead. Before the upgrade gate of
+                release 0.4, export them from those nodes first, or restore a backup.
 
                 """);
         }

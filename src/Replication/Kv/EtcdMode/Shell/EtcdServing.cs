@@ -23,5 +23,5 @@ internal static class EtcdServing
     };
 
     private static bool IsEpochDue(LocalReplica replica, StoreHead head) =>
-        head.Incarnation < replica.Environment.Incarnation() || head.Epoch < replica.Environment.MinEpoch();
+        head.Incarnation < replica.Incarnation || head.Epoch < replica.Environment.MinEpoch();
 }

@@ -1,0 +1,112 @@
+using System.Diagnostics.CodeAnalysis;
+using Replication.Backup;
+using Replication.Hosting.Cataloging;
+using Replication.Placement;
+using Replication.Raft.Primitives;
+using Replication.Recovery;
+
+namespace Replication.Hosting.Recovering;
+
+/// <summary>What an operator asks of a recovery from lost nodes.</summary>
+/// <param name="Lost">The nodes that can never run again.</param>
+/// <param name="Consent">The cluster's id to carry the plan out; empty to plan only.</param>
+internal sealed record RecoveryRequest(IReadOnlyList<NodeId> Lost, Guid Consent)
+{
+    /// <summary>Gets the groups without a survivor that start empty.</summary>
+    public IReadOnlyList<string> Empty { get; init; } = [];
+
+    /// <summary>Gets the groups without a survivor that start from the newest backup.</summary>
+    public IReadOnlyList<string> Fill { get; init; } = [];
+
+    /// <summary>Gets the location of the backups; null for that of the node's schedule.</summary>
+    public IBackupStorage? Backups { get; init; }
+}
+
+/// <summary>What a recovery did or would do.</summary>
+/// <param name="Run">Its first run.</param>
+/// <param name="Replacements">The sources of the filled and emptied groups.</param>
+internal sealed record RecoveryResult(RecoveryRun Run, IReadOnlyList<Replacement> Replacements);
+
+/// <summary>Runs <c>replication recover</c> on a host. Thread-safe.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
+internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, CatalogClient client)
+{
+    private readonly SemaphoreSlim _calling = new(1);
+
+    public Guid ClusterId => host.Definition.Options.ClusterId;
+
+    public RecoveryProgress Progress => loop.Progress;
+
+    /// <summary>Tells whether a node is in the cluster, as far as this one knows without a majority.</summary>
+    public bool IsMember(NodeId node) =>
+        loop.Known.Placement.Roster.Find(node) is { State: NodeState.Active } && !Progress.Refused.Contains(node);
+
+    /// <exception cref="Errors.ClusterException">The recovery was refused, or is unfinished.</exception>
+    /// <exception cref="BackupException">The backup cannot be read.</exception>
+    public Task<RecoveryResult> RecoverAsync(RecoveryRequest request, CancellationToken cancellationToken) =>
+        client.RunAsync(
+            async token =>
+            {
+                Check(request);
+                await _calling.WaitAsync(token).ConfigureAwait(false);
+                try
+                {
+                    return await RunAsync(request, request.Consent != Guid.Empty, token).ConfigureAwait(false);
+                }
+                finally
+                {
+                    _calling.Release();
+                }
+            },
+            cancellationToken);
+
+    /// <summary>Waits until a cancelled call has stopped writing to the disk.</summary>
+    public Task StopAsync() => _calling.WaitAsync();
+
+    private void Check(RecoveryRequest request)
+    {
+        string? problem = request.Consent != Guid.Empty && request.Consent != ClusterId
+            ? $"This is cluster {ClusterId}, but data loss was accepted for cluster {request.Consent}."
+            : request.Empty.Intersect(request.Fill).FirstOrDefault() is { } both
+                ? $"'{both}' cannot be both filled and emptied."
+            : request is { Fill.Count: > 0, Backups: null } && !host.Definition.Options.Backup.IsEnabled
+                ? $"Node {host.Self} has no backup schedule. Name the directory of the backups with --from."
+            : null;
+        if (problem is not null)
+        {
+            throw RecoveryPlanner.Refusal($"{problem} Nothing was changed.");
+        }
+    }
+
+    private async Task<RecoveryResult> RunAsync(RecoveryRequest request, bool acceptsLoss, CancellationToken token)
+    {
+        bool replaces = request.Fill.Count + request.Empty.Count > 0;
+        RecoveryRun run = await loop.ExecuteAsync(request.Lost, acceptsLoss && !replaces, token).ConfigureAwait(false);
+        IBackupStorage? scheduled =
+            request is { Fill.Count: > 0, Backups: null } ? host.Definition.Options.Backup.OpenStorage() : null;
+        using var connection = scheduled as IDisposable;
+        LostGroups lost = new(host, loop);
+        List<Replacement> replacements = [];
+        foreach (string group in request.Fill.Union(request.Empty))
+        {
+            IBackupStorage? backups = request.Fill.Contains(group) ? request.Backups ?? scheduled : null;
+            replacements.Add(await lost.PlanAsync(run.Plan!, group, backups, token).ConfigureAwait(false));
+        }
+
+        if (acceptsLoss && replaces)
+        {
+            // The first run records the loss. For the second, each replacement is a survivor like any other.
+            run = await loop.ExecuteAsync(request.Lost, acceptsLoss, token).ConfigureAwait(false);
+            foreach (Replacement replacement in replacements)
+            {
+                await lost.InstallAsync(run.Plan!, replacement, token).ConfigureAwait(false);
+            }
+
+            RecoveryRun second = await loop.ExecuteAsync([], acceptsLoss, token).ConfigureAwait(false);
+            replacements.RemoveAll(
+                each => !second.Plan!.Groups.Any(g => g.Name == each.Group && g.Source == host.Self));
+        }
+
+        return new RecoveryResult(run, replacements);
+    }
+}

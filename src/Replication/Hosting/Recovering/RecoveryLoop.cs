@@ -1,0 +1,177 @@
+using System.Threading.Channels;
+using Replication.Catalog;
+using Replication.Groups.Recovering;
+using Replication.Groups.Shell;
+using Replication.Hosting.Cataloging;
+using Replication.Hosting.Placing;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Recovery;
+using Replication.Storage.Identity;
+using Replication.Transport;
+
+namespace Replication.Hosting.Recovering;
+
+/// <summary>Steps a host's <see cref="RecoveryAgent"/>.</summary>
+internal sealed class RecoveryLoop : IRecoveryNode
+{
+    private static readonly TimeSpan MinDelay = TimeSpan.FromMilliseconds(1);
+
+    private readonly CatalogContext _host;
+    private readonly HostRuntime _runtime;
+    private readonly HostPlacement _placement;
+    private readonly Func<string, Func<CancellationToken, Task>, Task> _try;
+    private readonly RecoveryAgent _agent;
+    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(1);
+    private readonly Channel<Order> _orders = Channel.CreateBounded<Order>(1);
+
+    // Senders repeat themselves, so a full queue may drop messages.
+    private readonly Channel<(NodeId From, RecoveryMessage Message)> _inbox =
+        Channel.CreateBounded<(NodeId, RecoveryMessage)>(256);
+
+    // Only the loop uses these.
+    private readonly Dictionary<GroupId, Task> _freeing = [];
+    private (Order Order, RecoveryRun Run)? _running;
+
+    private volatile RecoveryProgress _progress;
+
+    /// <summary>Creates the loop. <paramref name="tryAsync"/> runs named work, and logs its failure.</summary>
+    public RecoveryLoop(
+        CatalogContext host, HostRuntime runtime, HostPlacement placement,
+        Func<string, Func<CancellationToken, Task>, Task> tryAsync)
+    {
+        (_host, _runtime, _placement, _try) = (host, runtime, placement, tryAsync);
+        _progress = RecoveryProgress.Read(Directory.Files, host.Incarnation);
+        Directory.Refuse(_progress.Refused);
+        _agent = new RecoveryAgent(this, host.Definition.Options.ElectionTimeoutMax, host.Logger);
+        runtime.Router.RecoveryReceived = Received;
+    }
+
+    public NodeId Id => _host.Self;
+
+    public ITransport Transport => _host.Definition.Transport;
+
+    public RecoveryProgress Progress => _progress;
+
+    // An isolated replica has no history, or one that must not mix with the group's.
+    public IReadOnlyList<GroupRecord> Replicas =>
+    [
+        .. _host.Groups.WithCatalog.Where(group => _runtime.FindPlace(group.Id) is { Group.IsIsolated: false })
+            .Select(group => _host.Records.Find(group.Id) ?? group.Record),
+    ];
+
+    public IReadOnlyList<GroupId> Freed => [.. _host.Records.Freed.Select(record => record.Id)];
+
+    public IReadOnlyList<GroupId> Dormant => [.. _runtime.Dormant.All.Select(group => group.Id)];
+
+    public CatalogMachine Applied => _host.Groups.CatalogMachine;
+
+    public (CatalogState Catalog, PlacementState Placement) Known =>
+        (_placement.View.Catalog, _placement.View.Placement);
+
+    private DataDirectory Directory => _host.Definition.Directory;
+
+    /// <summary>Makes one run after the earlier ones. Once begun, it continues without its caller. Thread-safe.
+    /// </summary>
+    /// <exception cref="Errors.ClusterException">The run failed.</exception>
+    public async Task<RecoveryRun> ExecuteAsync(IReadOnlyList<NodeId> lost, bool acceptsLoss, CancellationToken token)
+    {
+        Order order = new(lost, acceptsLoss, token);
+        await _orders.Writer.WriteAsync(order, token).ConfigureAwait(false);
+        Wake();
+        RecoveryRun run = await order.Ended.Task.WaitAsync(token).ConfigureAwait(false);
+        return run.Failure is null ? run : throw run.Failure;
+    }
+
+    /// <summary>Runs until the host stops. An error is a failed disk or a broken invariant, and faults it.</summary>
+    public async Task RunAsync(CancellationToken stopping)
+    {
+        try
+        {
+            MonotonicClock clock = new(_host.Time);
+            TimeSpan never = Timeout.InfiniteTimeSpan;
+            using ITimer timer = _host.Time.CreateTimer(_ => Wake(), null, never, never);
+            while (_runtime.Fault is null)
+            {
+                timer.Change(clock.Until(Step(clock.Now)) + MinDelay, never);
+                await _wake.Reader.ReadAsync(stopping).ConfigureAwait(false);
+            }
+        }
+        catch (Exception error) when (!stopping.IsCancellationRequested)
+        {
+            _runtime.Failed(error);
+        }
+        finally
+        {
+            await Task.WhenAll(_freeing.Values).ConfigureAwait(false);
+        }
+    }
+
+    public void Save(RecoveryProgress progress)
+    {
+        progress.Write(Directory.Files, _host.Incarnation);
+        Directory.Refuse(progress.Refused);
+        _progress = progress;
+    }
+
+    public void Post(GroupId group, ReplicaCall call)
+    {
+        GroupPlace? place = _runtime.FindPlace(group);
+        call.Post(place?.Group, place?.Loop.Inbox);
+    }
+
+    public void Free(string name, RecoveredPlace place)
+    {
+        if (_freeing.GetValueOrDefault(place.Group) is not { IsCompleted: false })
+        {
+            _freeing[place.Group] = _try($"free its replica of '{name}'", async token =>
+            {
+                // The nodes may have been lost while an unplaced group was being placed.
+                if (_host.Groups.Find(name) is { Record: { IsPlaced: false } record } && record.Id == place.Group)
+                {
+                    await _host.Changes.AdoptAsync(record).WaitAsync(token).ConfigureAwait(false);
+                }
+
+                await _host.Changes.FreeAsync(name, place.Group, place.Generation, place.SettledAt).WaitAsync(token)
+                    .ConfigureAwait(false);
+            });
+        }
+    }
+
+    private void Wake() => _wake.Writer.TryWrite(true);
+
+    private void Received(NodeId from, RecoveryMessage message)
+    {
+        _inbox.Writer.TryWrite((from, message));
+        Wake();
+    }
+
+    private Instant Step(Instant now)
+    {
+        for (int left = _inbox.Reader.Count; left > 0 && _inbox.Reader.TryRead(out var arrival); left--)
+        {
+            _agent.Received(arrival.From, arrival.Message);
+        }
+
+        if (_running is null && _orders.Reader.TryRead(out Order? order) && !order.Token.IsCancellationRequested)
+        {
+            _running = (order, _agent.Start(Random.Shared.NextInt64(), order.Lost, order.AcceptsLoss));
+        }
+
+        Instant next = _agent.Step(now);
+        if (_running is { Run.HasEnded: true } ended)
+        {
+            _running = null;
+            ended.Order.Ended.SetResult(ended.Run);
+        }
+
+        return next;
+    }
+
+    private sealed record Order(IReadOnlyList<NodeId> Lost, bool AcceptsLoss, CancellationToken Token)
+    {
+        public TaskCompletionSource<RecoveryRun> Ended { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}

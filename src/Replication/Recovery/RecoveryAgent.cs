@@ -1,0 +1,163 @@
+using MessagePack;
+using Microsoft.Extensions.Logging;
+using Replication.Errors;
+using Replication.Groups.Formats;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Recovery;
+
+/// <summary>A node's part in recoveries from lost nodes. Stepped, with one owner.</summary>
+/// <remarks>It acts only on an operator's command. docs/contribute/recovery.md explains why it is safe.</remarks>
+/// <param name="node">The node.</param>
+/// <param name="interval">The time between retries: the longest election timeout.</param>
+/// <param name="logger">The node's log.</param>
+internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogger logger)
+{
+    private const int PollsPerInterval = 16;
+    private const int WorkLifetimeIntervals = 10;
+    private static readonly TimeSpan IdleInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
+
+    private readonly SortedDictionary<NodeId, StageWork> _work = [];
+    private readonly HashSet<NodeId> _owed = [];
+    private readonly Queue<RecoveryPacket> _own = new();
+    private RecoveryRun? _run;
+    private Instant? _steppedAt;
+    private TimeSpan _warnAt;
+
+    public IRecoveryNode Node => node;
+
+    public TimeSpan Interval => interval;
+
+    public ILogger Logger => logger;
+
+    /// <summary>Gets for how long the agent has run, without the pauses of its process.</summary>
+    public TimeSpan Clock { get; private set; }
+
+    /// <summary>Starts a run, and abandons any earlier one. A step should follow.</summary>
+    /// <param name="id">A random number.</param>
+    /// <param name="lost">The nodes that can never run again.</param>
+    /// <param name="acceptsLoss">False to plan only.</param>
+    public RecoveryRun Start(long id, IEnumerable<NodeId> lost, bool acceptsLoss) =>
+        _run = new RecoveryRun(this, id, lost, acceptsLoss);
+
+    /// <summary>Handles a peer's message. A step should follow.</summary>
+    public void Received(NodeId from, RecoveryMessage message)
+    {
+        try
+        {
+            Handle(from, RecoveryCodec.Read(message.Packet));
+        }
+        catch (Exception e) when (e is MessagePackSerializationException or NewerFormatException)
+        {
+            if (Clock >= _warnAt)
+            {
+                _warnAt = Clock + WarningInterval;
+                logger.RecoveryMessageIgnored(from.Value, e.Message);
+            }
+        }
+    }
+
+    /// <summary>Acts, and returns when it wants the next step.</summary>
+    public Instant Step(Instant now)
+    {
+        Clock += new TimeSpan(Math.Min((now - (_steppedAt ?? now)).Ticks, (interval + IdleInterval).Ticks));
+        _steppedAt = now;
+        FollowRecord();
+        _run?.Step();
+        _run = _run is { HasEnded: false } ? _run : null;
+        HandleOwn();
+        foreach (NodeId asker in _work.Count == 0 ? [] : _work.Keys.ToArray())
+        {
+            Work(asker, _work[asker]);
+        }
+
+        HandleOwn();
+        if (node.Progress.IsUnfinished && Clock >= _warnAt)
+        {
+            _warnAt = Clock + WarningInterval;
+            logger.RecoveryUnfinished(node.Progress.Number);
+        }
+
+        return now + (_run is null && _work.Count == 0 ? IdleInterval : interval / PollsPerInterval);
+    }
+
+    public void Send(IEnumerable<NodeId> receivers, RecoveryPacket packet)
+    {
+        RecoveryMessage? message = null;
+        foreach (NodeId receiver in receivers)
+        {
+            if (receiver == node.Id)
+            {
+                _own.Enqueue(packet);
+            }
+            else if (node.Transport.Supports(receiver, ClusterLevel.Record))
+            {
+                message ??= new RecoveryMessage(RecoveryCodec.Write(packet));
+                node.Transport.Send(receiver, message);
+            }
+        }
+    }
+
+    // This is how a node that joins later learns whom to refuse.
+    private void FollowRecord()
+    {
+        IEnumerable<NodeId> refused = node.Known.Placement.LostNodes;
+        if (!node.Progress.Refused.IsSupersetOf(refused))
+        {
+            node.Save(node.Progress with { Refused = node.Progress.Refused.Union(refused) });
+        }
+    }
+
+    private void HandleOwn()
+    {
+        while (_own.TryDequeue(out RecoveryPacket? packet))
+        {
+            Handle(node.Id, packet);
+        }
+    }
+
+    private void Handle(NodeId from, RecoveryPacket packet)
+    {
+        switch (packet)
+        {
+            case LifeProbe { IsReply: false } probe:
+                Send([from], probe with { IsReply = true });
+                break;
+            case LifeProbe probe:
+                _work.Values.FirstOrDefault(work => work.Request is { Stage: RecoveryStage.Survey } survey
+                    && survey.Run == probe.Run && survey.Lost.Contains(from))?.Responder = from;
+                break;
+            case StageReply reply:
+                _run?.Received(from, reply);
+                break;
+            case StageRequest request:
+                if (_work.GetValueOrDefault(from)?.Request is not { } old || old.Run != request.Run
+                    || old.Round < request.Round)
+                {
+                    _work[from] = new StageWork(this, request);
+                }
+
+                (_work[from].AskedAt, _warnAt) = (Clock, Clock + WarningInterval);
+                _owed.Add(from);
+                break;
+        }
+    }
+
+    private void Work(NodeId asker, StageWork work)
+    {
+        StageReply reply = work.Step();
+        bool hasEnded = reply.Outcome != StageOutcome.Working;
+        if (_owed.Remove(asker) || hasEnded)
+        {
+            Send([asker], reply);
+        }
+
+        if (hasEnded || Clock > work.AskedAt + (WorkLifetimeIntervals * interval) + IdleInterval)
+        {
+            _work.Remove(asker);
+        }
+    }
+}

@@ -1,0 +1,190 @@
+using Replication.Catalog;
+using Replication.Groups;
+using Replication.Groups.Recovering;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Identity;
+
+namespace Replication.Recovery;
+
+/// <summary>A survivor's part in one stage. Every step may be repeated, also after a crash.</summary>
+internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
+{
+    private const int ProbeIntervals = 2;
+
+    private readonly HashSet<GroupId> _held = [.. request.Held];
+    private readonly Dictionary<GroupId, Attempt> _attempts = [];
+    private readonly TimeSpan _startedAt = agent.Clock;
+    private Dictionary<GroupId, GroupPlan>? _planned;
+
+    public StageRequest Request => request;
+
+    /// <summary>Gets or sets when the request last arrived.</summary>
+    public TimeSpan AskedAt { get; set; }
+
+    /// <summary>Gets or sets a node that has answered a probe.</summary>
+    public NodeId Responder { get; set; }
+
+    private IRecoveryNode Node => agent.Node;
+
+    public StageReply Step()
+    {
+        if (FindRefusal() is { } refusal)
+        {
+            return Reply(StageOutcome.Refused) with { Detail = refusal };
+        }
+
+        if (request.Stage > RecoveryStage.Hold && !Node.Progress.IsUnfinished)
+        {
+            return Reply(StageOutcome.Done);
+        }
+
+        SaveProgress();
+        if (request.Stage == RecoveryStage.Survey && !request.Lost.IsSubsetOf(Node.Progress.Refused)
+            && agent.Clock < _startedAt + (ProbeIntervals * agent.Interval))
+        {
+            agent.Send(request.Lost, new LifeProbe(request.Run, IsReply: false));
+            return Reply(StageOutcome.Working);
+        }
+
+        IReadOnlyList<GroupRecord> replicas = Node.Replicas;
+        string? waiting = null;
+        foreach (GroupRecord record in replicas)
+        {
+            waiting = Advance(record) ? waiting : record.Name;
+        }
+
+        return waiting is not null ? Reply(StageOutcome.Working) with { Detail = waiting }
+            : request.Stage > RecoveryStage.Hold ? Reply(StageOutcome.Done)
+            : Reply(StageOutcome.Done) with { Inventory = TakeInventory(replicas) };
+    }
+
+    private StageReply Reply(StageOutcome outcome) => new(request.Run, request.Round, outcome);
+
+    private string? FindRefusal()
+    {
+        if ((request.Lost.Contains(Node.Id) ? Node.Id : Responder) is { IsNone: false } alive)
+        {
+            return $"Node {alive} is named as lost, but it responds. Leave it out, or stop it for good.";
+        }
+
+        // Only one run can fence all survivors under a number, so each number has at most one plan.
+        RecoveryProgress own = Node.Progress;
+        bool isCurrent = request.Stage switch
+        {
+            RecoveryStage.Survey => true,
+            <= RecoveryStage.Hold =>
+                request.Number > own.Number || (request.Number == own.Number && request.Run == own.Owner),
+            RecoveryStage.Prepare => request.Number == own.Number && request.Plan?.Number == own.Number,
+            _ => request.Number == own.Number && own.Plan?.Number == own.Number,
+        };
+        return isCurrent ? null : $"Node {Node.Id} has joined another recovery. Run one at a time.";
+    }
+
+    private void SaveProgress()
+    {
+        RecoveryProgress own = Node.Progress;
+        if (request.Stage is RecoveryStage.Fence or RecoveryStage.Hold && request.Number > own.Number)
+        {
+            Node.Save(
+                own with { Number = request.Number, Owner = request.Run, Refused = own.Refused.Union(request.Lost) });
+            agent.Logger.NodesRefused(request.Number, string.Join(", ", request.Lost));
+        }
+        else if (request.Stage == RecoveryStage.Prepare && own.Plan?.Number != request.Number)
+        {
+            Node.Save(own with { Plan = request.Plan });
+            agent.Logger.PlanSaved(request.Plan!);
+        }
+        else if (request.Stage == RecoveryStage.Finish)
+        {
+            Node.Save(own with { Finished = request.Number });
+            agent.Logger.RecoveryFinished(request.Number);
+        }
+    }
+
+    // Returns whether the replica has completed the stage.
+    private bool Advance(GroupRecord record)
+    {
+        if (_attempts.GetValueOrDefault(record.Id)?.Call is { } last && (!last.HasEnded || last.IsDone))
+        {
+            return last is { HasEnded: true, IsDone: true };
+        }
+
+        Attempt attempt = new();
+        Func<ReplicaGroup, bool>? step =
+            request.Stage <= RecoveryStage.Hold ? replica => Inspect(replica, record, attempt) : FindStep(record);
+        if (step is not null)
+        {
+            _attempts[record.Id] = attempt;
+            attempt.Call = new ReplicaCall(step);
+            Node.Post(record.Id, attempt.Call);
+        }
+
+        return step is null;
+    }
+
+    private bool Inspect(ReplicaGroup replica, GroupRecord record, Attempt attempt)
+    {
+        bool isStill = request.Stage != RecoveryStage.Hold || !_held.Contains(record.Id)
+            || (replica.Recovery.Hold(request.Number)
+                && (!record.IsCatalog || replica.AppliedId.Index == replica.Raft.CommitIndex));
+        attempt.Facts = replica.Recovery.Describe(record, request.Lost);
+        return isStill;
+    }
+
+    private Func<ReplicaGroup, bool>? FindStep(GroupRecord record)
+    {
+        RecoveryPlan plan = Node.Progress.Plan!;
+        if (request.Stage == RecoveryStage.Rebuild && record.IsCatalog && plan.CatalogNodes.Contains(Node.Id)
+            && Node.Applied.Placement.LastRecovery < plan.Number)
+        {
+            return replica =>
+            {
+                replica.Recovery.Propose(
+                    (byte[])[.. CommandEnvelope.Plain, .. CatalogMachine.CommandOf([plan.ToRecord()])]);
+                return false;
+            };
+        }
+
+        _planned ??= plan.Groups.Where(each => !each.Source.IsNone).ToDictionary(each => each.Id);
+        if (!_planned.TryGetValue(record.Id, out GroupPlan? group))
+        {
+            return null;
+        }
+
+        switch (request.Stage)
+        {
+            case RecoveryStage.Prepare:
+                return replica =>
+                    !replica.IsWitness || replica.Recovery.RestartWitness(plan.Number, group.Kept, group.Target);
+            case RecoveryStage.Continue when group.Source == Node.Id:
+                return replica => replica.Recovery.Continue(plan.Number, group.Kept, group.Command, group.FirstMembers);
+            case RecoveryStage.Rebuild when group.Source == Node.Id:
+                return replica =>
+                    replica.Recovery.Promote(group.Target, ReplicaRecovery.EndOf(plan.Number, group.Kept));
+            case RecoveryStage.Rebuild when group.IsPlaced:
+                Node.Free(group.Name, plan.PlaceOf(group));
+                return _ => false;
+            default:
+                return null;
+        }
+    }
+
+    private NodeInventory TakeInventory(IReadOnlyList<GroupRecord> replicas)
+    {
+        int applied = Node.Applied.State.Changes.Count;
+        (CatalogState catalog, PlacementState placement) = Node.Known;
+        return new NodeInventory(
+            Node.Progress, [.. replicas.Select(record => _attempts[record.Id].Facts!)], Node.Freed, Node.Dormant,
+            applied, [.. catalog.Changes.Skip(request.KnownChanges)], placement);
+    }
+
+    private sealed class Attempt
+    {
+        public ReplicaCall? Call { get; set; }
+
+        public ReplicaFacts? Facts { get; set; }
+    }
+}

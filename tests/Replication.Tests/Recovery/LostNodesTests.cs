@@ -1,0 +1,224 @@
+using Replication.Backup;
+using Replication.Errors;
+using Replication.Hosting;
+using Replication.Hosting.Recovering;
+using Replication.Kv;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Recovery;
+using Replication.Storage.Files;
+using Replication.Tests.Catalog;
+using Replication.Tests.Hosting;
+using Replication.Tests.Placement;
+using Replication.Transport;
+using static Replication.Tests.Catalog.CatalogCluster;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Recovery;
+
+public sealed class LostNodesTests : IDisposable
+{
+    private readonly string _root = Directory.CreateTempSubdirectory("replication-lost-").FullName;
+
+    public void Dispose() => Directory.Delete(_root, recursive: true);
+
+    [Fact]
+    public async Task Only_groups_without_a_majority_get_a_new_epoch_and_all_regain_their_replicas()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(5);
+        await cluster.CreatePlacedAsync("p", 3, 3);
+        string[] groups = PartitionName.GroupsOf("p", 3);
+        await WriteAsync(cluster, groups);
+        int[] lost = [.. cluster.NodesOf(groups[0])
+            .Except(cluster.NodesOf(groups[1])).Union(cluster.NodesOf(groups[0])).Take(2)];
+        string[] broken = [.. groups.Where(group => lost.All(cluster.NodesOf(group).Contains))];
+        ReplicaHost via = await LoseAsync(cluster, lost);
+
+        RecoveryResult plan = await via.Recovery.RecoverAsync(Request(lost) with { Consent = Guid.Empty }, default);
+        Assert.Equal(broken, plan.Run.Plan!.Groups.Select(group => group.Name));
+        Assert.All(cluster.Hosts, host => Assert.Equal(RecoveryProgress.None, host.Recovery.Progress));
+        await via.Recovery.RecoverAsync(Request(lost), default);
+
+        await UntilAsync(() => via.Placement.View.Placement.Groups.All(
+            group => group is { Move: null, Nodes.Count: 3 } && !group.Nodes.Any(node => lost.Contains(node.Value))));
+        foreach (string group in groups)
+        {
+            Assert.Equal(group, await ReadAsync(via, group));
+            Assert.Equal(broken.Contains(group) ? 2 : 1, EpochOf(cluster, group));
+        }
+
+        Assert.True((await via.Recovery.RecoverAsync(Request(lost), default)).Run.IsNeedless);
+    }
+
+    [Fact]
+    public async Task An_interrupted_recovery_of_the_catalog_resumes_its_plan_and_later_nodes_refuse_the_lost_ones()
+    {
+        int prepares = 0;
+        TaskCompletionSource interrupted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using HostCluster cluster = await PlacedCluster.StartAsync(
+            5, wrap: transport => new FilteredPeers(transport) { Drops = Interrupts });
+        await CreateAsync(cluster.Node(1), "a");
+        await WriteAsync(cluster, "a");
+        KeyValueStore handle = cluster.Node(2).KeyValueStore("a");
+        ReplicaHost one = await LoseAsync(cluster, 3, 4, 5);
+
+        Task first = one.Recovery.RecoverAsync(Request(3, 4, 5), default);
+        await interrupted.Task.WaitAsync(Patience);
+        InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
+        await cluster.StopNodeAsync(one);
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => first);
+        one = await cluster.StartNodeAsync(1, crashed);
+        RecoveryRun resumed = (await cluster.Node(2).Recovery.RecoverAsync(Request(3, 4, 5), default)).Run;
+
+        Assert.Equal((true, 1L), (resumed.IsResumed, resumed.Plan!.Number));
+        Assert.Equal("a", await RetryAsync(() => handle.GetStringAsync(KeyOf("a"))));
+        await CreateAsync(one, "b");
+        ReplicaHost later = await cluster.StartJoinerAsync(6);
+        await RetryAsync(async () =>
+        {
+            await one.Cluster.AddNodeAsync(Member(6));
+            return true;
+        });
+        await UntilAsync(() => later.Recovery.Progress.Refused.Count == 3);
+
+        // A lost node that returns gets no answer, so it never learns of the new terms.
+        ReplicaHost zombie = await cluster.StartNodeAsync(3);
+        await Assert.ThrowsAsync<QuorumUnavailableException>(() => zombie.ReadBarrierAsync("a"));
+        Assert.InRange(zombie.Status("a").Raft.CurrentTerm.Value, 1, 1000);
+
+        bool Interrupts(NodeId to, PeerMessage message)
+        {
+            bool drops = to.Value == 2 && message is RecoveryMessage { Packet: var packet }
+                && RecoveryCodec.Read(packet) is StageRequest { Stage: RecoveryStage.Prepare };
+            if (drops && Interlocked.Increment(ref prepares) == 2)
+            {
+                interrupted.SetResult();
+            }
+
+            return drops;
+        }
+    }
+
+    [Fact]
+    public async Task A_witness_that_is_ahead_of_the_only_data_replica_does_not_block_it()
+    {
+        await using HostCluster cluster =
+            await CatalogCluster.StartAsync(Member(1), Member(2), Member(3) with { IsWitness = true });
+        await WriteAsync(cluster, Store);
+        await UntilRecordedAsync(cluster);
+        cluster.Network.Isolate(new(2));
+        await PutAsync(cluster.Node(1), Store, "lost");
+        ReplicaHost two = await LoseAsync(cluster, 1);
+        cluster.Network.Heal();
+
+        await two.Recovery.RecoverAsync(Request(1), default);
+
+        Assert.Equal(Store, await ReadAsync(two, Store));
+        Assert.Null(await GetAsync(two, Store));
+        await PutAsync(two, Store, "new");
+        Assert.Equal(2, EpochOf(cluster, Store));
+        Assert.Null(cluster.Node(3).Fault);
+    }
+
+    [Fact]
+    public async Task A_partition_without_a_survivor_is_unavailable_until_it_is_filled_or_emptied()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        await cluster.CreatePlacedAsync("p", 1, 3);
+        await cluster.CreatePlacedAsync("log", 1, 3, GroupKind.ReplicatedLog);
+        ReplicaHost one = cluster.Node(1);
+        string[] stores = [.. PartitionName.GroupsOf("p", 3).Except(one.Groups)];
+        string[] logs = [.. PartitionName.GroupsOf("log", 3).Except(one.Groups)];
+        await WriteAsync(cluster, stores);
+        await one.OpenLog(logs[0]).AppendAsync(Bytes("record"));
+        DirectoryBackupStorage backups = new(_root);
+        await RetryAsync(() => one.BackupAsync(backups));
+        await LoseAsync(cluster, 2, 3);
+
+        await one.Recovery.RecoverAsync(Request(2, 3), default);
+        await Assert.ThrowsAsync<QuorumUnavailableException>(
+            () => one.OpenStore(stores[0]).GetStringAsync(KeyOf(stores[0]), ReadConsistency.Eventual));
+        await RefusedAsync(one, Request() with { Empty = [one.Groups[0]] }, "is not one");
+        await one.Recovery.RecoverAsync(
+            Request() with { Fill = [stores[0], logs[0]], Empty = [stores[1], logs[1]], Backups = backups }, default);
+        InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
+        await cluster.StopNodeAsync(one);
+        one = await cluster.StartNodeAsync(1, crashed);
+
+        Assert.Equal(stores[0], await ReadAsync(one, stores[0]));
+        Assert.Null(await ReadAsync(one, stores[1]));
+        Assert.Equal(1, (await RetryAsync(async () => await one.OpenLog(logs[0]).GetInfoAsync())).Count);
+        Assert.Equal(0, (await RetryAsync(async () => await one.OpenLog(logs[1]).GetInfoAsync())).Count);
+        await WriteAsync(cluster, stores);
+        Assert.All(stores, group => Assert.InRange(EpochOf(cluster, group), 2, 10));
+    }
+
+    [Fact]
+    public async Task A_request_that_does_not_fit_the_cluster_changes_nothing()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(3);
+        ReplicaHost one = await LoseAsync(cluster);
+
+        await RefusedAsync(one, Request(1), "Node 1 is named as lost, but it responds");
+        await RefusedAsync(one, Request(9), "Node 9 is not in the cluster");
+        await RefusedAsync(one, Request(3) with { Consent = Guid.NewGuid() }, $"This is cluster {ClusterId}");
+        await RefusedAsync(one, Request() with { Fill = ["a"] }, "--from");
+        await LoseAsync(cluster, 2, 3);
+        await RefusedAsync(one, Request(3), "no response from node 2");
+
+        Assert.Equal(RecoveryProgress.None, one.Recovery.Progress);
+    }
+
+    [Fact]
+    public async Task A_cluster_without_the_record_is_referred_to_the_offline_command()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1, options => options.HoldUpgrade = true);
+
+        await RefusedAsync(cluster.Node(1), Request(), "recover-quorum");
+    }
+
+    private static RecoveryRequest Request(params int[] lost) => new([.. lost.Select(id => new NodeId(id))], ClusterId);
+
+    private static async Task RefusedAsync(ReplicaHost via, RecoveryRequest request, string reason)
+    {
+        ClusterException error =
+            await Assert.ThrowsAsync<ClusterException>(() => via.Recovery.RecoverAsync(request, default));
+        Assert.Contains(reason, error.Message, StringComparison.Ordinal);
+    }
+
+    private static Task UntilRecordedAsync(HostCluster cluster) => UntilAsync(
+        () => cluster.Hosts.All(host => host.Placement.View is { Catalog.HasRecord: true, Placement.HasRecord: true }));
+
+    // Returns the first survivor.
+    private static async Task<ReplicaHost> LoseAsync(HostCluster cluster, params int[] nodes)
+    {
+        await UntilRecordedAsync(cluster);
+        Array.ForEach(nodes, node => cluster.Network.Isolate(new(node)));
+        await Task.WhenAll(Array.ConvertAll(nodes, cluster.Node).Select(cluster.StopNodeAsync));
+        cluster.Network.Heal();
+        return cluster.Hosts.MinBy(host => host.NodeId)!;
+    }
+
+    // Writes each group's name into it, on all its data replicas.
+    private static async Task WriteAsync(HostCluster cluster, params string[] groups)
+    {
+        foreach (string group in groups)
+        {
+            await RetryAsync(() => cluster.Node(1).OpenStore(group).PutAsync(KeyOf(group), group));
+            await UntilAsync(
+                () => cluster.Node(1).Router.IsPlaced(group) || cluster.HostsOf(group).Length == cluster.Hosts.Count);
+            await Task.WhenAll(cluster.HostsOf(group).Where(host => !host.FindGroup(group)!.Client.IsWitness)
+                .Select(host => ReadAsync(host, group)));
+        }
+    }
+
+    private static Task<string?> ReadAsync(ReplicaHost host, string group) =>
+        RetryAsync(() => host.OpenStore(group).GetStringAsync(KeyOf(group)));
+
+    private static string KeyOf(string group) => Enumerable.Range(0, 100).Select(number => $"key{number}").First(
+        key => !PartitionName.TryParse(group, out PartitionName name)
+            || PartitionKey.PartitionOf(key, name.Count) == name.Index);
+
+    private static int EpochOf(HostCluster cluster, string group) =>
+        cluster.HostsOf(group).Max(host => host.FindGroup(group)!.Duties!.Machine.PublishedHead?.Epoch ?? 0);
+}
