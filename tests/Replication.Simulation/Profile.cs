@@ -6,6 +6,7 @@ using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Networks;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Recovering;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
 using Replication.Testing.Simulation.Streams;
@@ -69,6 +70,9 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         FaultIntervalMilliseconds = 500,
     });
 
+    /// <summary>Gets the loss of nodes, and the recovery from it.</summary>
+    public static Profile Recovery { get; } = new("recovery", LostNodesRun.Draw);
+
     /// <summary>What the search for planted bugs draws.</summary>
     public static Profile Mixed { get; } = new("mixed", SimulationProfiles.Mixed);
 
@@ -100,7 +104,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
     private static IEnumerable<Profile> All =>
-        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals];
+        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals, Recovery];
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm

@@ -52,6 +52,7 @@ internal static class SimulationRun
             {
                 SubjectKind.Geo => GeoRun.Execute(run, trace, recording),
                 SubjectKind.Mesh => MeshRun.Execute(run, trace, recording),
+                SubjectKind.Recovery => Recovering.LostNodesRun.Execute(run, trace),
                 SubjectKind.Streams => StreamRun.Execute(run, trace, recording),
                 _ => ExecuteCluster(run, trace, recording, subject),
             });

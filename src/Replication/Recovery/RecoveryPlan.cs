@@ -10,7 +10,7 @@ namespace Replication.Recovery;
 /// <summary>What one recovery does. No two plans that a node has saved have the same number.</summary>
 /// <param name="Number">The recovery's number.</param>
 /// <param name="Lost">The lost nodes, including those of earlier recoveries.</param>
-/// <param name="CatalogNodes">The survivors that apply the catalog's log.</param>
+/// <param name="CatalogNodes">The nodes that wait until they have applied the record of the recovery.</param>
 /// <param name="Groups">The groups without a majority.</param>
 internal sealed record RecoveryPlan(
     long Number, ImmutableSortedSet<NodeId> Lost, IReadOnlyList<NodeId> CatalogNodes, IReadOnlyList<GroupPlan> Groups)

@@ -38,9 +38,10 @@ internal static class RecoveryPlanner
             }
         }
 
-        Membership members = groups.Find(group => group.Id == catalog.Id)?.Target ?? catalog.Members;
-        NodeId[] appliers = [.. members.Members.Where(member => member.HoldsData).Select(member => member.Id)];
-        return new RecoveryPlan(number, survivors.Lost, appliers, groups);
+        // An uncommitted entry may have added a learner, which would then never get the record.
+        IEnumerable<RaftMember> appliers = groups.Find(group => group.Id == catalog.Id)?.FirstMembers.Members
+            ?? catalog.Members.Members.Where(member => member.Role == MemberRole.Voter);
+        return new RecoveryPlan(number, survivors.Lost, [.. appliers.Select(member => member.Id)], groups);
     }
 
     public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);

@@ -73,13 +73,10 @@ public sealed class LostNodesTests : IDisposable
         Assert.Equal((true, 1L), (resumed.IsResumed, resumed.Plan!.Number));
         Assert.Equal("a", await RetryAsync(() => handle.GetStringAsync(KeyOf("a"))));
         await CreateAsync(one, "b");
-        ReplicaHost later = await cluster.StartJoinerAsync(6);
-        await RetryAsync(async () =>
-        {
-            await one.Cluster.AddNodeAsync(Member(6));
-            return true;
-        });
-        await UntilAsync(() => later.Recovery.Progress.Refused.Count == 3);
+        ReplicaHost later = await AddAsync(cluster, one, 6);
+        await UntilAsync(() => later.Recovery.Progress.Refused.Count == 3 && later.Groups.Contains("a"));
+        await UntilAsync(() => cluster.Hosts.All(
+            host => host.Status("a").Raft.Membership.Members.All(member => member.Id.Value is 1 or 2 or 6)));
 
         // A lost node that returns gets no answer, so it never learns of the new terms.
         ReplicaHost zombie = await cluster.StartNodeAsync(3);
@@ -117,7 +114,8 @@ public sealed class LostNodesTests : IDisposable
         Assert.Null(await GetAsync(two, Store));
         await PutAsync(two, Store, "new");
         Assert.Equal(2, EpochOf(cluster, Store));
-        Assert.Null(cluster.Node(3).Fault);
+        await AddAsync(cluster, two, 4);
+        await UntilAsync(() => $"{cluster.Node(3).Status(Store).Raft.Membership}" == "(2 3:Witness 4)");
     }
 
     [Fact]
@@ -188,6 +186,16 @@ public sealed class LostNodesTests : IDisposable
 
     private static Task UntilRecordedAsync(HostCluster cluster) => UntilAsync(
         () => cluster.Hosts.All(host => host.Placement.View is { Catalog.HasRecord: true, Placement.HasRecord: true }));
+
+    private static async Task<ReplicaHost> AddAsync(HostCluster cluster, ReplicaHost via, int node)
+    {
+        ReplicaHost added = await cluster.StartJoinerAsync(node);
+        return await RetryAsync(async () =>
+        {
+            await via.Cluster.AddNodeAsync(Member(node));
+            return added;
+        });
+    }
 
     // Returns the first survivor.
     private static async Task<ReplicaHost> LoseAsync(HostCluster cluster, params int[] nodes)

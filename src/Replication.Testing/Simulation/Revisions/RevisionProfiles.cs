@@ -43,7 +43,7 @@ internal static class RevisionProfiles
     public static SimulationConfig WithRevisions(SimulationConfig config)
     {
         if (config.Subject is SubjectKind.Log or SubjectKind.Machine or SubjectKind.Geo or SubjectKind.Mesh
-                or SubjectKind.Streams
+                or SubjectKind.Streams or SubjectKind.Recovery
             || config.HasCustomEngine)
         {
             return config;

@@ -22,7 +22,7 @@ internal static class Shrinker
         run ??= static smaller => SimulationRun.Execute(smaller);
         ShrinkSearch search = new(run, options, failed);
         if (failed.Config.Subject is Subjects.SubjectKind.Geo or Subjects.SubjectKind.Mesh
-            or Subjects.SubjectKind.Streams)
+            or Subjects.SubjectKind.Streams or Subjects.SubjectKind.Recovery)
         {
             // Its operations and most of its faults follow from the seed, not from the plan.
             return new ShrinkResult(failed, 0);

@@ -20,4 +20,7 @@ internal enum SubjectKind
 
     /// <summary>A linked log with producers and consumers, in a <see cref="Simulation.Streams.StreamRun"/>.</summary>
     Streams,
+
+    /// <summary>Groups that lose their majority, in a <see cref="Recovering.LostNodesRun"/>.</summary>
+    Recovery,
 }

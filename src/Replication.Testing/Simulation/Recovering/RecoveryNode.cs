@@ -1,0 +1,70 @@
+using Replication.Errors;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Testing.Disks;
+
+namespace Replication.Testing.Simulation.Recovering;
+
+/// <summary>A node of a <see cref="RecoveryWorld"/> through all its processes.</summary>
+internal sealed class RecoveryNode(RecoveryWorld world, RaftMember member)
+{
+    private long _startAt;
+    private bool _isDoomed;
+
+    public RecoveryWorld World => world;
+
+    public NodeId Id => member.Id;
+
+    public bool IsWitness => !member.HoldsData;
+
+    public SimulatedDisk Disk { get; } = new(world.Random.Next());
+
+    public RecoveryProcess? Process { get; private set; }
+
+    public int Crashes { get; private set; }
+
+    public bool IsLost { get; private set; }
+
+    public void Step()
+    {
+        if (IsLost || world.Milliseconds < _startAt)
+        {
+            return;
+        }
+
+        try
+        {
+            Process ??= new RecoveryProcess(this);
+            Process.Step();
+        }
+        catch (StorageFailedException) when (_isDoomed)
+        {
+            LosePower();
+        }
+    }
+
+    /// <summary>May cut the power at this point of the process.</summary>
+    public void MayCrash(double chance)
+    {
+        if (world.CrashesLeft > 0 && world.Random.Chance(chance))
+        {
+            (world.CrashesLeft, _isDoomed) = (world.CrashesLeft - 1, true);
+            throw new StorageFailedException("The power is gone.", new IOException());
+        }
+    }
+
+    public void LosePower()
+    {
+        world.Write($"{Id} loses power");
+        (Process, _isDoomed, Crashes) = (null, false, Crashes + 1);
+        _startAt = world.Milliseconds + world.Random.LogBetween(20, 2_000);
+        Disk.EndProcess();
+        Disk.LosePower(new PowerLoss(world.Pick(Enum.GetValues<SectorLoss>()), world.Pick(Enum.GetValues<NameLoss>())));
+    }
+
+    public void Lose()
+    {
+        world.Write($"{Id} is lost");
+        (Process, IsLost) = (null, true);
+    }
+}
