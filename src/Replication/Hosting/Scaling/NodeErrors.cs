@@ -16,8 +16,8 @@ internal static class NodeErrors
     public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
 
     public static ClusterException Silent(ClusterMember node) => Refusal(
-        $"Node {node.NodeId} does not respond at {node.Address}. Initialize it with 'replication init --join true' "
-        + "and this cluster's id, start it, and add it again. Its log says why a connection is refused.");
+        $"Node {node.NodeId} does not respond at {node.Address}. Its log says why a connection is refused. Add an "
+        + "empty node with 'replication node add ADDRESS'; one with a chosen id needs 'replication init --join true'.");
 
     public static ClusterException Full() =>
         Refusal($"The cluster has its limit of {Membership.MembersMax} nodes. Remove one first.");
@@ -42,7 +42,8 @@ internal static class NodeErrors
             throw Refusal(
                 $"Node {old.Id} is already in the cluster, at {old.Address}"
                 + (old.Region.Length > 0 ? $" in region '{old.Region}'" : " without a region")
-                + ". Give a new node an id that was never used. To change this one, use 'replication members'. "
+                + ". Add a new node with 'replication node add ADDRESS', which picks an id that was never used. "
+                + "To change this one, use 'replication members'. "
                 + "If it was added by mistake, remove it first.");
         }
     }
