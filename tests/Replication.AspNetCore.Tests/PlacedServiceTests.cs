@@ -41,6 +41,33 @@ public sealed class PlacedServiceTests : Applications
             nodes.Count(node => !Node(node).GetLeadershipToken("placed").IsCancellationRequested) == 1));
     }
 
+    [Fact]
+    public async Task An_injected_store_works_after_it_is_placed_and_its_node_restarts_without_a_replica()
+    {
+        IHost[] nodes = [.. Enumerable.Range(1, 3).Select(Create)];
+        await Task.WhenAll(nodes.Select(node => node.StartAsync()));
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        await ReadyAsync(nodes);
+        IKeyValueStore[] stores = [.. nodes.Select(node => node.Services.GetRequiredService<IKeyValueStore>())];
+        await RetryAsync(() => stores[0].PutAsync("k", "v"));
+
+        await RetryAsync(() => client.UpdateStoreAsync("orders", 1));
+        await Waiting.UntilAsync(() => Task.FromResult(nodes.Sum(node => Node(node).Host.Groups.Count) == 1));
+        int empty = Array.FindIndex(nodes, node => Node(node).Host.Groups.Count == 0);
+        Assert.Equal("v", await stores[empty].GetStringAsync("k"));
+        await nodes[empty].StopAsync();
+        nodes[empty] = Create(empty + 1);
+        await nodes[empty].StartAsync();
+        await ReadyAsync(nodes);
+
+        Assert.Equal("v", await nodes[empty].Services.GetRequiredService<IKeyValueStore>().GetStringAsync("k"));
+        Assert.Empty(Node(nodes[empty]).Host.Groups);
+
+        IHost Create(int node) => Build(
+            SettingsOf(node), (services, section) => services.AddReplicationNode(section).AddKeyValueStore("orders"));
+    }
+
     private static IDistributedCache CacheOf(IHost node) => node.Services.GetRequiredService<IDistributedCache>();
 
     private static IReplicatedLog LogOf(IHost node) => node.Services.GetRequiredService<IReplicatedLog>();

@@ -51,7 +51,8 @@ internal sealed class DevCluster(string path, Uri[] addresses, NodeSettings shar
             await StartNodeAsync(member, stop);
         }
 
-        while (_hosts.Any(host => shared.Hosted.Any(group => host.Status(group).Raft.Leader.IsNone)))
+        while (_hosts.Any(host => shared.Hosted.Any(group =>
+            host.FindGroup(group)?.Client.Status is { IsInTransit: false, Raft.Leader.IsNone: true })))
         {
             ThrowIfFaulted();
             await Task.Delay(20, stop);
