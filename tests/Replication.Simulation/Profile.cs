@@ -92,7 +92,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("streams", StreamRun.Draw), 1),
         (new("encryption", SimulatedEncryption.Draw), 2),
         (new("placement", PlacementProfile.Draw), 2),
-        (new("nodes", PlacementProfile.DrawNodes), 2),
+        (new("nodes", PlacementProfile.DrawNodes), 1),
         (new("etcd", GeoProfile.DrawEtcd), 1),
     ];
 

@@ -159,8 +159,8 @@ public sealed class ReplicaHostOptions
     /// <value>The default value is 10 min. From five times <see cref="ElectionTimeoutMax"/> to 30 days.</value>
     public TimeSpan ReplaceVoterAfter { get; set; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Gets or sets how long a slow disk or an imbalance must last before self-healing moves a leader.
-    /// </summary>
+    /// <summary>Gets or sets how long a slow disk or an imbalance must last before self-healing moves a leader,
+    /// and how long a restarted node runs before the leaders of its partitions are spread again.</summary>
     /// <value>The default value is 1 min. From five times <see cref="ElectionTimeoutMax"/> to 30 days.</value>
     public TimeSpan MoveLeaderAfter { get; set; } = TimeSpan.FromMinutes(1);
 

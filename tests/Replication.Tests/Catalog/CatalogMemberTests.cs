@@ -9,10 +9,12 @@ namespace Replication.Tests.Catalog;
 
 public sealed class CatalogMemberTests
 {
-    [Fact]
-    public async Task The_catalog_works_after_every_founder_is_replaced()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_catalog_works_after_every_founder_is_replaced(bool holdsUpgrade)
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync();
+        await using HostCluster cluster = await StartNodesAsync(3, holdsUpgrade);
         await CreateAsync(cluster.Node(1), "a");
         await PutAsync(cluster.Node(1), "a", "kept");
 
@@ -29,10 +31,12 @@ public sealed class CatalogMemberTests
         Assert.Equal("kept", await GetAsync(last, "a"));
     }
 
-    [Fact]
-    public async Task A_node_can_be_stopped_as_soon_as_it_has_removed_itself()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_node_can_be_stopped_as_soon_as_it_has_removed_itself(bool holdsUpgrade)
     {
-        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        await using HostCluster cluster = await StartNodesAsync(2, holdsUpgrade);
         await CreateAsync(cluster.Node(1), "a");
 
         await ChangeAllAsync(cluster.Node(2), new() { Removed = [new(2)] });
@@ -100,4 +104,12 @@ public sealed class CatalogMemberTests
         Assert.Equal("a*", await ListAsync(two));
         Assert.Equal("value", await GetAsync(two, "a"));
     }
+
+    private static Task<HostCluster> StartNodesAsync(int nodes, bool holdsUpgrade) => HostCluster.StartAsync(
+        options =>
+        {
+            CatalogCluster.Configure(options);
+            options.HoldUpgrade = holdsUpgrade;
+        },
+        founders: [.. Enumerable.Range(1, nodes).Select(Member)]);
 }

@@ -45,8 +45,8 @@ public sealed class PlacedCreationTests
     [Fact]
     public async Task Bad_layouts_and_taken_names_are_refused()
     {
-        await using HostCluster cluster =
-            await PlacedCluster.StartAsync(1, options => options.GroupCommitRules["safe"] = new CopyRule(2));
+        await using HostCluster cluster = await PlacedCluster.StartAsync(1, options =>
+            (options.GroupCommitRules["safe"], options.MaxLevel) = (new CopyRule(2), ClusterLevel.Placement));
         ReplicaHost host = cluster.Node(1);
         foreach ((int length, int replicas, int partitions) in
             new[] { (1, 0, 1), (1, 10, 1), (1, 1, 0), (1, 1, 1025), (119, 1, 1) })

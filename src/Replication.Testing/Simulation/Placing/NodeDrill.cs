@@ -18,6 +18,8 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
 
     private SimulatedGroup Catalog => cluster.Groups[^1];
 
+    private NodeId Excluded => new(cluster.Config.ExcludedNode);
+
     private NodeId Lost => cluster.Founders.Ids().FirstOrDefault(node => cluster.Node(node).IsLost);
 
     public void Run()
@@ -25,13 +27,13 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
         until(() => State.Count == 0 || Roster.Groups.Count < Groups.Length ? "a group is not listed" : null);
 
         // Nobody repeats the requests that were made during the faults.
-        Ask(_ => Undrain(), () => Lost.IsNone ? FindUnfinished() : null);
-        Ask(plan => Undrain() ?? AddAll(plan), () => FindUnadmitted() ?? FindUnhealed());
+        Ask(Unblock, () => Lost.IsNone ? FindUnfinished() : null);
+        Ask(plan => Unblock(plan) ?? AddAll(plan), () => FindUnadmitted() ?? FindUnhealed());
         Ask(
-            plan => Undrain() ?? AddAll(plan) ?? (PlacementCommand?)UnpinAll()
+            plan => Unblock(plan) ?? AddAll(plan) ?? (PlacementCommand?)UnpinAll()
                 ?? (Roster.Find(Lost)?.State is NodeState.Active or NodeState.Joining ? plan.Remove(Lost) : null),
             FindUnfinished);
-        if (cluster.Config.ExcludedNode == 0 && cluster.Violation is null)
+        if (Excluded.IsNone && cluster.Violation is null)
         {
             ChangeAllGroups();
         }
@@ -100,14 +102,18 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
         return $"the catalog does not apply {command}";
     });
 
-    private PlacementCommand? Undrain() => State.Draining.Where(node => Roster.Find(node)?.State != NodeState.Leaving)
-        .Select(PlacementCommand (node) => new SetDraining(node, IsDraining: false)).FirstOrDefault();
+    // A draining node gets no vote. An excluded one may have got one while all groups were pinned.
+    private PlacementCommand? Unblock(NodePlan plan) =>
+        State.Draining.FirstOrDefault(id => Roster.Find(id)?.State != NodeState.Leaving) is { IsNone: false } node
+            ? new SetDraining(node, IsDraining: false)
+            : plan.Nodes.IsVoter(Excluded) ? plan.Remove(Excluded) : null;
 
     private Unpin? UnpinAll() =>
         Roster.Groups.Values.Where(group => group.IsPinned).Select(group => new Unpin(group.Id)).FirstOrDefault();
 
     private ChangeNodes? AddAll(NodePlan plan) => cluster.Founders.Members
-        .Where(node => node.Id != Lost && Roster.Find(node.Id)?.State is not (NodeState.Active or NodeState.Joining))
+        .Where(node => node.Id != Lost && node.Id != Excluded
+            && Roster.Find(node.Id)?.State is not (NodeState.Active or NodeState.Joining))
         .Select(node => plan.Add(node, NodeId.None)).FirstOrDefault();
 
     private string? FindUnadmitted() => Roster.NodesIn(NodeState.Joining).Where(node => node.Id != Lost)
@@ -117,7 +123,7 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
         ? null
         : Groups.Append(Catalog)
             .Where(group => MembersOf(group).IsVoter(Lost) && Roster.ActiveMembers().Ids()
-                .Any(node => !MembersOf(group).IsVoter(node) && node.Value != cluster.Config.ExcludedNode))
+                .Any(node => !MembersOf(group).IsVoter(node) && node != Excluded))
             .Select(group => $"{group.Name} has a lost voter and a spare: {MembersOf(group)}").FirstOrDefault();
 
     private string? FindUnfinished()
@@ -145,6 +151,6 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
             && (recorded.IsPinned
                 ? IsStranded(recorded) || !members.Ids().Any(recorded.Evicted.Contains)
                 : members.Members.SequenceEqual(
-                    Roster.ActiveMembers().Members.Where(node => node.Id.Value != cluster.Config.ExcludedNode)));
+                    Roster.ActiveMembers().Members.Where(node => node.Id != Excluded)));
     }
 }

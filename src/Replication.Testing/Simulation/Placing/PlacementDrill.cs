@@ -91,7 +91,8 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
 
     private string? FindUnfinished() => State.Groups
         .Select(group => ProblemOf(group) is { } problem ? $"{PlacementOracle.Describe(group)} {problem}" : null)
-        .FirstOrDefault(problem => problem is not null) ?? (State.Count == 0 ? "no group is placed" : State.IsRebalancing ? "the rebalance goes on" : null);
+        .FirstOrDefault(problem => problem is not null)
+        ?? (State.Count == 0 ? "no group is placed" : State.IsRebalancing ? "the rebalance goes on" : null);
 
     private string? ProblemOf(PlacedGroup placed)
     {

@@ -88,7 +88,8 @@ internal sealed class RosterOracle(SimulatedCluster cluster)
         }
 
         NodeId[] voters = [.. after.Members.VoterIds()];
-        if (voters.Length < before.Members.VoterIds().Count() && !before.Ids().Except(after.Ids()).Any(_givenUp.Contains)
+        if (voters.Length < before.Members.VoterIds().Count()
+            && !before.Ids().Except(after.Ids()).Any(_givenUp.Contains)
             && !_lists.Any(list => list.Members.VoterIds().SequenceEqual(voters)))
         {
             group.Oracle.Violate("nodes-tolerance", $"nobody asked for the fewer voters of {change}");

@@ -72,8 +72,9 @@ internal sealed class SimulatedController : IPlacementNode, ILogger
 
     public int RefusedCopies => _process.Executor.Turn.Disk.RefusedCopies;
 
-    public long? FreeBytes =>
-        _process.Executor.Turn.Disk.AvailableBytes is >= 0 and long free ? free - Cluster.Config.DiskReserveBytes : null;
+    public long? FreeBytes => _process.Executor.Turn.Disk.AvailableBytes is >= 0 and long free
+        ? free - Cluster.Config.DiskReserveBytes
+        : null;
 
     public int GroupCount => Cluster.Groups.Count(group => ReplicaOf(group.Id) is not null);
 

@@ -96,6 +96,17 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
 
     public async Task UnpinAsync(UnplacedGroup group, CancellationToken token)
     {
+        // An unreachable node has not proved its region. The group's leader checks it later.
+        NodePlan plan = loop.Agent.Plan();
+        NodeId excluded = MemberLists.Promoted(group.Members.Members, plan.Nodes.Members)
+            .FirstOrDefault(id => plan.View.HealthOf(id).IsReachable && !host.Allows(group.Name, id));
+        if (!excluded.IsNone)
+        {
+            throw Refusal(
+                $"The residency rules of '{group.Name}' exclude node {excluded}, so it cannot be on every node. Give "
+                + "it a number of replicas instead.");
+        }
+
         await client.ProposeAsync([new Unpin(group.Id)], token).ConfigureAwait(false);
         await client.ReadAsync(mayFound: false, token).ConfigureAwait(false);
         await ReachAsync(
