@@ -223,6 +223,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         >= Probe.EncryptionTurnedOn and <= Probe.PlainTextRewritten => config.HasEncryption,
         >= Probe.EtcdTransactionCommitted and <= Probe.EtcdRevisionJumped => config.HasEtcdClients,
         >= Probe.NodeReplaced and <= Probe.GroupPinned => config.ChangesNodes,
+        Probe.GroupSeeded => config.Declares,
         Probe.OneNodeCluster => config is { Nodes: 1, Subject: SubjectKind.Store },
         Probe.TwoNodeCluster => config.Nodes == 2,
         Probe.DeepAckChecked => config.IsDeep,

@@ -1,6 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Testing.Simulation.Declaring;
 using Replication.Testing.Simulation.Encrypting;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Faults;
@@ -57,6 +58,7 @@ internal sealed class SimulatedCluster
         Healing = new HealingOracle(this, run.Plan);
         Repairs = new RepairOracle(this);
         Placement = config.IsPlaced ? new PlacementOracle(this) : null;
+        Deployments = config is { Declares: true, ChangesNodes: true } ? new Deployments(this) : null;
     }
 
     /// <summary>Gets a node as it belongs to the groups.</summary>
@@ -93,6 +95,9 @@ internal sealed class SimulatedCluster
 
     /// <summary>Gets what watches over moves; null if every node hosts every group.</summary>
     public PlacementOracle? Placement { get; }
+
+    /// <summary>Gets what declares groups; null if the unplaced ones exist from the start.</summary>
+    public Deployments? Deployments { get; }
 
     /// <summary>Gets the groups. If they are placed, the last one is the catalog.</summary>
     public SimulatedGroup[] Groups { get; }

@@ -48,6 +48,9 @@ internal sealed class SimulatedGroup
     /// <summary>Gets whether only some nodes host it.</summary>
     public bool IsPlaced => Index < _cluster.Config.Partitions;
 
+    /// <summary>Gets whether every node has a replica from its first start.</summary>
+    public bool IsEverywhere => IsCatalog || (!IsPlaced && _cluster.Deployments is null);
+
     /// <summary>Gets the first members of a group that is not placed.</summary>
     public Membership Founders { get; }
 

@@ -282,6 +282,12 @@ internal sealed record SimulationConfig
     /// record, starts with three nodes, and changes them.</summary>
     public int UnplacedGroups { get; init; }
 
+    /// <summary>Gets whether the nodes pass the gate by themselves, and deploys declare the unplaced groups.</summary>
+    public bool Declares { get; init; }
+
+    /// <summary>Gets whether one founder of such a cluster first starts long after the others.</summary>
+    public bool HasLateFounder { get; init; }
+
     /// <summary>Gets how many groups are placed. A shrunk run keeps at least one.</summary>
     public int Partitions => IsPlaced ? Math.Max(1, Groups - UnplacedGroups) : 0;
 

@@ -108,6 +108,7 @@ internal static class SimulationRun
         if (cluster.Config.ChangesNodes)
         {
             new NodeOperator(cluster, plan).Step();
+            cluster.Deployments?.Step();
         }
 
         cluster.RunUntil(cluster.Config.SafetyMilliseconds * Millisecond);

@@ -237,6 +237,7 @@ internal static class CatalogCodec
         {
             Write(ref each, [new CatalogChange(group.Record, 0) { Source = group.Source }]);
             each.Write(group.IsFounded);
+            each.Write(group.HasLog);
         });
         PlacementFields.WriteGroupIds(ref writer, report.Pinned);
     }
@@ -251,7 +252,7 @@ internal static class CatalogCodec
     private static ReportedGroup ReadReportedGroup(ref StrictReader reader) =>
         ReadChanges(ref reader) is [{ Group.IsRemoved: false, Source: GroupSource.Declared or GroupSource.PerNode }
             only]
-            ? new ReportedGroup(only.Group, only.Source, reader.ReadBoolean())
+            ? new ReportedGroup(only.Group, only.Source, reader.ReadBoolean(), reader.ReadBoolean())
             : throw Malformed("a bad group in a report");
 
     private static void WriteReplicas(ref MessagePackWriter writer, ReplicaReport[] replicas)

@@ -25,7 +25,8 @@ internal static class Declarations
         return new(
             group.Record with { StateMachineType = "" },
             group.IsDeclared ? GroupSource.Declared : GroupSource.PerNode,
-            IsFounded: group.HasLog || margin > 0 || group.Record.Founders is not null);
+            IsFounded: group.HasLog || margin > 0 || group.Record.Founders is not null,
+            group.HasLog);
     }
 
     /// <summary>Chooses the next changes. Until the level is recorded, groups are only adopted.</summary>
@@ -37,12 +38,18 @@ internal static class Declarations
         CatalogState catalog = node.Catalog;
         return
         [
-            .. reports.SelectMany(report => report.Groups)
+            .. reports.SelectMany(report => report.Groups).Select(Reconsider)
                 .Where(group => IsOpen(catalog, group.Record.Name, group.Source))
                 .Where(group => group.IsFounded || catalog.HasRecord)
                 .OrderBy(group => (!group.IsFounded, group.Source)).DistinctBy(group => group.Record.Name)
                 .Select(Choose).OfType<CatalogChange>().Take(MaxBatch),
         ];
+
+        // After the gate, only a founder that missed it has such a group. It finds no majority by itself.
+        ReportedGroup Reconsider(ReportedGroup group) =>
+            catalog.HasRecord && group is { Source: GroupSource.Declared, HasLog: false, Record.Founders: null }
+                ? group with { IsFounded = false }
+                : group;
 
         CatalogChange? Choose(ReportedGroup group)
         {
@@ -90,10 +97,11 @@ internal static class Declarations
             && !group.Members.Members.SequenceEqual(cluster.Members)).Select(group => group.Record.Id),
     ];
 
-    /// <summary>Gets the record with which a node that has promised opens a new declaration.</summary>
+    /// <summary>Gets the record with which a node opens a declared group that its disk does not record.</summary>
     /// <returns>Null if the catalog has deleted the name, or creates the replicas by itself.</returns>
-    public static GroupRecord? RecordOf(GroupRecord declared, CatalogState catalog, int incarnation) =>
-        catalog.Find(declared.Name)?.In(incarnation).Group switch
+    public static GroupRecord? RecordOf(
+        GroupRecord declared, ClusterLevel promised, CatalogState catalog, int incarnation) =>
+        promised < ClusterLevel.Record ? declared : catalog.Find(declared.Name)?.In(incarnation).Group switch
         {
             null => catalog.WasDeleted(declared.Name) ? null : declared with { IsSeeded = true },
             { IsPlaced: true } => null,

@@ -19,7 +19,7 @@ internal sealed record RecordReport(
     IReadOnlyList<GroupId> Pinned) : CatalogPacket;
 
 /// <summary>A group in a <see cref="RecordReport"/>. Only a founded one can have or get a history.</summary>
-internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, bool IsFounded);
+internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, bool IsFounded, bool HasLog);
 
 /// <summary>A node's progress through the gate. The numbers are sent between nodes.</summary>
 internal enum GateStage : byte

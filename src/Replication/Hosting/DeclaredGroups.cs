@@ -59,9 +59,8 @@ internal static class DeclaredGroups
     private static GroupRecord? Find(GroupRecord declared, ReplicaHostDefinition definition, HostCatalog catalog)
     {
         CatalogState saved = catalog.Saved.Catalog;
-        bool hasPromised = catalog.Vote.Level >= ClusterLevel.Record;
         GroupRecord? record = catalog.Find(declared.Name) ?? catalog.Find(declared.Id)
-            ?? (hasPromised ? Declarations.RecordOf(declared, saved, definition.Directory.Incarnation) : declared);
+            ?? Declarations.RecordOf(declared, catalog.Vote.Level, saved, definition.Directory.Incarnation);
         if (record is null or { IsRemoved: true } && saved.Find(declared.Name) is not { Replicas: > 0 })
         {
             definition.LoggerFactory.CreateLogger("Replication").RemovedGroupDefined(declared.Name);

@@ -42,7 +42,7 @@ public sealed partial class FolderLayerTests
         ["Replication.Transport"] = [.. Leaves, "Replication.Sessions", "Replication.Storage.Identity"],
         ["Replication.Groups"] = Seams,
         ["Replication.Placement"] = Groups,
-        ["Replication.Catalog"] = [.. Seams, "Replication.Placement"],
+        ["Replication.Catalog"] = [.. Groups, "Replication.Placement"],
         ["Replication.Recovery"] = [.. Groups, "Replication.Placement", "Replication.Catalog"],
         ["Replication.Backup"] =
         [

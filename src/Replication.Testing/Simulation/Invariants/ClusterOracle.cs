@@ -350,6 +350,12 @@ internal sealed partial class ClusterOracle
             return;
         }
 
+        if (index == 1 && !_group.IsPlaced && !_group.IsCatalog)
+        {
+            _cluster.Deployments?.Began(
+                _group, node, entry.Id, entry.Kind == EntryKind.Membership ? MembershipCodec.Read(entry.Payload) : null);
+        }
+
         Witnesses.Appended(node, entry.Kind, entry.Id);
         if (entry.Kind == EntryKind.Membership)
         {
@@ -440,6 +446,12 @@ internal sealed partial class ClusterOracle
             if (entry.Term < status.CurrentTerm.Value)
             {
                 _cluster.Probes.Reached(Probe.EntryFromEarlierTermCommitted);
+            }
+
+            if (_cluster.Deployments?.IsSeed(_group, index) == true)
+            {
+                // The catalog has committed it.
+                continue;
             }
 
             Witnesses.Committed(node, index, view.Membership, status.Membership);

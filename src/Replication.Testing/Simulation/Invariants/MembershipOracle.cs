@@ -37,7 +37,11 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
         }
 
         // Nobody but the leader that made it can have it by now.
-        CheckOrder(node, id, cluster.Nodes[node - 1].RaftOf(oracle.Group).CommitIndex.Value);
+        if (cluster.Deployments?.IsSeed(oracle.Group, id.Index.Value) != true)
+        {
+            CheckOrder(node, id, cluster.Nodes[node - 1].RaftOf(oracle.Group).CommitIndex.Value);
+        }
+
         int place = _entries.FindLastIndex(known => known.Id.Index <= id.Index) + 1;
         Membership membership = MembershipCodec.Read(entry.Payload);
         _entries.Insert(place, (id, membership));
@@ -66,7 +70,7 @@ internal sealed class MembershipOracle(ClusterOracle oracle, SimulatedCluster cl
         _seen[node] = (status.Membership, latest);
 
         // The founders are not in the log, so a node that joins does not know them.
-        bool isJoining = (oracle.Group.IsPlaced || latest.Find(new NodeId(node)) is null) && id == LogId.Zero
+        bool isJoining = (!oracle.Group.IsEverywhere || latest.Find(new NodeId(node)) is null) && id == LogId.Zero
             && status.Membership.Members.Count == 0;
         if (!isJoining && !latest.Equals(status.Membership))
         {

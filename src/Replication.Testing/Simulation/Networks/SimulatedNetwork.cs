@@ -69,7 +69,7 @@ internal sealed class SimulatedNetwork
         _cluster.Note(StateHash.Of(bytes.Span));
         if (_cluster.Trace is not null)
         {
-            string suffix = message is HealthReport or PlacementMessage ? string.Empty
+            string suffix = message is HealthReport or PlacementMessage or CatalogMessage ? string.Empty
                 : _cluster.Suffix(_cluster.Group(message.Group));
             _cluster.Write($"{from} -> {to} {Describe(message)}{suffix}");
         }
@@ -91,7 +91,7 @@ internal sealed class SimulatedNetwork
 
         Delivered++;
         receiver.Process!.Controller?.Received(link.From, message);
-        if (message is HealthReport or PlacementMessage
+        if (message is HealthReport or PlacementMessage or CatalogMessage
             || receiver.Process.Controller?.IsStalled(message.Group) == true
             || receiver.Process.Replicas.Find(_cluster.Group(message.Group).Index) is null)
         {

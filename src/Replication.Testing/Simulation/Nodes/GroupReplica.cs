@@ -117,8 +117,9 @@ internal sealed class GroupReplica
     private RaftConfig CoreConfig(SimulationConfig config, SimulatedNode node, GroupRecord? record) => new()
     {
         NodeId = new NodeId(node.Number),
-        Founders = record?.FoundersOn(new NodeId(node.Number))
-            ?? (Of.Founders.Find(new NodeId(node.Number)) is null ? Membership.None : Of.Founders),
+        Founders = record is { IsPlaced: true } or { IsSeeded: true } or { Founders: not null }
+            ? record.FoundersOn(new NodeId(node.Number))
+            : Of.Founders.Find(new NodeId(node.Number)) is null ? Membership.None : Of.Founders,
         Seed = config.Seed + ((ulong)node.Number * 1_000_003) + ((ulong)node.Boots * 7_919)
             + ((ulong)Of.Index * 15_485_863),
         HeartbeatInterval = TimeSpan.FromMilliseconds(config.HeartbeatMilliseconds),

@@ -12,6 +12,7 @@ using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
+using Replication.Testing.Simulation.Declaring;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
 using Replication.Testing.Simulation.Subjects;
@@ -65,12 +66,13 @@ internal sealed class NodeProcess : ITransport
             FlushesMax = config.LogFlushesMax,
         };
         Replicas = new ReplicaSet(groups.Length);
-        foreach (SimulatedGroup group in groups.Where(group => !group.IsPlaced))
+        foreach (SimulatedGroup group in groups.Where(group => group.IsEverywhere))
         {
             Open(group, Log.Recovered.GetValueOrDefault(group.Id));
         }
 
         Controller = config.IsPlaced || config.SelfHealing != SelfHealingMode.Off ? new(this, files) : null;
+        Recorder = node.Cluster.Deployments is null ? null : new SimulatedRecorder(this, files);
     }
 
     public SimulatedInbox Home { get; }
@@ -90,6 +92,8 @@ internal sealed class NodeProcess : ITransport
     public GroupExecutor Executor { get; }
 
     public SimulatedController? Controller { get; }
+
+    public SimulatedRecorder? Recorder { get; }
 
     public ReplicaSet Replicas { get; }
 

@@ -160,7 +160,7 @@ internal sealed partial class SimulatedNode : SimulationActor
 
     public void Send(NodeId receiver, PeerMessage message)
     {
-        if (message is not (HealthReport or PlacementMessage))
+        if (message is not (HealthReport or PlacementMessage or CatalogMessage))
         {
             SimulatedGroup group = Cluster.Group(message.Group);
             group.Oracle.Sending(Number, message);
@@ -264,7 +264,7 @@ internal sealed partial class SimulatedNode : SimulationActor
     {
         if (due.Kind == StartKind)
         {
-            if (due.Argument == Boots && !IsAlive && !IsLost)
+            if (due.Argument == Boots && !IsAlive && !IsLost && Cluster.Deployments?.IsAway(Number) != true)
             {
                 Start();
             }
@@ -418,7 +418,7 @@ internal sealed partial class SimulatedNode : SimulationActor
     {
         if (Cluster.Recording is { } recording)
         {
-            RaftStatus raft = RaftOf(Cluster.Groups.First(group => !group.IsPlaced));
+            RaftStatus raft = RaftOf(Cluster.Groups.First(group => group.IsEverywhere));
             recording.Became(Now, Number, raft.Role, raft.CurrentTerm);
         }
     }

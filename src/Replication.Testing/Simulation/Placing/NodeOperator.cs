@@ -42,7 +42,8 @@ internal sealed class NodeOperator(SimulatedCluster cluster, FaultPlan faults)
 
     public void Step()
     {
-        SimulatedGroup[] unlisted = [.. Oracle.Groups.Where(group => State.Roster.Find(group.Id) is null)];
+        SimulatedGroup[] unlisted =
+            [.. Oracle.Groups.Where(group => cluster.Deployments is null && State.Roster.Find(group.Id) is null)];
         if (cluster.Workload.IsStopped && unlisted is [])
         {
             return;
@@ -50,7 +51,7 @@ internal sealed class NodeOperator(SimulatedCluster cluster, FaultPlan faults)
 
         if (Pick(cluster.Nodes).Process?.Controller is { } controller)
         {
-            if (!State.HasRecord)
+            if (!State.HasRecord && cluster.Deployments is null)
             {
                 IEnumerable<SimulatedGroup> adopted = unlisted.Take(_losesNode ? unlisted.Length : 1);
                 CatalogChange gate = CatalogChange.OfLevel(ClusterLevel.Record, unlisted[0].Founders);

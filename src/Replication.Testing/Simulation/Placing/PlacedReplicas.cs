@@ -26,7 +26,8 @@ internal sealed class PlacedReplicas
     {
         (_process, _files) = (process, files);
         _random = new(Cluster.Config.Seed, RandomPurpose.Placement, ((Node.Boots + 1L) << 32) + Node.Number);
-        IReadOnlyList<GroupRecord> records = GroupCatalog.Read(files);
+        IReadOnlyList<GroupRecord> records =
+            [.. GroupCatalog.Read(files).Where(record => record.IsPlaced || Cluster.Deployments is null)];
         FreeCommand.FinishInterrupted(process.Log, files, records);
         _records = records.ToDictionary(record => record.Id);
         foreach (GroupRecord record in records.Where(record => record.HasReplica))

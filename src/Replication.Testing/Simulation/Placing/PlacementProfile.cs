@@ -95,9 +95,26 @@ internal static class PlacementProfile
         };
     }
 
+    /// <summary>Draws such a cluster whose unplaced groups are declared in deploys.</summary>
+    public static SimulationConfig DrawDeclarations(ulong seed) => DrawNodes(seed) with
+    {
+        Subject = SubjectKind.Store,
+        Groups = 4,
+        UnplacedGroups = 3,
+        Declares = true,
+        HasLateFounder = seed % 3 == 0,
+    };
+
     /// <summary>May add the permanent loss of a node, or an outage that self-healing takes for one.</summary>
     public static void AddFaults(SimulationConfig config, List<PlannedFault> faults)
     {
+        if (config.Declares)
+        {
+            // A cluster that loses a node before the gate keeps it closed.
+            faults.RemoveAll(fault => fault.Kind == FaultKind.Wipe);
+            return;
+        }
+
         RandomStream random = new(config.Seed, RandomPurpose.Placement, 1);
         if (LosesRegion(config.Seed) && config is { Nodes: 5, NamedRegions: 3, PlacedReplicas: 3 })
         {

@@ -53,6 +53,7 @@ internal sealed class SimulatedController : IPlacementNode, ILogger
         Catalog?.Catalog.Changed = () =>
         {
             Cluster.Placement!.Applied(Catalog.Catalog);
+            Cluster.Deployments?.Applied(Catalog.Catalog.State);
             Wake();
         };
         Wake();
@@ -104,7 +105,11 @@ internal sealed class SimulatedController : IPlacementNode, ILogger
             Agent.Heard(from, message as HealthReport);
         }
 
-        if (message is PlacementMessage placement)
+        if (message is CatalogMessage report)
+        {
+            _process.Recorder!.Received(from, report);
+        }
+        else if (message is PlacementMessage placement)
         {
             _inbox.Enqueue((from, placement));
             Wake();
@@ -119,7 +124,7 @@ internal sealed class SimulatedController : IPlacementNode, ILogger
 
     public FlushSummary ReadFlushes(Instant now) => _process.Executor.Turn.Disk.Flushes.Read(now);
 
-    public bool IsDormant(UnplacedGroup group) => ReplicaOf(group.Id) is null;
+    public bool IsDormant(UnplacedGroup group) => Cluster.Deployments is null && ReplicaOf(group.Id) is null;
 
     public void CatchUp(IReadOnlyList<GroupId> groups, Action done) =>
         throw new NotSupportedException("The catalog follows no group here.");

@@ -410,4 +410,7 @@ internal enum Probe
 
     /// <summary>The record pinned a group that an operator had changed.</summary>
     GroupPinned,
+
+    /// <summary>The catalog gave a declared group other first members than the founders.</summary>
+    GroupSeeded,
 }
