@@ -93,7 +93,6 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("encryption", SimulatedEncryption.Draw), 2),
         (new("placement", PlacementProfile.Draw), 2),
         (new("nodes", PlacementProfile.DrawNodes), 1),
-        (new("nodes", PlacementProfile.DrawNodes), 2),
         (new("declarations", PlacementProfile.DrawDeclarations), 1),
         (new("etcd", GeoProfile.DrawEtcd), 1),
     ];
