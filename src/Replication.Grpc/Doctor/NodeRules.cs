@@ -54,7 +54,8 @@ internal static class NodeRules
                     : "Start the node, or check its log, its address and the network. If it is lost for good, replace "
                         + (RecordRules.RecordOf(survey) is not null
                             ? $"it with 'replication node replace {node.Id} ADDRESS'."
-                            : survey.Placement.Groups.Count > 0 ? "it with 'replication node add', 'drain' and 'remove'."
+                            : survey.Placement.Groups.Count > 0
+                                ? "it with 'replication node add', 'drain' and 'remove'."
                             : "it with 'replication members'."));
         }
     }

@@ -66,8 +66,8 @@ internal sealed class LeaderPoll(ITransport transport, Func<GroupId, RaftStatus?
         {
             return bytes is not [RecordVersion, QueryTag or ReplyTag, ..] ? null : Decode(
                 bytes,
-                static (ref r) =>
-                    new Packet(r.ReadByte(), r.ReadInt64(), ReadList(ref r, ReadGroupId), ReadList(ref r, ReadGroupId)));
+                static (ref r) => new Packet(
+                    r.ReadByte(), r.ReadInt64(), ReadList(ref r, ReadGroupId), ReadList(ref r, ReadGroupId)));
         }
         catch (MessagePackSerializationException)
         {

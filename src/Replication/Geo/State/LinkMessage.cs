@@ -133,8 +133,8 @@ internal sealed record LinkMessage(
     [JsonPropertyName("Peer")]
     public Guid? Peer { get; init; }
 
-    /// <summary>Gets the sender's nodes, which a <see cref="LinkCall.Describe"/> may announce. Release 0.3 ignores them,
-    /// and its reply lacks <see cref="IsDone"/>.</summary>
+    /// <summary>Gets the sender's nodes, which a <see cref="LinkCall.Describe"/> may announce. Release 0.3 ignores
+    /// them, and its reply lacks <see cref="IsDone"/>.</summary>
     [JsonPropertyName("Nodes")]
     public NodeList? Nodes { get; init; }
 

@@ -14,6 +14,6 @@ internal sealed record NodeList(
 
     /// <summary>Replaces former nodes with the current ones. Returns the same instance if it lists none.</summary>
     public ClusterAddress Renew(ClusterAddress cluster) => Current.Length > 0 && cluster.Endpoints.Any(Former.Contains)
-        ? cluster with { Endpoints = [.. Current.Union(cluster.Endpoints.Except(Former)).Take(LinkChecks.MaxEndpoints)] }
+        ? new([.. Current.Union(cluster.Endpoints.Except(Former)).Take(LinkChecks.MaxEndpoints)], cluster.ClusterId)
         : cluster;
 }

@@ -111,7 +111,7 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     public async Task A_late_founder_of_the_release_stops_and_can_be_upgraded()
     {
         await Task.WhenAll(
-            Enumerable.Range(1, 2).Select(node => Cluster.Nodes.StartAsync(node, at => at with { Assembly = Current })));
+            Enumerable.Range(1, 2).Select(id => Cluster.Nodes.StartAsync(id, at => at with { Assembly = Current })));
         await PassGateAsync();
         Task<List<string>> inserts = StartLoad();
 
