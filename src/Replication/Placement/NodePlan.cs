@@ -143,7 +143,18 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
     private RaftMember[] StepTo(GroupStatus status, RaftMember[] wanted, bool isCatalog, out string? obstacle)
     {
         Membership present = status.Raft.Membership;
-        RaftMember[] next = MemberLists.NextStep(present.Members, wanted);
+
+        // Raft adds a witness only if the other voters are a majority. One that must wait delays no learner.
+        RaftMember[] added = Array.FindAll(wanted, member => !member.HoldsData && present.Find(member.Id) is null);
+        RaftMember[] waiting = present.Members.VoterIds().Except(wanted.VoterIds()).Any() ? []
+            : [.. added.Skip(wanted.VoterIds().Count() - added.Length - 1)];
+        RaftMember[] next = MemberLists.NextStep(present.Members, [.. wanted.Except(waiting)]);
+        if (waiting is [var witness, ..] && next.SequenceEqual(present.Members))
+        {
+            obstacle = $"Witness {witness.Id} needs another voter with data. Add a node.";
+            return next;
+        }
+
         bool dropsWorkingVoter =
             present.Members.VoterIds().Except(next.VoterIds()).Any(id => MembershipDriver.IsActive(status, id));
         obstacle = next.Select(ObstacleOf).FirstOrDefault(text => text is not null);

@@ -161,6 +161,7 @@ internal sealed class LostNodesRun(RecoveryWorld world)
         ];
         (world.HasMessageFaults, world.CrashesLeft, world.SavesRecords) = (true, 2, Random.Chance(0.6));
         bool isCatalogStale = Random.Chance(0.5);
+        bool aimsAtSwap = !isCatalogStale && Random.Chance(0.5);
         for (int step = (int)Random.Between(3, 12), creation = Random.Below(8); step > 0; step--)
         {
             foreach (RecoveryNode node in world.Nodes.Except(doomed))
@@ -173,7 +174,14 @@ internal sealed class LostNodesRun(RecoveryWorld world)
             RecoveryProcess via = world.Running.MaxBy(process => process.Applied.Placement.Version)!;
             via.ProposeToCatalog(
                 step == creation ? CatalogCodec.WriteChanges([.. Partitions("late", 2, 3)]) : DrawMove(via));
-            world.Run(Random.Between(100, 1_200));
+            if (world.Run(Random.Between(100, 1_200), () => aimsAtSwap && FindSwap() is not null))
+            {
+                // The new voters keep their majority, and the old ones lose theirs.
+                Membership joint = FindSwap()!;
+                IEnumerable<NodeId> old = joint.Outgoing.VoterIds().OrderBy(joint.Members.VoterIds().Contains);
+                doomed = [.. old.Take(2).Select(id => world.Nodes[id.Value - 1])];
+                break;
+            }
         }
 
         Array.ForEach(doomed, node => node.Lose());
@@ -182,6 +190,11 @@ internal sealed class LostNodesRun(RecoveryWorld world)
         world.Lagging.Clear();
         world.SavesRecords = true;
     }
+
+    // Finds a joint configuration that most of its members have.
+    private Membership? FindSwap() => world.Running.SelectMany(process => process.Hosted.All)
+        .Select(replica => replica.Group.Raft.Membership).Where(members => members.IsJoint)
+        .CountBy(members => members).FirstOrDefault(same => same.Value > 2).Key;
 
     private byte[] DrawMove(RecoveryProcess via)
     {
