@@ -34,7 +34,8 @@ internal static class StoreUpdateCommand
     private static async Task UnpinAsync(ClientContext context, string name)
     {
         await context.GetGroupsAsync();
-        using ReplicationClient patient = new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
+        using ReplicationClient patient =
+            new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
         await Terminal.WithProgressAsync("Updating", patient.UpdateStoreAsync(name, replicas: null));
         context.Print($"'{name}' is on every node.", new() { ["name"] = name, ["replicas"] = null });
     }

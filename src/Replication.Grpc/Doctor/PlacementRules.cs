@@ -71,7 +71,8 @@ internal static class PlacementRules
         foreach (MoveInfo move in placement.Moves.Where(move => move.Obstacle is not null))
         {
             yield return new(
-                FindingKind.StuckMove, Severity.Warning, $"A move{(move.To.IsNone ? "" : $" to node {move.To}")} cannot proceed. {move.Obstacle}",
+                FindingKind.StuckMove, Severity.Warning,
+                $"A move{(move.To.IsNone ? "" : $" to node {move.To}")} cannot proceed. {move.Obstacle}",
                 "Remove the cause, and the move continues."
                     + (move.To.IsNone ? "" : " To give up on its target, drain that node."))
             { Groups = [move.Group] };

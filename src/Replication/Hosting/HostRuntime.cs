@@ -135,7 +135,8 @@ internal sealed class HostRuntime : IAsyncDisposable
     public int RefusedCopies => _disk.RefusedCopies;
 
     /// <summary>Gets the disk space above the reserve; null until it is measured.</summary>
-    public long? FreeBytes => _disk.AvailableBytes is >= 0 and long free ? free - _parts.Options.DiskReserveBytes : null;
+    public long? FreeBytes =>
+        _disk.AvailableBytes is >= 0 and long free ? free - _parts.Options.DiskReserveBytes : null;
 
     public IEnumerable<GroupId> GroupIds => _places.Select(place => place.Key);
 

@@ -25,7 +25,7 @@ public sealed class FullNodeTests
         }
 
         // A full node first writes checkpoints, so they must exist before the disks are sized.
-        foreach (HostedGroup group in cluster.Hosts.SelectMany(each => each.Groups, (each, name) => each.FindGroup(name)!))
+        foreach (HostedGroup group in cluster.Hosts.SelectMany(on => on.Groups, (on, name) => on.FindGroup(name)!))
         {
             await UntilAsync(() =>
             {

@@ -8,7 +8,7 @@ namespace Replication.Hosting.Routing;
 /// <summary>Runs a host's calls on a replica of one group, and on another if that one leaves. Thread-safe.</summary>
 /// <param name="router">The host's router.</param>
 /// <param name="group">The group's name.</param>
-/// <param name="own">The group, if it is unplaced so far. It gets all calls, without retries, until it is placed.</param>
+/// <param name="own">The group, if it is unplaced. It gets all calls, without retries, until it is placed.</param>
 internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? own = null)
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));

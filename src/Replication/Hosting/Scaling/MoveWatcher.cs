@@ -15,7 +15,8 @@ internal sealed class MoveWatcher(IClusterCalls calls, TimeProvider time)
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(200);
 
     /// <summary>Waits until a node is empty, or for all moves if it is none.</summary>
-    public Task<ClusterPlacement> WaitAsync(NodeId node, IProgress<ClusterPlacement>? progress, CancellationToken token) =>
+    public Task<ClusterPlacement> WaitAsync(
+        NodeId node, IProgress<ClusterPlacement>? progress, CancellationToken token) =>
         WaitAsync(node.IsNone ? MoveGoal.AllMoves : MoveGoal.Drain(node), progress, token);
 
     public async Task<ClusterPlacement> WaitAsync(
