@@ -18,6 +18,7 @@ namespace Replication.SystemTests.Upgrades;
 /// encryption, a standby and backups.</summary>
 /// <remarks>A leadership transfer must end within one election timeout, also on a busy machine.</remarks>
 [Collection(nameof(UpgradeTestBase))]
+[Trait("Size", "Full")]
 public sealed class PlacedUpgradeTests(ITestOutputHelper output)
     : UpgradeTestBase(output, "4b21e51e", "--election-timeout-min", "2s", "--election-timeout-max", "4s")
 {
