@@ -73,6 +73,22 @@ public sealed class NodeIntentTests
         await UntilAsync(() => MembersOfCatalog(one) == "(1 2 4)");
     }
 
+    [Fact]
+    public async Task A_node_of_an_older_release_gets_no_vote_in_a_cluster_with_the_record()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(
+            1, wrap: transport => new FilteredPeers(transport) { IsOlder = node => node.Value == 2 });
+        ReplicaHost one = cluster.Node(1);
+        await CreateAsync(one, "a");
+        await UntilAsync(() => one.Placement.View.Placement.HasRecord);
+
+        var refusal = await Assert.ThrowsAsync<ClusterException>(
+            () => RetryAsync(() => one.ChangeMembershipAsync("a", new() { Voters = [Member(2)] })));
+
+        Assert.Contains("Node 2 runs an older release", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal("(1 2:Learner)", MembersOf(one, "a"));
+    }
+
     private static string MembersOf(ReplicaHost host, string group) => $"{host.Status(group).Raft.Membership}";
 
     private static Task<bool> RepeatAsync(Func<Task> call) => RetryAsync(async () =>

@@ -1,5 +1,6 @@
 using Replication.Diagnostics;
 using Replication.Errors;
+using Replication.Groups.Formats;
 using Replication.Hosting.Cataloging;
 using Replication.Hosting.Placing;
 using Replication.Placement;
@@ -7,6 +8,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Transport;
 
 namespace Replication.Hosting.Scaling;
 
@@ -215,8 +217,8 @@ internal sealed class ClusterCalls(
     {
         await waits.AwaitReportAsync(group, token).ConfigureAwait(false);
         Roster before = placement.View.Placement.Roster;
-        Membership members =
-            await new MembershipSteps(group.Client, host.Self, change, host.Time).RunAsync(token).ConfigureAwait(false);
+        MembershipSteps steps = new(group.Client, host.Self, change, host.Time) { Choose = now => Apply(change, now) };
+        Membership members = await steps.RunAsync(token).ConfigureAwait(false);
         try
         {
             await waits.SettleAsync([group], before, token).ConfigureAwait(false);
@@ -287,6 +289,17 @@ internal sealed class ClusterCalls(
 
     private static bool IsRefusal(Exception failure) =>
         failure is ClusterException or QuorumUnavailableException { Reason: RejectReason.MajorityNotActive };
+
+    // An older release stops when it gets the record, so its vote would be lost. Version 1 means no handshake yet.
+    private RaftMember[] Apply(MembershipChange change, Membership present)
+    {
+        (RaftMember[] wanted, ITransport network) = (change.ApplyTo(present), host.Definition.Transport);
+        NodeId older = wanted.VoterIds().FirstOrDefault(id => !present.IsVoter(id) && present.Find(id) is not null
+            && network.ProtocolVersionOf(id) > 1 && !network.Supports(id, ClusterLevel.Record));
+        return HasRecord && !older.IsNone
+            ? throw NodeErrors.Refusal($"Node {older} runs an older release. Upgrade it, and add it again.")
+            : wanted;
+    }
 
     // A node that has promised is about to get the record, unless another has failed meanwhile.
     private async Task<bool> WaitForGateAsync(CancellationToken token) =>
