@@ -91,9 +91,10 @@ internal static class CatalogReconciler
         {
             if (survivors.NextGenerationOf(group) is > 0 and long generation)
             {
+                IEnumerable<NodeId> founders = (group.Record.Founders ?? NoFounder).Ids().Except(NoFounder.Ids());
                 PlacedGroup placed = state.Find(group.Id) ?? new(
                     group.Id, group.Record.Name, Math.Max(1, listed[group.Id].Replicas),
-                    [.. (group.Record.Founders?.Members ?? []).Select(founder => founder.Id)]);
+                    [.. founders.Union(group.Replicas.Select(replica => replica.Node))]);
                 (state, roster) = (state.Add(WithHolders(placed, group, generation)), roster.Remove(group.Id));
             }
             else if (!roster.Groups.ContainsKey(group.Id.Value))

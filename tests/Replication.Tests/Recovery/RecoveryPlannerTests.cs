@@ -78,6 +78,7 @@ public sealed class RecoveryPlannerTests
         CatalogMachine catalog = NewCatalog();
 
         catalog.Apply(plan.Groups[0].Command.AsMemory(2));
+        Assert.Empty(catalog.Placement.Groups.SelectMany(group => group.Nodes).Except(All.Members.Select(m => m.Id)));
         catalog.Apply(CatalogMachine.CommandOf([plan.ToRecord()]));
 
         Assert.Equal((4096, 4092), (catalog.State.Groups.Count, catalog.Placement.ReplicasOn(new(1))));

@@ -5,7 +5,6 @@ using Replication.Groups;
 using Replication.Groups.Recovering;
 using Replication.Groups.Snapshots;
 using Replication.Hosting.Cataloging;
-using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Recovery;
