@@ -165,7 +165,7 @@ public sealed class BackupSourceTests : BackupTestBase
 
         BackupInfo backup = await CreateAsync(new AlteredSource(Source.BackupSource) { Groups = ["kv"] });
 
-        Assert.Equal(["kv", "log", "new"], backup.Groups.Select(group => group.Name));
+        Assert.Equal(["kv", "new"], backup.Groups.Select(group => group.Name));
     }
 
     [Fact]

@@ -65,7 +65,7 @@ public sealed class CatalogMemberTests
         await UntilAsync(() => cluster.Hosts.All(host => host.Groups.SequenceEqual(["audit", "b", Store])));
         Assert.Equal("(1 2 3:Witness 4:Learner)", $"{learner.Status("b").Raft.Membership}");
         Assert.Equal("value", await GetAsync(learner, "b"));
-        Assert.Equal("audit* b* orders*", await ListAsync(learner));
+        Assert.Equal("audit b* orders", await ListAsync(learner));
         var error = await Assert.ThrowsAsync<QuorumUnavailableException>(() => cluster.Node(3).CreateStoreAsync("c"));
         Assert.Equal(RejectReason.NotLeader, error.Reason);
 

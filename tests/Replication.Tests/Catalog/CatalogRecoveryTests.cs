@@ -88,7 +88,7 @@ public sealed class CatalogRecoveryTests : IDisposable
         await CreateAsync(one, "c");
         ReplicaHost four = await cluster.StartJoinerAsync(4);
         await ChangeAllAsync(one, new() { Voters = [Member(4)] });
-        Assert.Equal("a* audit* b* c* orders*", await ListAsync(four));
+        Assert.Equal("a* audit b* c* orders", await ListAsync(four));
         Assert.Equal("kept", await GetAsync(four, "a"));
         Assert.Equal("(1 4)", MembersOfCatalog(four));
     }
@@ -118,12 +118,12 @@ public sealed class CatalogRecoveryTests : IDisposable
         await BackupArchive.RestoreAsync(storage, disk, ClusterId, Member(1));
         await using HostCluster cluster = new() { Configure = CatalogCluster.Configure };
         ReplicaHost one = await cluster.StartNodeAsync(1, disk);
-        Assert.Equal("a* audit* log* orders*", await ListAsync(one));
+        Assert.Equal("a* audit log* orders", await ListAsync(one));
 
         ReplicaHost two = await cluster.StartJoinerAsync(2);
         await ChangeAllAsync(one, new() { Voters = [Member(2)] });
 
-        Assert.Equal("a* audit* log* orders*", await ListAsync(two));
+        Assert.Equal("a* audit log* orders", await ListAsync(two));
         Assert.Equal(["new"], await RetryAsync(() =>
             two.KeyValueStore("a").EnumerateAsync("").Select(item => item.KeyAsString()).ToArrayAsync().AsTask()));
         Assert.True(await DeleteAsync(two, "a"));
@@ -151,7 +151,7 @@ public sealed class CatalogRecoveryTests : IDisposable
         ReplicaHost host = await cluster.StartNodeAsync(1, disk);
 
         Assert.Equal(host.CatalogGroup!.Record, CatalogVote.Read(disk, 1).Accepted);
-        Assert.Equal("a* audit* log* orders* own*", await ListAsync(host));
+        Assert.Equal("a* audit log* orders own*", await ListAsync(host));
         Assert.Equal("new", await GetAsync(host, "a"));
         long lease = (await host.KeyValueStore("a").GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
         long earlierEpochs = fixture is null or "format3.zip" or "4b21e51e.zip" ? 1 : 0;

@@ -183,7 +183,7 @@ public sealed class CatalogTests
 
         await AssertConflictAsync("not in the catalog", DeleteAsync(one, "own"));
         await Assert.ThrowsAsync<ArgumentException>(() => one.CreateGroupAsync(new("a", GroupKind.KeyValueStore)));
-        Assert.Equal("a* audit* orders* own", await ListAsync(one));
+        Assert.Equal("a* audit orders own", await ListAsync(one));
         await CreateAsync(one, "own");
         Assert.Equal("kept", await GetAsync(cluster.Node(2), "own"));
 

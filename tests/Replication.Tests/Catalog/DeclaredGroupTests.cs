@@ -1,7 +1,6 @@
 using Replication.Errors;
 using Replication.Groups.Formats;
 using Replication.Hosting;
-using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
@@ -16,7 +15,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
 {
     private const string Added = "invoices";
 
-    private HostCluster _cluster = new();
+    private HostCluster _cluster = null!;
     private bool _isNextVersion;
     private bool _holds;
 
@@ -87,6 +86,7 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
     [Fact]
     public async Task A_majority_of_founders_starts_with_every_feature_and_the_late_one_follows()
     {
+        _cluster = await HostCluster.StartAsync(founders: []);
         await StartFounderAsync(1);
         await StartFounderAsync(2);
 

@@ -2,7 +2,6 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Partitioning;
 using Replication.Primitives;
-using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
 using static Replication.Tests.Catalog.CatalogCluster;
 

@@ -90,7 +90,12 @@ internal sealed class CatalogCalls(
                     .Select(group => InfoOf(group) with { IsInCatalog = false });
                 return
                 [
-                    .. StoreListing.Of(state).Concat(others)
+                    .. StoreListing.Of(state)
+                        .Select(store => store with
+                        {
+                            IsInCatalog = store.Replicas is not null || !IsDeclared(state.GroupsOf(store.Name)),
+                        })
+                        .Concat(others)
                         .OrderBy(store => store.Name, StringComparer.Ordinal),
                 ];
             },
@@ -172,6 +177,10 @@ internal sealed class CatalogCalls(
             $"'{name}' already exists: it is in the startup definition of node {host.Self}. Choose another name.");
     }
 
+    // Programs delete what is listed as in the catalog, so a declared store must not be, although it is recorded there.
+    private bool IsDeclared(CatalogChange[] groups) =>
+        groups is [{ Group: { IsFromCatalog: false } only }] && IsDefined(only.Name);
+
     private string ExplainDeclared(string name) =>
         $"'{name}' is in the startup definition of node {host.Self}, so the catalog does not delete it. Deploy "
         + "without the declaration first.";
@@ -218,7 +227,7 @@ internal sealed class CatalogCalls(
         CatalogState state = replica.State;
         CatalogChange[] groups = state.GroupsOf(name);
         GroupRecord? listed = groups.FirstOrDefault()?.Group;
-        if (groups is [{ Source: GroupSource.Declared }] && IsDefined(name))
+        if (IsDeclared(groups))
         {
             throw Conflict(ExplainDeclared(name));
         }
