@@ -40,12 +40,20 @@ internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement p
         (await ReadAsync(request, token).ConfigureAwait(false)).CheckReplaced();
         ClusterMember node = await StartAsync(request, channel, patience, token).ConfigureAwait(false);
         EnrollmentRules now = await ReadAsync(request, token).ConfigureAwait(false);
-        patience -= Time.GetElapsedTime(began);
+        TimeSpan left = patience - Time.GetElapsedTime(began);
         Task change = now.IsReplacement(node.NodeId)
-            ? cluster.ReplaceAsync(request.Replaces, node, ApproveAsync, patience, token)
-            : cluster.AddAsync(node, ApproveAsync, patience, token);
-        await change.ConfigureAwait(false);
-        return node.NodeId;
+            ? cluster.ReplaceAsync(request.Replaces, node, ApproveAsync, left, token)
+            : cluster.AddAsync(node, ApproveAsync, left, token);
+        try
+        {
+            await change.ConfigureAwait(false);
+            return node.NodeId;
+        }
+        catch (ClusterException e) when (e.Error == ClusterError.Refused && Time.GetElapsedTime(began) >= patience)
+        {
+            // The node has responded, but a slow start may have left it no time to connect within this attempt.
+            throw new QuorumUnavailableException($"{e.Message} Repeat the call.", RejectReason.NoQuorum, NodeId.None);
+        }
 
         Task ApproveAsync(string group, Membership members) => approve(node, group, members);
     }
