@@ -22,7 +22,7 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
 
         await DeniedAsync(() => app.CreateStoreAsync("other"));
         await DeniedAsync(() => support.CreateStoreAsync("mine"));
-        Assert.Null(Cluster[1].CatalogGroup);
+        Assert.DoesNotContain(await root.ListStoresAsync(), store => store.IsInCatalog);
         StoreInfo mine = await app.CreateStoreAsync("mine");
         await root.CreateStoreAsync("other");
 
@@ -44,7 +44,7 @@ public sealed class CatalogAccessTests() : GuardedNodeTest("eu", "us")
         ReplicationClient root = As("root");
 
         await DeniedAsync(() => root.CreateStoreAsync("private"), "placement in region 'us'");
-        Assert.Null(Cluster[1].CatalogGroup);
+        Assert.Null(Cluster[1].FindGroup("private"));
         await root.CreateStoreAsync("public");
         await DeniedAsync(() => root.CreateStoreAsync("private"), "placement in region 'us'");
 

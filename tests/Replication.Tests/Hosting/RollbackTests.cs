@@ -16,8 +16,8 @@ public sealed class RollbackTests
     public async Task A_node_that_lost_what_it_had_acknowledged_stops_for_good_and_the_others_go_on()
     {
         // One group only: in another one the older copy could acknowledge what the newer one lacks.
-        await using HostCluster cluster =
-            await HostCluster.StartAsync(define: definition => definition.ReplicatedLogs.Clear());
+        await using HostCluster cluster = await HostCluster.StartAsync(
+            options => options.MaxLevel = ClusterLevel.Placement, definition => definition.ReplicatedLogs.Clear());
         ReplicaHost follower = await cluster.FollowerAsync();
         int node = follower.NodeId.Value;
         await PutAsync(cluster, "before");

@@ -126,6 +126,7 @@ internal static class PeerMessageSamples
             leaders: 3, TimeSpan.FromMilliseconds(2), acceptsLeaders: true, HealingActivity.Waiting, heard: [2, 4]));
         yield return ("catalog", new CatalogMessage([1, 2, 7, 0, 0xc4, 0, 0]));
         yield return ("placement", new PlacementMessage([1, 3]));
+        yield return ("recovery", new RecoveryMessage([2, 1]));
     }
 
     private static AppendEntries AppendOf(LogId previous, long last, LogEntry[] entries) => new()
