@@ -30,13 +30,13 @@ public class BoundaryTests
     [Fact]
     public void A_term_at_the_end_of_its_range_ends_the_elections_and_never_becomes_negative()
     {
-        SingleCore core = Recovered(new LogId(new Term(7), new LogIndex(3)), term: long.MaxValue - 1);
+        SingleCore core = Recovered(new LogId(new Term(long.MaxValue - 7), new LogIndex(3)), term: long.MaxValue - 1);
         core.Stand();
         core.Persist();
         core.Receive(SingleCore.VoteReply(2, long.MaxValue));
         Assert.Equal((RaftRole.Leader, new Term(long.MaxValue)), (core.Status.Role, core.Status.CurrentTerm));
 
-        SingleCore last = Recovered(new LogId(new Term(7), new LogIndex(3)), term: long.MaxValue);
+        SingleCore last = Recovered(new LogId(new Term(long.MaxValue - 7), new LogIndex(3)), term: long.MaxValue);
         Assert.Throws<OverflowException>(() => last.WaitForDeadline());
         Assert.Equal(new Term(long.MaxValue), last.Status.CurrentTerm);
     }
