@@ -94,7 +94,10 @@ internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement p
             TimeSpan waited = Time.GetElapsedTime(began);
             if (waited >= patience || waited >= (hasResponded ? MaxStart : host.Options.WriteTimeout))
             {
-                throw Silent(request.Address, hasResponded, problem);
+                // A node that took its id in an earlier attempt does not listen while it starts.
+                Roster roster = placement.View.Placement.Roster;
+                bool mayBeStarting = waited >= patience && roster.Reserved.Keys.Any(id => roster.Find(id) is null);
+                throw Silent(request.Address, hasResponded || mayBeStarting, problem);
             }
 
             await Task.Delay(Pause, Time, token).ConfigureAwait(false);
