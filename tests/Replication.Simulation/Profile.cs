@@ -86,7 +86,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("machines", FeatureProfiles.Machines), 3),
         (new("limits", FeatureProfiles.Limits), 2),
         (new("elections", FeatureProfiles.Elections), 2),
-        (History, 3), (Mesh, 1), (Geo, 1),
+        (History, 3), (Mesh, 1), (Geo, 1), (Recovery, 1),
         (new("healing", HealingProfile.Draw), 2),
         (new("repair", TableFaults.Draw), 2),
         (new("streams", StreamRun.Draw), 1),
@@ -105,7 +105,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         + $"; NAME{RevisionsSuffix} turns revisions on";
 
     private static IEnumerable<Profile> All =>
-        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals, Recovery];
+        [Default, .. Mix.Select(part => part.Profile), Flushes, Transfers, Removals];
 
     /// <summary>Finds a profile. A seed that is recorded without one belongs to the swarm.</summary>
     public static Profile Named(string? name) => name is null ? Swarm
