@@ -1,7 +1,6 @@
 using Replication.Access.Binding;
 using Replication.Access.Filtering;
 using Replication.Access.Rules;
-using Replication.Hosting.Routing;
 using Replication.Kv;
 using Replication.Sessions;
 
@@ -183,7 +182,7 @@ public sealed class AuthorizedStore(IKeyValueStore store, AccessController acces
         AccessCheck check = Check("OpenSession");
         check.Any(AccessRights.Write, KeyRange.All);
         return !check.Binds ? store.OpenSessionAsync(timeout, cancellationToken)
-            : RoutedStore.LocalOf(store) is not { } local ? throw Owners.NeedsNode(check, "a session")
+            : store is not KeyValueStore { Routed: null } local ? throw Owners.NeedsNode(check, "a session")
             : SessionBinding.OpenAsync(check, local.OpenBoundSessionAsync, timeout, cancellationToken);
     }
 

@@ -1,5 +1,4 @@
 using Replication.Access.Rules;
-using Replication.Hosting.Routing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
@@ -39,7 +38,7 @@ internal static class LeaseBinding
     }
 
     private static KeyValueStore Local(in AccessCheck check, IKeyValueStore store) =>
-        RoutedStore.LocalOf(store) ?? throw Owners.NeedsNode(check, "a lease");
+        store is KeyValueStore { Routed: null } local ? local : throw Owners.NeedsNode(check, "a lease");
 
     private static bool Read(in AccessCheck check, IKeyValueStore store, Func<EngineSnapshot, bool> read)
     {

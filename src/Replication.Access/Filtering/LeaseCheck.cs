@@ -1,6 +1,5 @@
 using Replication.Access.Rules;
 using Replication.Errors;
-using Replication.Hosting.Routing;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
@@ -17,13 +16,13 @@ internal static class LeaseCheck
     {
         // The check of the owner, which follows, also needs a replica that has caught up.
         bool hasAllKeys = (check.Rights.Common(KeyRange.All) & rights) != 0;
-        if (leases is [] || (hasAllKeys && !(check.Binds && RoutedStore.LocalOf(store) is not null)))
+        if (leases is [] || (hasAllKeys && !(check.Binds && store is KeyValueStore { Routed: null })))
         {
             return;
         }
 
         check.Any(rights, KeyRange.All);
-        if (RoutedStore.LocalOf(store) is not { Replica: var replica })
+        if (store is not KeyValueStore { Routed: null, Replica: var replica })
         {
             throw check.Deny($"lease {leases[0]}", "only a node of the store can check the keys of a lease");
         }

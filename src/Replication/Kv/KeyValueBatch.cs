@@ -87,6 +87,13 @@ public sealed class KeyValueBatch
         return copy;
     }
 
+    internal static KeyValueBatch Of(ReadOnlySpan<KeyValueOperation> operations)
+    {
+        KeyValueBatch batch = new(operations.Length);
+        batch._operations.AddRange(operations);
+        return batch;
+    }
+
     private KeyValueBatch Add(in KeyValueOperation operation)
     {
         _operations.Add(operation);

@@ -21,6 +21,11 @@ public sealed partial class KeyValueStore
     {
         KeyValueChecks.CheckKey(key, _limits, position: -1);
         cancellationToken.ThrowIfCancellationRequested();
+        if (Routed is { } routed)
+        {
+            return routed.GetAsync(key, consistency, cancellationToken);
+        }
+
         consistency = _barrier.Resolve(consistency);
         return !Requests.IsEnabled ? GetResolvedAsync(key, consistency, cancellationToken) : Requests.Run(
             "get", RequestTags.Of(consistency.Level), (store: this, key, consistency, cancellationToken),
@@ -40,7 +45,8 @@ public sealed partial class KeyValueStore
         IReadOnlyList<ReadOnlyMemory<byte>> keys,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        Requests.Run(
+        Routed is { } routed ? RoutedReads.MultiGetAsync(routed, keys, _limits, consistency, cancellationToken)
+        : Requests.Run(
             "multi_get", LevelTagOf(consistency), (store: this, keys, consistency, cancellationToken),
             static call =>
                 call.store.MultiGetPageAsync(call.keys, long.MaxValue, call.consistency, call.cancellationToken));
@@ -82,7 +88,8 @@ public sealed partial class KeyValueStore
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        ScanAsync<IReadOnlyList<KeyValueItem>>(
+        Routed is { } routed ? RoutedReads.ScanAsync(routed, from, to, limit, consistency, cancellationToken)
+        : ScanAsync<IReadOnlyList<KeyValueItem>>(
             new KeyRange { From = from, To = to }, limit,
             (view, query) => view.Scan(query, cancellationToken).Take(limit).ToList(), consistency, cancellationToken);
 
@@ -101,7 +108,8 @@ public sealed partial class KeyValueStore
         int limit,
         ReadConsistency consistency = default,
         CancellationToken cancellationToken = default) =>
-        ScanAsync(
+        Routed is { } routed ? routed.ScanPageAsync(from, to, limit, consistency, cancellationToken)
+        : ScanAsync(
             new KeyRange { From = from, To = to }, limit, (view, query) => view.Page(query, cancellationToken),
             consistency, cancellationToken);
 
@@ -111,7 +119,9 @@ public sealed partial class KeyValueStore
     {
         ArgumentNullException.ThrowIfNull(query);
         query.Validate();
-        return ReadScanAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
+        return Routed is { } routed
+            ? routed.ReadRangeAsync(query, consistency, cancellationToken)
+            : ReadScanAsync(view => view.Page(query, cancellationToken), consistency, cancellationToken);
     }
 
     private ValueTask<KeyValueReadResult> GetResolvedAsync(

@@ -16,17 +16,24 @@ public sealed partial class KeyValueStore
 {
     /// <inheritdoc/>
     public ValueTask<ChangeBatch> ReadChangesAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
-        _feed.ReadAsync(ChangeQuery.Validated(query), cancellationToken);
+        Routed is { } routed ? routed.ReadChangesAsync(query, cancellationToken)
+        : _feed.ReadAsync(ChangeQuery.Validated(query), cancellationToken);
 
     /// <inheritdoc/>
     public IAsyncEnumerable<ChangeBatch> WatchAsync(ChangeQuery query, CancellationToken cancellationToken = default) =>
-        _watches.WatchAsync(ChangeQuery.Validated(query), cancellationToken);
+        _routed?.WatchAsync(ChangeQuery.Validated(query), cancellationToken)
+        ?? _watches.WatchAsync(ChangeQuery.Validated(query), cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options = default,
         CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return routed.CommitAsync(transaction, WithOwnRule(options), cancellationToken);
+        }
+
         StoreCommand command = TransactionCodec.ToCommand(transaction, _limits);
         options = WithOwnRule(options);
         return Requests.Run(
@@ -46,6 +53,10 @@ public sealed partial class KeyValueStore
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(batch);
+        if (Routed is { } routed)
+        {
+            return routed.CommitBatchAsync(batch, WithOwnRule(options), cancellationToken);
+        }
 
         // Format 1 works without revisions and can be merged. A retry must have the same bytes on every node, though.
         if (options.Durability.Link is null
@@ -73,7 +84,8 @@ public sealed partial class KeyValueStore
     /// <inheritdoc/>
     public ValueTask<TentativeWrite> WriteTentativeAsync(
         KeyValueTransaction transaction, CancellationToken cancellationToken = default) =>
-        Requests.Run(
+        Routed is { } routed ? routed.WriteTentativeAsync(transaction, cancellationToken)
+        : Requests.Run(
             "txn", "tentative", (_writer, command: TransactionCodec.ToCommand(transaction, _limits), cancellationToken),
             static call => call._writer.WriteTentativeAsync(call.command, call.cancellationToken));
 
@@ -81,6 +93,11 @@ public sealed partial class KeyValueStore
     public async ValueTask<TentativeOutcome> GetOutcomeAsync(
         TentativeWrite write, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return await routed.GetOutcomeAsync(write, cancellationToken).ConfigureAwait(false);
+        }
+
         await _replica.RequireHeadAsync(cancellationToken).ConfigureAwait(false);
         await StepLoop.LeaveAsync();
         return _replica.Read(_group.Status.AppliedId, (state, applied) =>
@@ -90,6 +107,12 @@ public sealed partial class KeyValueStore
     /// <inheritdoc/>
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            await routed.CompactAsync(revision, cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(revision);
         var command = StoreCommand.Of(StoreCommandKind.Compact, revision);
         await ExecuteAsync("compact", command, $"revision {revision}", cancellationToken).ConfigureAwait(false);
@@ -99,6 +122,12 @@ public sealed partial class KeyValueStore
     public async ValueTask HoldHistoryAsync(
         long holdId, long revision, TimeSpan duration, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            await routed.HoldHistoryAsync(holdId, revision, duration, cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
         ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
             duration, TimeSpan.FromMilliseconds(RevisionMachine.MaxUpgradedHoldMilliseconds));
@@ -115,6 +144,11 @@ public sealed partial class KeyValueStore
     /// <inheritdoc/>
     public async ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return await routed.GrantLeaseAsync(ttl, cancellationToken).ConfigureAwait(false);
+        }
+
         long milliseconds = LeaseRow.CheckTtl(ttl);
         long id = await LeaseAsync(StoreCommandKind.Grant, milliseconds, cancellationToken).ConfigureAwait(false);
         return Renewed(id, milliseconds);
@@ -123,22 +157,30 @@ public sealed partial class KeyValueStore
     /// <inheritdoc/>
     public async ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return await routed.KeepAliveAsync(leaseId, cancellationToken).ConfigureAwait(false);
+        }
+
         long ttl = await LeaseAsync(StoreCommandKind.KeepAlive, leaseId, cancellationToken).ConfigureAwait(false);
         return ttl > 0 ? Renewed(leaseId, ttl) : null;
     }
 
     /// <inheritdoc/>
     public async ValueTask<bool> RevokeLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
-        await LeaseAsync(StoreCommandKind.Revoke, leaseId, cancellationToken).ConfigureAwait(false) > 0;
+        Routed is { } routed ? await routed.RevokeLeaseAsync(leaseId, cancellationToken).ConfigureAwait(false)
+        : await LeaseAsync(StoreCommandKind.Revoke, leaseId, cancellationToken).ConfigureAwait(false) > 0;
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo?> GetLeaseAsync(long leaseId, CancellationToken cancellationToken = default) =>
-        new LeaseReader(_replica).GetAsync(leaseId, cancellationToken);
+        Routed is { } routed ? routed.GetLeaseAsync(leaseId, cancellationToken)
+        : new LeaseReader(_replica).GetAsync(leaseId, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IReadOnlyList<LeaseSummary>> ListLeasesAsync(
         long afterId = 0, CancellationToken cancellationToken = default) =>
-        new LeaseReader(_replica).ListAsync(afterId, cancellationToken);
+        Routed is { } routed ? routed.ListLeasesAsync(afterId, cancellationToken)
+        : new LeaseReader(_replica).ListAsync(afterId, cancellationToken);
 
     /// <summary>Connects the store to other clusters; null if its engine cannot have links. Called once.</summary>
     internal LinkedGroup? AttachLinks(LinkEnvironment environment, CancellationToken stop)

@@ -37,6 +37,7 @@ public sealed partial class KeyValueStore : IKeyValueStore
     private readonly StoreWatches _watches;
     private readonly TimeSpan _sessionTimeout;
     private CopyRule? _acknowledgement;
+    private IKeyValueStore? _routed;
     private CompletionReader<KeyValueWriteResult> _resultOf;
 
     /// <summary>Opens the awaitable face of a store.</summary>
@@ -90,6 +91,10 @@ public sealed partial class KeyValueStore : IKeyValueStore
 
     /// <summary>Gets the level of reads that name none.</summary>
     internal ReadConsistency DefaultConsistency => _barrier.Resolve(default);
+
+    /// <summary>Gets where the calls go if this handle is <see cref="Following"/> a store that is placed by now.
+    /// </summary>
+    internal IKeyValueStore? Routed => _routed is null || _group.Presence is null ? null : _routed;
 
     /// <summary>Gets this store with another moment at which its writes are acknowledged: when the entry is, besides on
     /// a majority, wherever a rule asks for.</summary>
@@ -208,7 +213,8 @@ public sealed partial class KeyValueStore : IKeyValueStore
     /// retry.</exception>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
+        Routed is { } routed ? routed.OpenSessionAsync(timeout, cancellationToken)
+        : GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
 
     /// <inheritdoc cref="GroupSessions.OpenBoundAsync"/>
     internal ValueTask<TimeSpan> OpenBoundSessionAsync(long id, TimeSpan? timeout, CancellationToken token) =>
@@ -221,13 +227,32 @@ public sealed partial class KeyValueStore : IKeyValueStore
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(session);
-        return GroupSessions.CloseAsync(_group, session, cancellationToken);
+        return Routed is { } routed
+            ? routed.CloseSessionAsync(session, cancellationToken)
+            : GroupSessions.CloseAsync(_group, session, cancellationToken);
+    }
+
+    /// <summary>Gets a handle that keeps serving if the store is placed and its replica leaves this node.</summary>
+    /// <param name="routed">Takes all calls once the store is placed, and watches from their start.</param>
+    internal KeyValueStore Following(IKeyValueStore routed)
+    {
+        KeyValueStore other = (KeyValueStore)MemberwiseClone();
+        other._routed = routed;
+        return other;
     }
 
     private ValueTask<KeyValueWriteResult> WriteAsync(
         ReadOnlySpan<KeyValueOperation> operations, RequestId request, CancellationToken cancellationToken)
     {
         int commandBytes = KeyValueChecks.Check(operations, _limits);
+        if (Routed is { } routed)
+        {
+            KeyValueBatch batch = KeyValueBatch.Of(operations);
+            return _acknowledgement is null
+                ? routed.WriteAsync(batch, request, cancellationToken)
+                : routed.CommitBatchAsync(batch, WithOwnRule(new() { Request = request }), cancellationToken);
+        }
+
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         if (envelope.SizeBytes() + commandBytes > GroupClient.SmallPayloadBytesMax)
         {

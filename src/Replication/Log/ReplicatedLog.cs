@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using Replication.Codecs;
 using Replication.Errors;
 using Replication.Geo.Shell;
@@ -31,6 +30,7 @@ public sealed class ReplicatedLog : IReplicatedLog
     private readonly LogInspector _inspector;
     private readonly LinkedGroup? _links;
     private WriteDurability _durability;
+    private IReplicatedLog? _routed;
 
     /// <summary>Opens the awaitable face of a log.</summary>
     /// <param name="group">Its group.</param>
@@ -70,6 +70,11 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// <summary>Gets what measures and traces the calls.</summary>
     internal RequestMeter Requests { get; init; } = RequestMeter.None;
 
+    private LogStreams Streams => field ??= new(this, _group, _pages, _published);
+
+    // Where the calls go if this handle follows a log that is placed by now.
+    private IReplicatedLog? Routed => _routed is null || _group.Presence is null ? null : _routed;
+
     /// <summary>Gets this log with another moment at which its writes are acknowledged: when the entry is, besides on a
     /// majority, wherever a rule asks for.</summary>
     /// <param name="rule">The rule. If the members of the group can't fulfil it, a write is
@@ -90,6 +95,7 @@ public sealed class ReplicatedLog : IReplicatedLog
         other._durability = durability.Link is null || _links is not null
             ? durability
             : throw new ArgumentException($"Log '{Name}' has no links: they need the built-in engine.");
+        other._routed = _routed?.WithDurability(durability);
         return other;
     }
 
@@ -105,6 +111,11 @@ public sealed class ReplicatedLog : IReplicatedLog
         ReadOnlyMemory<byte> record, RequestId request = default, CancellationToken cancellationToken = default)
     {
         CheckRecord(record);
+        if (Routed is { } routed)
+        {
+            return routed.AppendAsync(record, request, cancellationToken);
+        }
+
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload =
             LogCommandCodec.AppendPayload(envelope, record.Span, _buffer ??= new ExactBufferWriter());
@@ -124,7 +135,8 @@ public sealed class ReplicatedLog : IReplicatedLog
         long from, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return ReadPagesAsync(from, default, consistency, cancellationToken);
+        return _routed?.ReadAsync(from, consistency, cancellationToken)
+            ?? Streams.ReadAsync(from, default, consistency, cancellationToken);
     }
 
     /// <summary>Reads records in order without gaps and goes on with those that are appended later, as this node
@@ -136,18 +148,27 @@ public sealed class ReplicatedLog : IReplicatedLog
     public IAsyncEnumerable<LogRecord> SubscribeAsync(long from, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(from, 1);
-        return FollowAsync(from, default, cancellationToken);
+        return _routed?.SubscribeAsync(from, cancellationToken)
+            ?? Streams.FollowAsync(from, default, cancellationToken);
     }
 
     /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> ReadAfterAsync(
-        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default) =>
-        ReadPagesAsync(LogCursor.PositionAfter(cursor), cursor, consistency, cancellationToken);
+        LogCursor cursor, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
+    {
+        long from = LogCursor.PositionAfter(cursor);
+        return _routed?.ReadAfterAsync(cursor, consistency, cancellationToken)
+            ?? Streams.ReadAsync(from, cursor, consistency, cancellationToken);
+    }
 
     /// <inheritdoc/>
     public IAsyncEnumerable<LogRecord> SubscribeAfterAsync(
-        LogCursor cursor, CancellationToken cancellationToken = default) =>
-        FollowAsync(LogCursor.PositionAfter(cursor), cursor, cancellationToken);
+        LogCursor cursor, CancellationToken cancellationToken = default)
+    {
+        long from = LogCursor.PositionAfter(cursor);
+        return _routed?.SubscribeAfterAsync(cursor, cancellationToken)
+            ?? Streams.FollowAsync(from, cursor, cancellationToken);
+    }
 
     /// <summary>Gives up all records before a position.</summary>
     /// <param name="before">The first position that is kept; beyond the end all records are given up.</param>
@@ -159,6 +180,11 @@ public sealed class ReplicatedLog : IReplicatedLog
         long before, RequestId request = default, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(before, 1);
+        if (Routed is { } routed)
+        {
+            return routed.TrimAsync(before, request, cancellationToken);
+        }
+
         CommandEnvelope envelope = GroupSessions.EnvelopeOf(request);
         byte[] payload = LogCommandCodec.TrimPayload(envelope, before, _buffer ??= new ExactBufferWriter());
         return WriteAsync("trim", payload, isBatch: false, cancellationToken);
@@ -169,6 +195,11 @@ public sealed class ReplicatedLog : IReplicatedLog
         IReadOnlyList<LogMessage> records, LogAppendCondition condition = default, RequestId request = default,
         CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return routed.AppendBatchAsync(records, condition, request, cancellationToken);
+        }
+
         byte[] payload = LogBatch.ToPayload(
             GroupSessions.EnvelopeOf(request), records, condition, _recordBytesMax, _buffer ??= new());
         return WriteAsync("append", payload, isBatch: true, cancellationToken);
@@ -178,6 +209,11 @@ public sealed class ReplicatedLog : IReplicatedLog
     public async ValueTask<LogInfo> GetInfoAsync(
         ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return await routed.GetInfoAsync(consistency, cancellationToken).ConfigureAwait(false);
+        }
+
         if (consistency.Level == ReadLevel.Linearizable)
         {
             // A new log gets its history id with format 4.
@@ -192,36 +228,55 @@ public sealed class ReplicatedLog : IReplicatedLog
     public async ValueTask<LogCursor> SeekAsync(
         LogStart start, ReadConsistency consistency = default, CancellationToken cancellationToken = default)
     {
+        if (Routed is { } routed)
+        {
+            return await routed.SeekAsync(start, consistency, cancellationToken).ConfigureAwait(false);
+        }
+
         await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
         return Inspect(() => _inspector.Seek(start));
     }
 
     /// <inheritdoc/>
-    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default) =>
+    public async ValueTask SetRetentionAsync(LogRetention retention, CancellationToken cancellationToken = default)
+    {
+        if (Routed is { } routed)
+        {
+            await routed.SetRetentionAsync(retention, cancellationToken).ConfigureAwait(false);
+            return;
+        }
+
         await ExecuteAsync(LogControl.SetRetention(retention), cancellationToken).ConfigureAwait(false);
+    }
 
     /// <inheritdoc/>
     public async ValueTask<LogConsumerClaim?> ClaimConsumerAsync(
         string name, string instance, TimeSpan timeout, LogStart start = default,
         CancellationToken cancellationToken = default) =>
-        await ExecuteAsync(LogControl.Claim(name, instance, timeout, start), cancellationToken).ConfigureAwait(false)
+        Routed is { } routed
+        ? await routed.ClaimConsumerAsync(name, instance, timeout, start, cancellationToken).ConfigureAwait(false)
+        : await ExecuteAsync(LogControl.Claim(name, instance, timeout, start), cancellationToken).ConfigureAwait(false)
             is { } reply ? new(name, reply.Result.HistoryId, reply.Generation, reply.Cursor) : null;
 
     /// <inheritdoc/>
     public async ValueTask<bool> CommitConsumerAsync(
         LogConsumerClaim claim, LogCursor cursor, bool release = false,
         CancellationToken cancellationToken = default) =>
-        await ExecuteAsync(LogControl.Commit(claim, cursor, release), cancellationToken).ConfigureAwait(false)
+        Routed is { } routed
+        ? await routed.CommitConsumerAsync(claim, cursor, release, cancellationToken).ConfigureAwait(false)
+        : await ExecuteAsync(LogControl.Commit(claim, cursor, release), cancellationToken).ConfigureAwait(false)
             is not null;
 
     /// <inheritdoc/>
     public async ValueTask<bool> ResetConsumerAsync(
         string name, LogStart start, CancellationToken cancellationToken = default) =>
-        await ExecuteAsync(LogControl.Reset(name, start), cancellationToken).ConfigureAwait(false) is not null;
+        Routed is { } routed ? await routed.ResetConsumerAsync(name, start, cancellationToken).ConfigureAwait(false)
+        : await ExecuteAsync(LogControl.Reset(name, start), cancellationToken).ConfigureAwait(false) is not null;
 
     /// <inheritdoc/>
     public async ValueTask<bool> DeleteConsumerAsync(string name, CancellationToken cancellationToken = default) =>
-        await ExecuteAsync(LogControl.Delete(name), cancellationToken).ConfigureAwait(false) is not null;
+        Routed is { } routed ? await routed.DeleteConsumerAsync(name, cancellationToken).ConfigureAwait(false)
+        : await ExecuteAsync(LogControl.Delete(name), cancellationToken).ConfigureAwait(false) is not null;
 
     /// <summary>Opens a client session, with whose request ids an append can be retried and is executed once (thesis
     /// §6.3).</summary>
@@ -234,7 +289,8 @@ public sealed class ReplicatedLog : IReplicatedLog
     /// retry.</exception>
     public ValueTask<ClientSession> OpenSessionAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
+        Routed is { } routed ? routed.OpenSessionAsync(timeout, cancellationToken)
+        : GroupSessions.OpenAsync(_group, GroupSessions.CheckedTimeout(timeout ?? _sessionTimeout), cancellationToken);
 
     /// <inheritdoc cref="GroupSessions.OpenBoundAsync"/>
     internal ValueTask<TimeSpan> OpenBoundSessionAsync(long id, TimeSpan? timeout, CancellationToken token) =>
@@ -247,7 +303,18 @@ public sealed class ReplicatedLog : IReplicatedLog
     public ValueTask<bool> CloseSessionAsync(ClientSession session, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(session);
-        return GroupSessions.CloseAsync(_group, session, cancellationToken);
+        return Routed is { } routed
+            ? routed.CloseSessionAsync(session, cancellationToken)
+            : GroupSessions.CloseAsync(_group, session, cancellationToken);
+    }
+
+    /// <summary>Gets a handle that keeps serving if the log is placed and its replica leaves this node.</summary>
+    /// <param name="routed">Takes all calls once the log is placed, and streams from their start.</param>
+    internal ReplicatedLog Following(IReplicatedLog routed)
+    {
+        ReplicatedLog other = (ReplicatedLog)MemberwiseClone();
+        other._routed = routed;
+        return other;
     }
 
     /// <summary>Ends all subscriptions with an error: the host stops or has failed.</summary>
@@ -351,76 +418,6 @@ public sealed class ReplicatedLog : IReplicatedLog
         {
             // The position was validated before, so this is not the caller's mistake.
             throw new ReplicationException($"The engine of log '{Name}' failed during a read: {e.Message}", e);
-        }
-    }
-
-    private async IAsyncEnumerable<LogRecord> ReadPagesAsync(
-        long from, LogCursor cursor, ReadConsistency consistency,
-        [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        await ReachAsync(cursor, cancellationToken).ConfigureAwait(false);
-        long end = await GetEndAsync(consistency, needsData: true, cancellationToken).ConfigureAwait(false);
-        var page = new List<LogRecord>();
-        do
-        {
-            await StepLoop.LeaveAsync();
-            cursor = ReadPage(from, end, page, cursor);
-            if (page.Count == 0 && from < end)
-            {
-                throw _pages.Replaced(from);
-            }
-
-            foreach (LogRecord record in page)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                yield return record;
-            }
-
-            from += page.Count;
-        }
-        while (from < end);
-    }
-
-    private async IAsyncEnumerable<LogRecord> FollowAsync(
-        long from, LogCursor cursor, [EnumeratorCancellation] CancellationToken cancellationToken)
-    {
-        await AwaitCursorAsync(cursor, cancellationToken).ConfigureAwait(false);
-        var page = new List<LogRecord>();
-        while (true)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            Task published = _published.Next();
-            await StepLoop.LeaveAsync();
-            cursor = ReadPage(from, long.MaxValue, page, cursor);
-            foreach (LogRecord record in page)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                yield return record;
-            }
-
-            from += page.Count;
-            if (page.Count == 0)
-            {
-                await published.WaitAsync(cancellationToken).ConfigureAwait(false);
-            }
-        }
-    }
-
-    // A subscription waits out an outage, also at its start.
-    private async ValueTask AwaitCursorAsync(LogCursor cursor, CancellationToken cancellationToken)
-    {
-        while (true)
-        {
-            _group.ThrowIfUnreadable();
-            try
-            {
-                await ReachAsync(cursor, cancellationToken).ConfigureAwait(false);
-                return;
-            }
-            catch (QuorumUnavailableException)
-            {
-                await _group.DelayAsync(TimeSpan.FromMilliseconds(100), cancellationToken).ConfigureAwait(false);
-            }
         }
     }
 

@@ -118,11 +118,20 @@ internal sealed class GroupRouter : IGroupAccess
         }
     }
 
-    public IKeyValueStore OpenStore(string group) =>
-        new RoutedStore(CallsOf(group, GroupKind.KeyValueStore, "key-value store"));
+    // Programs cast the handle of an unplaced group to its class, and the group may be placed while it is in use.
+    public IKeyValueStore OpenStore(string group) => FindUnplaced(group) switch
+    {
+        null => new RoutedStore(CallsOf(group, "key-value store")),
+        { Store: { } store } own => own.FollowingStore ??= store.Following(new RoutedStore(CallsOf(own))),
+        _ => throw Missing("key-value store", group),
+    };
 
-    public IReplicatedLog OpenLog(string group) =>
-        new RoutedLog(CallsOf(group, GroupKind.ReplicatedLog, "replicated log"), default);
+    public IReplicatedLog OpenLog(string group) => FindUnplaced(group) switch
+    {
+        null => new RoutedLog(CallsOf(group, "replicated log"), default),
+        { Log: { } log } own => own.FollowingLog ??= log.Following(new RoutedLog(CallsOf(own), default)),
+        _ => throw Missing("replicated log", group),
+    };
 
     public GroupLinks Links(string group) => !IsPlaced(group)
         ? ((IGroupAccess)this).Links(group)
@@ -194,16 +203,14 @@ internal sealed class GroupRouter : IGroupAccess
     private HostedGroup? Hosted(string group) =>
         _host.FindGroup(group) ?? (IsPlaced(group) ? throw GroupRemovedException.Moved(group) : null);
 
-    // An unplaced group may be placed while its handle is in use.
-    private RoutedCalls CallsOf(string group, GroupKind kind, string kindName)
+    private HostedGroup? FindUnplaced(string group)
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
-        return _host.FindGroup(group) switch
-        {
-            { Record.IsPlaced: true } => new(this, group),
-            null when PartitionCountOf(group) is null => new(this, group),
-            { } own when own.Record.Kind == kind => new(this, group, new OwnGroup(own, this)),
-            _ => throw Missing(kindName, group),
-        };
+        return _host.FindGroup(group) is { Record.IsPlaced: false } own ? own : null;
     }
+
+    private RoutedCalls CallsOf(HostedGroup own) => new(this, own.Name, new OwnGroup(own, this));
+
+    private RoutedCalls CallsOf(string group, string kind) =>
+        PartitionCountOf(group) is null ? new(this, group) : throw Missing(kind, group);
 }

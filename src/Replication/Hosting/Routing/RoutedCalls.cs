@@ -8,19 +8,37 @@ namespace Replication.Hosting.Routing;
 /// <summary>Runs a host's calls on a replica of one group, and on another if that one leaves. Thread-safe.</summary>
 /// <param name="router">The host's router.</param>
 /// <param name="group">The group's name.</param>
-/// <param name="own">The group, if it is unplaced. It gets all calls, without retries, until it is placed.</param>
+/// <param name="own">The group, if it is unplaced. It gets all streams, without retries, until it is placed.</param>
 internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? own = null)
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(2), TimeSpan.FromMilliseconds(50));
 
     public string Group => group;
 
-    /// <summary>Gets the group while it is unplaced.</summary>
-    public OwnGroup? Unplaced => own is { IsPlaced: false } ? own : null;
+    private OwnGroup? Unplaced => own is { IsPlaced: false } ? own : null;
 
     /// <summary>Runs a call that throws if it fails. It is repeated only if it had no effect.</summary>
-    public ValueTask<T> RunAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token) =>
-        Unplaced is { } local ? call(local) : RouteAsync(call, token);
+    public async ValueTask<T> RunAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token)
+    {
+        long start = router.Time.GetTimestamp();
+        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
+        for (int attempt = 0; ; attempt++)
+        {
+            if (router.Find(group, attempt) is { } replica)
+            {
+                try
+                {
+                    return await call(replica).ConfigureAwait(false);
+                }
+                catch (Exception e) when (HasLeft(replica, e))
+                {
+                    // Another replica is next.
+                }
+            }
+
+            await PauseAsync(IsLate(start) ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
+        }
+    }
 
     public async ValueTask ExecuteAsync(Func<IGroupAccess, ValueTask> call, CancellationToken token) =>
         await RunAsync<bool>(
@@ -124,28 +142,6 @@ internal sealed class RoutedCalls(GroupRouter router, string group, OwnGroup? ow
 
     private static bool IsHandover(RejectReason reason) =>
         reason is RejectReason.NotLeader or RejectReason.TransferInProgress or RejectReason.Stopping;
-
-    private async ValueTask<T> RouteAsync<T>(Func<IGroupAccess, ValueTask<T>> call, CancellationToken token)
-    {
-        long start = router.Time.GetTimestamp();
-        await router.RefreshIfUnknownAsync(group, token).ConfigureAwait(false);
-        for (int attempt = 0; ; attempt++)
-        {
-            if (router.Find(group, attempt) is { } replica)
-            {
-                try
-                {
-                    return await call(replica).ConfigureAwait(false);
-                }
-                catch (Exception e) when (HasLeft(replica, e))
-                {
-                    // Another replica is next.
-                }
-            }
-
-            await PauseAsync(IsLate(start) ? throw router.Unreachable(group) : attempt, token).ConfigureAwait(false);
-        }
-    }
 
     private bool HasLeft(IGroupAccess replica, Exception error) => error switch
     {

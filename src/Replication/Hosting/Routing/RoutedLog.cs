@@ -14,18 +14,11 @@ internal sealed class RoutedLog(RoutedCalls calls, WriteDurability level) : IRep
 
     public string Name => calls.Group;
 
-    private IReplicatedLog? Unplaced => calls.Unplaced is { } own ? Open(own) : null;
-
     public IReplicatedLog WithDurability(WriteDurability durability) => new RoutedLog(calls, durability);
 
     public ValueTask<LogAppendResult> AppendAsync(
         ReadOnlyMemory<byte> record, RequestId request, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.AppendAsync(record, request, cancellationToken);
-        }
-
         record = record.ToArray();
         return WriteAsync(at => Open(at).AppendAsync(record, request, cancellationToken), request, cancellationToken);
     }
@@ -34,11 +27,6 @@ internal sealed class RoutedLog(RoutedCalls calls, WriteDurability level) : IRep
         IReadOnlyList<LogMessage> records, LogAppendCondition condition, RequestId request,
         CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.AppendBatchAsync(records, condition, request, cancellationToken);
-        }
-
         ArgumentNullException.ThrowIfNull(records);
         records = [.. records.Select(record => new LogMessage(record.Value.ToArray(), record.Headers?.ToDictionary()))];
         return WriteAsync(
@@ -47,8 +35,7 @@ internal sealed class RoutedLog(RoutedCalls calls, WriteDurability level) : IRep
     }
 
     public ValueTask<LogAppendResult> TrimAsync(long before, RequestId request, CancellationToken cancellationToken) =>
-        Unplaced?.TrimAsync(before, request, cancellationToken)
-        ?? WriteAsync(at => Open(at).TrimAsync(before, request, cancellationToken), request, cancellationToken);
+        WriteAsync(at => Open(at).TrimAsync(before, request, cancellationToken), request, cancellationToken);
 
     public IAsyncEnumerable<LogRecord> ReadAsync(
         long from, ReadConsistency consistency, CancellationToken cancellationToken) =>

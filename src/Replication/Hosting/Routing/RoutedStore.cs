@@ -16,12 +16,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
 
     public string Name => calls.Group;
 
-    private IKeyValueStore? Unplaced => calls.Unplaced?.Store(Name);
-
-    /// <summary>Gets the node's own store behind a handle; null if its calls may go to another node.</summary>
-    public static KeyValueStore? LocalOf(IKeyValueStore store) =>
-        (store is RoutedStore routed ? routed.Unplaced : store) as KeyValueStore;
-
     public ValueTask<KeyValueReadResult> GetAsync(
         ReadOnlyMemory<byte> key, ReadConsistency consistency, CancellationToken cancellationToken) =>
         calls.RunAsync(at => at.Store(Name).GetAsync(key, consistency, cancellationToken), cancellationToken);
@@ -99,11 +93,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
     public ValueTask<KeyValueWriteResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, RequestId request, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.PutAsync(key, value, request, cancellationToken);
-        }
-
         (key, value) = (key.ToArray(), value.ToArray());
         return WriteAsync(
             at => at.Store(Name).PutAsync(key, value, request, cancellationToken),
@@ -113,11 +102,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
     public ValueTask<KeyValueWriteResult> DeleteAsync(
         ReadOnlyMemory<byte> key, RequestId request, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.DeleteAsync(key, request, cancellationToken);
-        }
-
         key = key.ToArray();
         return WriteAsync(
             at => at.Store(Name).DeleteAsync(key, request, cancellationToken),
@@ -128,11 +112,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, RequestId request,
         CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.AppendAsync(key, suffix, request, cancellationToken);
-        }
-
         (key, suffix) = (key.ToArray(), suffix.ToArray());
         return WriteAsync(
             at => at.Store(Name).AppendAsync(key, suffix, request, cancellationToken),
@@ -143,11 +122,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? expected, ReadOnlyMemory<byte> value, RequestId request,
         CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.CompareAndSetAsync(key, expected, value, request, cancellationToken);
-        }
-
         (key, value) = (key.ToArray(), value.ToArray());
         expected = expected is { } bytes ? new ReadOnlyMemory<byte>(bytes.ToArray()) : expected;
         return WriteAsync(
@@ -158,11 +132,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
     public ValueTask<KeyValueWriteResult> WriteAsync(
         KeyValueBatch batch, RequestId request, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.WriteAsync(batch, request, cancellationToken);
-        }
-
         batch = KeyValueBatch.CopyOf(batch);
         return WriteAsync(
             at => at.Store(Name).WriteAsync(batch, request, cancellationToken),
@@ -172,11 +141,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
     public ValueTask<KeyValueWriteResult> CommitBatchAsync(
         KeyValueBatch batch, CommitOptions options, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.CommitBatchAsync(batch, options, cancellationToken);
-        }
-
         batch = KeyValueBatch.CopyOf(batch);
         return WriteAsync(
             at => at.Store(Name).CommitBatchAsync(batch, options, cancellationToken),
@@ -186,11 +150,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
     public ValueTask<TransactionResult> CommitAsync(
         KeyValueTransaction transaction, CommitOptions options, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.CommitAsync(transaction, options, cancellationToken);
-        }
-
         transaction = KeyValueTransaction.CopyOf(transaction);
         return calls.WriteAsync(
             at => at.Store(Name).CommitAsync(transaction, options, cancellationToken),
@@ -200,11 +159,6 @@ internal sealed class RoutedStore(RoutedCalls calls) : IKeyValueStore
     public ValueTask<TentativeWrite> WriteTentativeAsync(
         KeyValueTransaction transaction, CancellationToken cancellationToken)
     {
-        if (Unplaced is { } local)
-        {
-            return local.WriteTentativeAsync(transaction, cancellationToken);
-        }
-
         transaction = KeyValueTransaction.CopyOf(transaction);
         return calls.RunAsync(
             at => at.Store(Name).WriteTentativeAsync(transaction, cancellationToken), cancellationToken);

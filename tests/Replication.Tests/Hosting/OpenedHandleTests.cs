@@ -1,0 +1,104 @@
+using Replication.Kv;
+using Replication.Log;
+using Replication.Primitives;
+using Replication.Raft.Quorums;
+using Replication.Tests.Catalog;
+using Replication.Tests.Placement;
+using static Replication.Tests.Catalog.CatalogCluster;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Hosting;
+
+/// <summary>Programs cast the handles of <c>OpenStore</c> and <c>OpenLog</c> to their classes.</summary>
+public sealed class OpenedHandleTests
+{
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
+    [Fact]
+    public async Task A_store_can_be_cast_and_serves_every_call_after_its_replica_has_left()
+    {
+        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        var store = (KeyValueStore)cluster.Node(1).OpenStore(Store);
+        KeyValueStore twice = store.WithAcknowledgement(new CopyRule(2));
+        await using IAsyncEnumerator<ChangeBatch> watch = store.WatchAsync(new(KeyRange.All)).GetAsyncEnumerator();
+        await watch.MoveNextAsync();
+
+        await PlaceOnSecondNodeAsync(cluster, Store);
+
+        Assert.All(await store.MultiGetAsync([Bytes("a"), Bytes("b")]), result => Assert.False(result.Found));
+        ReadOnlyMemory<byte>[] keys = [.. Enumerable.Range(0, 5).Select(key => Bytes($"{key}"))];
+        foreach (ReadOnlyMemory<byte> key in keys)
+        {
+            (await store.PutAsync(key, new byte[900_000])).EnsureCommitted();
+        }
+
+        Assert.True(await watch.MoveNextAsync());
+        Assert.Equal("0", Text(watch.Current.Changes[0].Item.Key));
+        Assert.True((await store.ScanPageAsync(default, default, 4)).Items.Count < 4);
+        Assert.Equal(["0", "1", "2", "3"], (await store.ScanAsync(default, default, 4)).Select(item => Text(item.Key)));
+        Assert.Equal([true, false], (await store.MultiGetAsync([keys[0], Bytes("a")])).Select(result => result.Found));
+        Assert.Equal(5, await store.CountAsync(""));
+
+        KeyValueBatch batch = new KeyValueBatch().Delete(keys[0]);
+        KeyValueTransaction put = new KeyValueTransaction().Then(TxnOperation.Put("k", "v"));
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.DeleteAsync(keys[0])).Reason);
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.CommitBatchAsync(batch, default)).Reason);
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.CommitAsync(put)).Reason);
+        (await store.CommitBatchAsync(batch, default)).EnsureCommitted();
+        TentativeWrite write = await store.WriteTentativeAsync(put);
+        Assert.Equal(TentativeState.Committed, (await store.WaitForOutcomeAsync(write)).State);
+        long revision = (await store.GetAsync(Bytes("k"))).Revision;
+        Assert.Single((await store.ReadChangesAsync(new(KeyRange.All) { FromRevision = revision })).Changes);
+        await store.HoldHistoryAsync(1, revision, Hour);
+        await store.CompactAsync(revision);
+
+        long lease = (await store.GrantLeaseAsync(Hour)).Id;
+        Assert.NotNull(await store.KeepAliveAsync(lease));
+        Assert.NotNull(await store.GetLeaseAsync(lease));
+        Assert.Single(await store.ListLeasesAsync());
+        Assert.True(await store.RevokeLeaseAsync(lease));
+        Assert.True(await store.CloseSessionAsync(await store.OpenSessionAsync()));
+    }
+
+    [Fact]
+    public async Task A_log_can_be_cast_and_serves_every_call_after_its_replica_has_left()
+    {
+        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        var log = (ReplicatedLog)cluster.Node(1).OpenLog("audit");
+        ReplicatedLog twice = log.WithAcknowledgement(new CopyRule(2));
+        await RetryAsync(() => twice.AppendStringAsync("a"));
+        await using IAsyncEnumerator<LogRecord> subscription = log.SubscribeAsync(1).GetAsyncEnumerator();
+        await subscription.MoveNextAsync();
+        LogCursor first = subscription.Current.Cursor;
+
+        await PlaceOnSecondNodeAsync(cluster, "audit");
+
+        Assert.Equal(RejectReason.CopyRuleUnmet, (await twice.AppendAsync(Bytes("x"))).Reason);
+        (await log.AppendBatchAsync([new(Bytes("b"))])).EnsureCommitted();
+        Assert.True(await subscription.MoveNextAsync());
+        Assert.Equal("b", subscription.Current.ReadString());
+        Assert.Equal(2, await log.ReadAsync(1).CountAsync());
+        Assert.Equal("b", (await log.ReadAfterAsync(first).SingleAsync()).ReadString());
+        Assert.Equal("b", (await log.SubscribeAfterAsync(first).FirstAsync()).ReadString());
+        Assert.Equal(2, (await log.SeekAsync(LogStart.End)).Position);
+        await log.SetRetentionAsync(new() { MaxAge = Hour });
+        Assert.Equal(Hour, (await log.GetInfoAsync()).Retention.MaxAge);
+        (await log.TrimAsync(2)).EnsureCommitted();
+
+        LogConsumerClaim? claim = await log.ClaimConsumerAsync("c", "one", Hour / 60);
+        Assert.True(await log.CommitConsumerAsync(claim!, subscription.Current.Cursor, release: true));
+        Assert.True(await log.ResetConsumerAsync("c", LogStart.End));
+        Assert.True(await log.DeleteConsumerAsync("c"));
+        Assert.True(await log.CloseSessionAsync(await log.OpenSessionAsync()));
+    }
+
+    private static async Task PlaceOnSecondNodeAsync(HostCluster cluster, string name)
+    {
+        await cluster.Node(1).UpdateStoreAsync(name, 1).WaitAsync(Patience);
+        await UntilAsync(() => cluster.NodesOf(name).Length == 1);
+        if (cluster.NodesOf(name) is [1])
+        {
+            await cluster.MoveAsync(name, 1, 2);
+        }
+    }
+}
