@@ -56,6 +56,9 @@ internal sealed class ReplicationMetrics : IDisposable
 
     public NodeId Node { get; }
 
+    /// <summary>Gets what tells whether a group has series of its own.</summary>
+    public Func<string, bool> Shows { get; init; } = _ => true;
+
     public Histogram<double> RequestDuration { get; }
 
     public Counter<long> Moves { get; }
@@ -68,20 +71,20 @@ internal sealed class ReplicationMetrics : IDisposable
     /// <summary>Reports the counters as zero. A rate misses the first event of a series that appears with it.</summary>
     public void GroupStarted(string group)
     {
-        _elections.Add(0, Instruments.Group(group));
-        _leaderChanges.Add(0, Instruments.Group(group));
-        _stalls.Add(0, Instruments.Group(group));
+        Add(_elections, 0, group);
+        Add(_leaderChanges, 0, group);
+        Add(_stalls, 0, group);
         _dropped.Add(0);
     }
 
-    public void ElectionStarted(string group) => _elections.Add(1, Instruments.Group(group));
+    public void ElectionStarted(string group) => Add(_elections, 1, group);
 
-    public void LeaderChanged(string group) => _leaderChanges.Add(1, Instruments.Group(group));
+    public void LeaderChanged(string group) => Add(_leaderChanges, 1, group);
 
     /// <summary>Records a commit, and adds its span to the proposer's trace if there is one.</summary>
     public void Committed(TimeSpan duration, string group, LogId entry, string? traceParent)
     {
-        _commitDuration.Record(duration.TotalSeconds, Instruments.Group(group));
+        Record(_commitDuration, duration, group);
         if (traceParent is not null && Tracing.TryContinue(traceParent, null, out ActivityContext parent))
         {
             // The span is made after the fact, so that no proposal has an activity to end on each of its paths.
@@ -92,17 +95,21 @@ internal sealed class ReplicationMetrics : IDisposable
         }
     }
 
-    public void Applied(TimeSpan duration, string group) =>
-        _applyDuration.Record(duration.TotalSeconds, Instruments.Group(group));
+    public void Applied(TimeSpan duration, string group) => Record(_applyDuration, duration, group);
 
     public void Flushed(TimeSpan duration) => _flushDuration.Record(duration.TotalSeconds);
 
-    public void WritesStalled(string group) => _stalls.Add(1, Instruments.Group(group));
+    public void WritesStalled(string group) => Add(_stalls, 1, group);
 
     public void Dropped() => _dropped.Add(1);
 
-    public void Rejected(string group, int count, RejectReason reason) =>
-        _rejected.Add(count, Instruments.Group(group), new(MetricNames.Reason, Reasons[reason]));
+    public void Rejected(string group, int count, RejectReason reason)
+    {
+        if (Shows(group))
+        {
+            _rejected.Add(count, Instruments.Group(group), new(MetricNames.Reason, Reasons[reason]));
+        }
+    }
 
     /// <summary>Shows a number that is read when somebody asks.</summary>
     /// <param name="name">The instrument.</param>
@@ -119,4 +126,20 @@ internal sealed class ReplicationMetrics : IDisposable
         _meter.CreateObservableCounter(name, observe, unit, description);
 
     public void Dispose() => _meter.Dispose();
+
+    private void Add(Counter<long> counter, long count, string group)
+    {
+        if (Shows(group))
+        {
+            counter.Add(count, Instruments.Group(group));
+        }
+    }
+
+    private void Record(Histogram<double> histogram, TimeSpan duration, string group)
+    {
+        if (Shows(group))
+        {
+            histogram.Record(duration.TotalSeconds, Instruments.Group(group));
+        }
+    }
 }

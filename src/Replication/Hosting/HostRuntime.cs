@@ -170,7 +170,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             executor.Start();
         }
 
-        new HostGauges(_parts.Metrics, () => _places.Values.Select(place => place.Hosted))
+        new HostGauges(Metrics, () => _places.Values.Select(place => place.Hosted).Where(g => Metrics.Shows(g.Name)))
             .Register(_parts.Options, _log, _executors[0].Executor.Turn.Memory, () => _disk.AvailableBytes);
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
         _links.Start();

@@ -44,7 +44,10 @@ internal static class HostStartup
                 TimeProvider = definition.TimeProvider,
                 LoggerFactory = definition.LoggerFactory,
                 Metrics = new ReplicationMetrics(
-                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId),
+                    definition.MeterFactory, definition.Options.ClusterId, definition.Options.NodeId)
+                {
+                    Shows = group => group != GroupRecord.CatalogName || groups.IsCatalogInUse,
+                },
             });
         }
         catch

@@ -44,6 +44,7 @@ internal sealed class HostedGroups : IDisposable
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         (Level.Promised, Level.Recorded) = (catalog.Vote.Level, catalog.Saved.Catalog.Level);
+        KnownCatalog = () => catalog.Saved.Catalog;
         GroupRecord[] records = DeclaredGroups.RecordsOf(definition, catalog);
         Dormant = Array.FindAll(records, LacksCode);
         records = Array.FindAll(records, record => !LacksCode(record));
@@ -83,6 +84,13 @@ internal sealed class HostedGroups : IDisposable
     public UpgradedNodes Upgraded { get; }
 
     public NodeLevel Level { get; } = new();
+
+    /// <summary>Gets or sets what reads the newest state that the node has saved, applied or heard of.</summary>
+    public Func<CatalogState> KnownCatalog { get; set; }
+
+    /// <inheritdoc cref="CatalogState.IsInUse"/>
+    /// <remarks>Before the gate, only such a call founds the catalog.</remarks>
+    public bool IsCatalogInUse => Level.Promised == ClusterLevel.None || KnownCatalog().IsInUse;
 
     /// <summary>Gets the state machines that the directory holds, and whose code this host lacks.</summary>
     public GroupRecord[] Dormant { get; }

@@ -55,6 +55,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         runtime.Router.CatalogReceived = _catalog.Received;
         BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls, Placement);
         runtime.Router.NameOf = id => Placement.View.Placement.Roster.Groups.GetValueOrDefault(id.Value)?.Name;
+        groups.KnownCatalog = () => Placement.View.Catalog;
         runtime.Links.Roster = () => Placement.View.Placement.Roster;
         _closed = new Lazy<Task>(CloseAsync);
     }

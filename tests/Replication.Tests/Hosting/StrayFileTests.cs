@@ -73,7 +73,7 @@ public sealed class StrayFileTests : IDisposable
 
         DataDirectoryInspection found = DataDirectoryInspection.Read(_node.Files, "x");
         Assert.Empty(found.Findings);
-        Assert.Equal("x", Assert.Single(found.Groups, group => group.Name != "(catalog)").Name);
+        Assert.Equal("x", Assert.Single(found.Groups).Name);
         Assert.All(strays, stray => Assert.True(File.Exists(stray)));
     }
 }

@@ -10,6 +10,8 @@ namespace Replication.Storage.Identity;
 /// <param name="Kind">What it is; null if it was removed, which is for good.</param>
 internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
 {
+    public const string CatalogName = "(catalog)";
+
     /// <summary>Gets the type of a user's state machine; empty for any other kind.</summary>
     public string StateMachineType { get; init; } = string.Empty;
 
@@ -67,7 +69,7 @@ internal sealed record GroupRecord(GroupId Id, string Name, GroupKind? Kind)
     public static GroupRecord OfFloor(string store, int floor) => new(default, store, Kind: null) { Epoch = floor };
 
     public static GroupRecord OfCatalog(GroupId id, Membership founders) =>
-        new(id, "(catalog)", GroupKind.StateMachine) { Founders = founders, IsCatalog = true };
+        new(id, CatalogName, GroupKind.StateMachine) { Founders = founders, IsCatalog = true };
 
     /// <summary>Gets the members that a node's replica starts with; none if it waits for a leader to add it.</summary>
     public Membership FoundersOn(NodeId node) => Founders?.Find(node) is null ? Membership.None : Founders;

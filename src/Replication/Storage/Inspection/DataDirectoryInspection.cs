@@ -1,3 +1,4 @@
+using Replication.Catalog;
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -43,6 +44,7 @@ public sealed class DataDirectoryInspection
     public BootHistory Boots { get; }
 
     /// <summary>Gets the groups, in order of their names; of a damaged log as far as it can be read.</summary>
+    /// <remarks>They include <c>(catalog)</c> once a call has created or placed a store or log.</remarks>
     public IReadOnlyList<GroupInspection> Groups { get; }
 
     /// <summary>Gets what is not as a stopping node leaves it; of each log and each file the first damage.</summary>
@@ -119,7 +121,8 @@ public sealed class DataDirectoryInspection
         Membership founders = new(directory.Founders.Select(founder => founder.InGroup()));
         reader.Collect(() => GroupKindsFile.Read(directory.Files));
         reader.Collect(() => EpochFloors.Read(directory.Files));
-        reader.Collect(() => CatalogVote.Read(directory.Files, directory.Incarnation));
+        CatalogVote? vote = null;
+        reader.Collect(() => vote = CatalogVote.Read(directory.Files, directory.Incarnation));
         reader.Collect(() => RecoveryFile.Read(directory.Files));
         List<GroupInspection> groups = [];
         foreach (GroupId id in logs.Keys.Union(catalog.Keys).Union(reader.ListStates()).Except(removed).ToArray())
@@ -129,6 +132,13 @@ public sealed class DataDirectoryInspection
             RecoveredGroup log = logs.GetValueOrDefault(id) ?? new RecoveredGroup();
             log.HardState = created?.Freed.Latest(log.HardState) ?? log.HardState;
             groups.Add(Read(reader, id, name, log, isLogWhole, created?.Founders ?? founders));
+        }
+
+        // Before the gate, only a call founds the catalog.
+        if (vote is not { Level: ClusterLevel.None }
+            && !StoredCatalog.IsInUse(directory.Files, directory.Incarnation, catalog.Values))
+        {
+            groups.RemoveAll(group => catalog.GetValueOrDefault(group.Id) is { IsCatalog: true });
         }
 
         groups.Sort((left, right) => string.CompareOrdinal(left.Name, right.Name));
