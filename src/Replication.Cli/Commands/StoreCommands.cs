@@ -126,13 +126,21 @@ internal static class StoreCommands
 
         Terminal.WriteTable(
             ["Name", "Kind", "Id", "Defined by", "Replicas", "Partitions"],
-            stores.Select(store => new[]
-            {
-                DataText.Printable(store.Name), KindOf(store), store.Id.ToString(),
-                store.IsInCatalog ? "catalog" : "node",
-                store.Replicas?.ToString(CultureInfo.InvariantCulture) ?? (store.IsInCatalog ? "all" : "-"),
-                store.Partitions?.ToString(CultureInfo.InvariantCulture) ?? "-",
-            }));
+            stores.Select(RowOf));
+    }
+
+    private static string[] RowOf(StoreInfo store)
+    {
+        // Scripts match the words "catalog" and "node".
+        bool showsDeclared = store.IsDeclared && !Console.IsOutputRedirected;
+        return
+        [
+            DataText.Printable(store.Name), KindOf(store), store.Id.ToString(),
+            showsDeclared ? "declaration" : store.IsInCatalog ? "catalog" : "node",
+            store.Replicas?.ToString(CultureInfo.InvariantCulture)
+                ?? (store.IsInCatalog || showsDeclared ? "all" : "-"),
+            store.Partitions?.ToString(CultureInfo.InvariantCulture) ?? "-",
+        ];
     }
 
     private static async Task DeleteAsync(ClientContext context)
@@ -154,7 +162,8 @@ internal static class StoreCommands
                 ExitCode.KeyNotFound, $"'{name}' has the id {store.Id}, not {id}. Nothing was deleted.");
         }
 
-        if (!store.IsInCatalog)
+        // The node knows whether a declaration still stands.
+        if (store is { IsInCatalog: false, IsDeclared: false })
         {
             throw new NodeException(
                 ExitCode.NotDone,
@@ -179,6 +188,7 @@ internal static class StoreCommands
             ["kind"] = KindOf(store),
             ["id"] = store.Id.ToString(),
             ["inCatalog"] = store.IsInCatalog,
+            ["declared"] = store.IsDeclared,
         };
         if (store.Replicas is not null)
         {

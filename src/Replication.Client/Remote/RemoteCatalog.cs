@@ -97,6 +97,7 @@ internal sealed class RemoteCatalog(RemoteCaller caller)
     private static StoreInfo Read(StoreDescription store) =>
         new(store.Group, (GroupKind)store.Kind, new GroupId(store.Id), store.InCatalog)
         {
+            IsDeclared = store.Declared,
             Replicas = store.Replicas == 0 ? null : store.Replicas,
             Partitions = store.Partitions == 0 ? null : store.Partitions,
         };

@@ -100,6 +100,7 @@ internal sealed class CatalogService(
         Kind = (StoreKind)store.Kind,
         Id = store.Id.Value,
         InCatalog = store.IsInCatalog,
+        Declared = store.IsDeclared,
         Replicas = store.Replicas ?? 0,
         Partitions = store.Partitions ?? 0,
     };

@@ -1,6 +1,7 @@
 using Replication.Backup;
 using Replication.Backup.Creating;
 using Replication.Backup.Format;
+using Replication.Catalog;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.State;
@@ -173,7 +174,8 @@ internal sealed class HostBackupSource(
         GroupState state = StateOf(group, snapshot.Id, head?.ClockAt(snapshot.Timestamp) ?? snapshot.Timestamp) with
         {
             IsUpgraded = head is { IsUpgraded: true },
-            IsInCatalog = group.Record.IsFromCatalog || groups.CatalogMachine.State.Groups.ContainsKey(group.Name),
+            IsInCatalog = group.Record.IsFromCatalog
+                || groups.CatalogMachine.State.Groups.GetValueOrDefault(group.Name) is { Source: GroupSource.Created },
             Origin = head is null ? null : CopyOrigin.Of(head) with { IsCurrent = head.Geo.Role == confirmed },
         };
         KeyValueStateKind kind = group.Store is null ? KeyValueStateKind.Log : KeyValueStateKind.Store;

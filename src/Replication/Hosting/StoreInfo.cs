@@ -6,10 +6,14 @@ namespace Replication.Hosting;
 /// <param name="Name">Its name.</param>
 /// <param name="Kind">Whether it is a store or a log.</param>
 /// <param name="Id">Its group id, or that of its first partition. A name that is created again gets another.</param>
-/// <param name="IsInCatalog">False for a group of the responding node that is defined at startup or was created per
-/// node.</param>
+/// <param name="IsInCatalog">False for an unplaced group that comes from a startup definition, or was created per node.
+/// </param>
 public sealed record StoreInfo(string Name, GroupKind Kind, GroupId Id, bool IsInCatalog)
 {
+    /// <summary>Gets whether the cluster has recorded it from a startup definition, which a deploy may have dropped
+    /// since. It is then on every node, unless it is placed or pinned.</summary>
+    public bool IsDeclared { get; init; }
+
     /// <summary>Gets how many nodes should hold it, or each of its partitions; null if it is not placed.</summary>
     public int? Replicas { get; init; }
 

@@ -151,10 +151,13 @@ public sealed class CatalogTests
         }
     }
 
-    [Fact]
-    public async Task Bad_calls_are_refused_and_do_not_found_the_catalog()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Bad_calls_are_refused_and_do_not_found_the_catalog(bool hasRecord)
     {
-        await using HostCluster cluster = await HostCluster.StartAsync(WithoutRecord, founders: [Member(1)]);
+        await using HostCluster cluster =
+            await HostCluster.StartAsync(hasRecord ? CatalogCluster.Configure : WithoutRecord, founders: [Member(1)]);
         ReplicaHost host = cluster.Node(1);
 
         foreach (string name in (string[])["", "-a", "a b", "(catalog)", "a\n", new('a', 129)])
@@ -166,7 +169,7 @@ public sealed class CatalogTests
         await AssertConflictAsync("startup definition", host.CreateStoreAsync(Store));
         await AssertConflictAsync("startup definition", host.DeleteStoreAsync(Store));
         await AssertConflictAsync("as a ReplicatedLog", host.CreateStoreAsync("audit"));
-        AssertUnused(cluster.DiskOf(1));
+        Assert.Equal(hasRecord, cluster.DiskOf(1).List("").Contains("catalog-vote"));
 
         await host.CreateStoreAsync(new('a', 128));
         await AssertConflictAsync("as a KeyValueStore", host.CreateStoreAsync(new('a', 128), GroupKind.ReplicatedLog));

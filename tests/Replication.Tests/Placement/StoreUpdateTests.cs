@@ -23,7 +23,7 @@ public sealed class StoreUpdateTests
     public async Task A_store_keeps_its_ids_and_data_when_it_is_placed_shrinks_and_grows(string name)
     {
         await using HostCluster cluster = await StartWithRecordAsync();
-        GroupId id = (await CreateAsync(cluster.Node(1), name)).Id;
+        GroupId id = name == Store ? GroupId.FromName(name) : (await CreateAsync(cluster.Node(1), name)).Id;
         IKeyValueStore store = cluster.Node(1).OpenStore(name);
         await RetryAsync(() => store.PutAsync("k", "v"));
         ClientSession session = await RetryAsync(() => store.OpenSessionAsync().AsTask());

@@ -90,11 +90,7 @@ internal sealed class CatalogCalls(
                     .Select(group => InfoOf(group) with { IsInCatalog = false });
                 return
                 [
-                    .. StoreListing.Of(state)
-                        .Select(store => store with
-                        {
-                            IsInCatalog = store.Replicas is not null || !IsDeclared(state.GroupsOf(store.Name)),
-                        })
+                    .. StoreListing.Of(state).Select(store => Describe(store, state.GroupsOf(store.Name)))
                         .Concat(others)
                         .OrderBy(store => store.Name, StringComparer.Ordinal),
                 ];
@@ -147,6 +143,11 @@ internal sealed class CatalogCalls(
             if (replica.State.GroupsOf(name) is [var listed, ..])
             {
                 StoreListing.Require(StoreListing.InfoOf(listed), kind, new StoreLayout());
+                if (listed.Source == GroupSource.Declared && IsDefined(name))
+                {
+                    throw DefinedAtStartup(name);
+                }
+
                 return await OpenAsync(listed.Group, token).ConfigureAwait(false);
             }
 
@@ -173,11 +174,19 @@ internal sealed class CatalogCalls(
             throw Conflict($"'{name}' already exists on node {host.Self} as a {own.Kind}. Choose another name.");
         }
 
-        return own is null ? null : !IsDefined(name) ? own with { IsSeeded = false } : throw Conflict(
-            $"'{name}' already exists: it is in the startup definition of node {host.Self}. Choose another name.");
+        return own is null ? null : !IsDefined(name) ? own with { IsSeeded = false } : throw DefinedAtStartup(name);
     }
 
+    private CatalogException DefinedAtStartup(string name) =>
+        Conflict($"'{name}' already exists: it is in the startup definition of node {host.Self}. Choose another name.");
+
     // Programs delete what is listed as in the catalog, so a declared store must not be, although it is recorded there.
+    // That includes one that only the next version of the application declares.
+    private StoreInfo Describe(StoreInfo store, CatalogChange[] groups) =>
+        groups is [{ Source: GroupSource.Declared }] || IsDeclared(groups)
+            ? store with { IsInCatalog = store.Replicas is not null, IsDeclared = true }
+            : store;
+
     private bool IsDeclared(CatalogChange[] groups) =>
         groups is [{ Group: { IsFromCatalog: false } only }] && IsDefined(only.Name);
 

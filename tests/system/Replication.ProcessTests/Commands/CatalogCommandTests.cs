@@ -20,7 +20,8 @@ public sealed class CatalogCommandTests : ToolTestBase
             FailAsync(2, "16 hexadecimal digits", "store", "delete", "invoices", "--id", "7", "--yes"),
             FailAsync(2, "Add --yes", "store", "delete", "invoices"),
             FailAsync(11, "no store or log 'invoice'", "store", "delete", "invoice", "--yes"),
-            FailAsync(9, "not in the catalog", "store", "delete", "kv", "--yes"));
+            FailAsync(9, "startup definition", "store", "create", "kv"),
+            FailAsync(9, "startup definition", "store", "delete", "kv", "--yes"));
         Assert.Equal($"{first}", $"{await JsonAsync("store", "create", "invoices")}");
         Assert.Matches($"invoices\\W+store\\W+{first["id"]}\\W+catalog", await SucceedAsync("store", "list"));
 
@@ -28,6 +29,7 @@ public sealed class CatalogCommandTests : ToolTestBase
         await SucceedAsync(delete);
         string[] listed = Lines(await SucceedAsync("store", "list", "--json"));
         Assert.Equal(["events", "kv"], listed.Select(line => $"{JsonNode.Parse(line)!["name"]}"));
+        Assert.EndsWith("\"inCatalog\":false,\"declared\":true}", listed[1], StringComparison.Ordinal);
         Assert.NotEqual($"{first["id"]}", $"{(await JsonAsync("store", "create", "invoices"))["id"]}");
         await FailAsync(11, "Nothing was deleted", delete);
         await FailAsync(11, "k", "get", "k", "--store", "invoices");

@@ -1,0 +1,82 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
+using Replication.Diagnostics;
+using Replication.Hosting;
+using Replication.Primitives;
+using Replication.Storage.Inspection;
+using Replication.Tests.Hosting;
+using static Replication.Tests.Catalog.CatalogCluster;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Catalog;
+
+/// <summary>Every cluster has a catalog, which must not change what programs of release 0.3 see.</summary>
+public sealed class CatalogVisibilityTests
+{
+    [Fact]
+    public async Task Metrics_and_inspections_have_the_catalog_only_once_a_call_has_created_a_store()
+    {
+        Guid id = Guid.NewGuid();
+        ConcurrentDictionary<string, bool> measured = new();
+        using MeterListener listener = Listen(id, group => measured[group] = true);
+        await using HostCluster cluster = await HostCluster.StartAsync(founders: [Member(1)], id: id);
+        await cluster.Node(1).ListStoresAsync();
+
+        await AssertGroupsAsync("audit", Store);
+        await CreateAsync(cluster.Node(1), "a");
+        await AssertGroupsAsync("(catalog)", "a", "audit", Store);
+
+        async Task AssertGroupsAsync(params string[] groups)
+        {
+            await cluster.StopNodeAsync(cluster.Node(1));
+            Assert.Equal(groups, DataDirectoryInspection.Read(cluster.DiskOf(1)).Groups.Select(group => group.Name));
+            await (await cluster.StartNodeAsync(1)).ListStoresAsync();
+            listener.RecordObservableInstruments();
+            Assert.Equal(groups, measured.Keys.Order(StringComparer.Ordinal));
+        }
+    }
+
+    [Fact]
+    public async Task No_node_lists_a_declared_store_as_one_that_programs_may_delete()
+    {
+        await using HostCluster cluster = await HostCluster.StartAsync(
+            CatalogCluster.Configure,
+            node => node.KeyValueStores[0] = node.Options.NodeId.Value == 1 ? Store : "next",
+            founders: [Member(1), Member(2)]);
+        await CreateAsync(cluster.Node(1), "created");
+        await cluster.CreateAsync(new("own", GroupKind.KeyValueStore));
+        await UntilAsync(() => cluster.Node(1).Groups.Contains("next"));
+
+        IReadOnlyList<StoreInfo> stores = await RetryAsync(() => cluster.Node(1).ListStoresAsync());
+
+        Assert.Equal(["created"], stores.Where(store => store.IsInCatalog).Select(store => store.Name));
+        Assert.Equal(["audit", "next", Store], stores.Where(store => store.IsDeclared).Select(store => store.Name));
+    }
+
+    private static MeterListener Listen(Guid cluster, Action<string> measured)
+    {
+        MeterListener listener = new();
+        listener.InstrumentPublished = (instrument, _) =>
+        {
+            if (instrument.Meter.Tags?.Contains(new(MetricNames.ClusterId, cluster.ToString())) == true)
+            {
+                listener.EnableMeasurementEvents(instrument);
+            }
+        };
+        listener.SetMeasurementEventCallback<long>((_, _, tags, _) => Note(tags));
+        listener.SetMeasurementEventCallback<double>((_, _, tags, _) => Note(tags));
+        listener.Start();
+        return listener;
+
+        void Note(ReadOnlySpan<KeyValuePair<string, object?>> tags)
+        {
+            foreach ((string key, object? value) in tags)
+            {
+                if (key == MetricNames.GroupName)
+                {
+                    measured((string)value!);
+                }
+            }
+        }
+    }
+}
