@@ -63,10 +63,6 @@ internal sealed class Scene : IAsyncDisposable
         return true;
     });
 
-    /// <summary>Waits until a new log has opened its upgrade gate, which gives it a history id.</summary>
-    public static Task UntilUpgradedAsync(IReplicatedLog log) =>
-        LoopbackCluster.UntilAsync(() => RetryAsync(async () => (await log.GetInfoAsync()).HistoryId != 0));
-
     public async Task StartAsync()
     {
         await Task.WhenAll(new[] { Primary, Standby }.Select(async region =>
@@ -75,9 +71,6 @@ internal sealed class Scene : IAsyncDisposable
             await Task.WhenAll(
                 RetryAsync(() => region.Client.CreateStoreAsync(StoreName)),
                 RetryAsync(() => region.Client.CreateStoreAsync(LogName, GroupKind.ReplicatedLog)));
-
-            // A link that is created earlier refuses consumers until it learns of the upgrade.
-            await UntilUpgradedAsync(region.Client.ReplicatedLog(LogName));
         }));
         await OnStandbyAsync(links => links.CreateAsync(new(Link, Primary.Address) { Target = Standby.Address }));
     }

@@ -19,7 +19,6 @@ public sealed class StreamFailoverTests
         ReplicationClientOptions options = new() { CallTimeout = LoopbackCluster.Patience };
         Array.ForEach(members, member => options.Endpoints.Add(member.Address));
         using ReplicationClient client = new(options);
-        await Scene.UntilUpgradedAsync(client.ReplicatedLog("log"));
         InterceptedLog log = new(client.ReplicatedLog("log"));
         await using LogProducer producer = log.CreateProducer();
         await using RunningConsumer consumer = new(log);

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Storage.Engine;
 using Replication.Storage.Files;
@@ -22,7 +21,6 @@ public sealed class CatchUpTests
         ConcurrentQueue<string> changes = new();
         await using HostCluster cluster = new() { Configure = options => options.CheckpointLogBytes = 64 << 10 };
         ReplicaHost leader = await StartLeaderAsync(cluster, group, changes.Enqueue);
-        await UntilAsync(() => leader.FindGroup(group)!.Gate!.Format == GroupFormat.Upgraded);
         await WriteCheckpointsAsync(leader, group);
 
         ReplicaHost learner = await AddLearnerAsync(cluster, leader, group);

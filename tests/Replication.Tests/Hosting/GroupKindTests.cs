@@ -13,7 +13,7 @@ namespace Replication.Tests.Hosting;
 /// <summary>Deleting the file of kinds and the records gives a directory as release 0.1 left it.</summary>
 public sealed class GroupKindTests : IDisposable
 {
-    private readonly SingleNode _node = new() { MaxLevel = ClusterLevel.Placement };
+    private readonly SingleNode _node = new();
 
     public static TheoryData<GroupKind> Kinds => [.. Enum.GetValues<GroupKind>()];
 
@@ -38,6 +38,7 @@ public sealed class GroupKindTests : IDisposable
     [InlineData(GroupKind.StateMachine, true)]
     public async Task A_checkpoint_alone_proves_the_kind(GroupKind kind, bool customEngine)
     {
+        _node.MaxLevel = ClusterLevel.Placement;
         _node.Engines = customEngine ? new NestedEngines() : _node.Engines;
         await _node.RunAsync(kind, new byte[70_000], key: LogKeys.OfRecord(1));
         ForgetKinds();
@@ -54,6 +55,7 @@ public sealed class GroupKindTests : IDisposable
     [MemberData(nameof(Kinds))]
     public async Task Opening_an_older_empty_group_as_the_wrong_kind_does_not_lock_out_the_right_one(GroupKind kind)
     {
+        _node.MaxLevel = ClusterLevel.Placement;
         _node.EnableRevisions = false;
         await _node.RunAsync(kind);
         ForgetKinds();
@@ -73,6 +75,7 @@ public sealed class GroupKindTests : IDisposable
     [InlineData(new byte[] { 1, 0x90 })]
     public async Task A_machine_whose_commands_look_like_those_of_a_log_or_store_stays_a_machine(byte[] command)
     {
+        _node.MaxLevel = ClusterLevel.Placement;
         await _node.RunAsync(GroupKind.StateMachine, command);
         ForgetKinds();
 
@@ -83,6 +86,7 @@ public sealed class GroupKindTests : IDisposable
     [Fact]
     public async Task An_older_group_that_two_kinds_wrote_to_opens_as_either()
     {
+        _node.MaxLevel = ClusterLevel.Placement;
         _node.EnableRevisions = false;
         await _node.RunAsync(GroupKind.KeyValueStore, [5]);
         ForgetKinds();

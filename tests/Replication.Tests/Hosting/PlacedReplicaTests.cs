@@ -37,6 +37,8 @@ public sealed class PlacedReplicaTests : IAsyncLifetime
             {
                 // A leader stops telling a node of its removal once that is silent for an election timeout.
                 (options.CheckpointLogBytes, options.ElectionTimeoutMax) = (64 << 10, TimeSpan.FromSeconds(4));
+
+                // The tests take the catalog's part, and place a group that no record lists.
                 options.MaxLevel = ClusterLevel.Placement;
             },
             definition =>

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using Replication.Errors;
-using Replication.Groups.Formats;
 using Replication.Groups.Shell;
 using Replication.Hosting;
 using Replication.Kv;
@@ -218,9 +217,6 @@ public sealed class ReplicaHostTests
     {
         await using HostCluster cluster = await HostCluster.StartAsync();
         ReplicaHost leader = await cluster.LeaderAsync();
-
-        // A new store holds writes back until its first entry has committed.
-        await UntilAsync(() => leader.FindGroup(Store)!.Gate!.Format == GroupFormat.Upgraded);
         await leader.KeyValueStore(Store).GetAsync(Bytes("k"));
         cluster.Network.Isolate(leader.NodeId);
         using CancellationTokenSource cancelled = new();

@@ -1,3 +1,4 @@
+using Replication.Catalog;
 using Replication.Errors;
 using Replication.Hosting;
 using Replication.Kv;
@@ -15,13 +16,15 @@ public sealed class RollbackTests
     [Fact]
     public async Task A_node_that_lost_what_it_had_acknowledged_stops_for_good_and_the_others_go_on()
     {
-        // One group only: in another one the older copy could acknowledge what the newer one lacks.
-        await using HostCluster cluster = await HostCluster.StartAsync(
-            options => options.MaxLevel = ClusterLevel.Placement, definition => definition.ReplicatedLogs.Clear());
+        // One group only, and a catalog at rest: there the older copy could acknowledge what the newer one lacks.
+        await using HostCluster cluster =
+            await HostCluster.StartAsync(define: definition => definition.ReplicatedLogs.Clear());
         ReplicaHost follower = await cluster.FollowerAsync();
         int node = follower.NodeId.Value;
         await PutAsync(cluster, "before");
         await CatchUpAsync(cluster, follower);
+        await UntilAsync(() => follower.CatalogGroup?.Own is CatalogMachine { Placement.Roster.Groups: var groups }
+            && groups.Values.Any(group => group.IsKnown));
         InMemoryFileSystem image = cluster.DiskOf(node).CrashClone();
         await PutAsync(cluster, "after");
         await CatchUpAsync(cluster, follower);

@@ -23,7 +23,7 @@ internal sealed class SingleNode : IDisposable
 
     public bool EnableRevisions { get; set; } = true;
 
-    public ClusterLevel MaxLevel { get; init; } = ClusterLevel.Record;
+    public ClusterLevel MaxLevel { get; set; } = ClusterLevel.Record;
 
     public static void Configure(ReplicaHostOptions options) =>
         (options.ClusterId, options.NodeId, options.CheckpointLogBytes) = (HostCluster.ClusterId, Id, 64 << 10);

@@ -42,11 +42,14 @@ public sealed class PlacedCreationTests
         await UntilAsync(() => cluster.Hosts.All(host => host.Groups is ["wide"]));
     }
 
-    [Fact]
-    public async Task Bad_layouts_and_taken_names_are_refused()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Bad_layouts_and_taken_names_are_refused(bool hasRecord)
     {
+        ClusterLevel level = hasRecord ? ClusterLevel.Record : ClusterLevel.Placement;
         await using HostCluster cluster = await PlacedCluster.StartAsync(1, options =>
-            (options.GroupCommitRules["safe"], options.MaxLevel) = (new CopyRule(2), ClusterLevel.Placement));
+            (options.GroupCommitRules["safe"], options.MaxLevel) = (new CopyRule(2), level));
         ReplicaHost host = cluster.Node(1);
         foreach ((int length, int replicas, int partitions) in
             new[] { (1, 0, 1), (1, 10, 1), (1, 1, 0), (1, 1, 1025), (119, 1, 1) })
@@ -57,7 +60,7 @@ public sealed class PlacedCreationTests
 
         await RefusedAsync(CatalogError.TooFewNodes, "needs 2", () => cluster.CreatePlacedAsync("a", 2));
         await RefusedAsync(CatalogError.TooFewNodes, "commit rule", () => cluster.CreatePlacedAsync("safe", 1));
-        Assert.Null(host.CatalogGroup);
+        Assert.Equal(hasRecord, host.CatalogGroup is not null);
         Assert.Equal(1, (await cluster.CreatePlacedAsync("a", 1, 2)).Replicas);
         await CreateAsync(host, "wide");
         await host.CreateGroupAsync(new("own", GroupKind.KeyValueStore));
