@@ -125,7 +125,11 @@ public sealed class GrpcTransport
         _reporter = new(identity.ClusterId, _addresses, () => _certificates.Current, _requests);
         _peerChannels = new(options, _tls, identity.ClusterId, _time);
         SetMembers(members);
-        _gate = options.Access.HasPolicy ? CreateGate() : null;
+        _gate = options.Access.HasPolicy
+            ? NodeAccess.CreateGate(
+                options.Access, identity, _reporter, () => _host, _membership.Placement, _loggers, _time)
+            : null;
+        _gate?.SetCertificate(_certificates.Current.Certificate);
         _forwarder = new(new(identity.NodeId, options, _tls, _reporter, _addresses, _time), _gate, _errors, _time);
     }
 
@@ -434,29 +438,6 @@ public sealed class GrpcTransport
     {
         ArgumentNullException.ThrowIfNull(directory);
         return new DirectoryJudge(new PeerHandshake(directory));
-    }
-
-    private AccessGate CreateGate()
-    {
-        RouteRules rules = new(
-            () => _reporter.Host?.Router.StoreNames ?? _host?.Groups, new(group => _host?.FindLinks(group)?.Status))
-        {
-            IsMember = certificate => !DiagnosticsService.MemberOf(_reporter, certificate).IsNone,
-            IsNode = shown => !OperatorCertificate.Authorize(shown, _judge.Hello.Identity.ClusterId).Node.IsNone,
-        };
-        AccessGate gate = new(_options.Access, $"{_judge.Hello.Identity.NodeId}", rules, _loggers, _time);
-        gate.SetCertificate(_certificates.Current.Certificate);
-        gate.Access.IsOrdinaryGroup = group => _reporter.Host?.Router.IsUnplaced(group) == true;
-        gate.Access.ReplicaProblem = (group, allowed) => _membership.Placement.FindProblem(_host, group, allowed);
-        if (_options.Access.AuditLog is { } log)
-        {
-            gate.Access.Audit.AttachLog(log, () => (_reporter.Host is { } host && host.Router.IsPlaced(log)
-                    ? host.OpenLog(log)
-                    : _host?.FindLog(log))
-                ?? throw new Errors.ReplicationException($"This node is starting, or has no replicated log '{log}'."));
-        }
-
-        return gate;
     }
 
     // A policy replaces the operator's certificate, and has been applied by now. A node must still be a member.

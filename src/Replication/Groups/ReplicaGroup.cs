@@ -13,7 +13,6 @@ using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft;
 using Replication.Raft.Inputs;
-using Replication.Raft.Messages;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Identity;
@@ -265,46 +264,7 @@ internal sealed class ReplicaGroup : IDisposable
     }
 
     /// <summary>Routes a message from an authenticated peer.</summary>
-    public void Received(NodeId from, PeerMessage message)
-    {
-        Slot.Wake();
-        switch (message)
-        {
-            case SnapshotOffer or RepairEntries when RecoveryTerms.IsHold(Raft.CurrentTerm):
-            case var _ when _isIsolated:
-            case var _ when _duties?.Intercept(this, _turn, from, message) == true:
-                break;
-            case RaftPeerMessage { HasCommands: true } when _turn.IsDiskExhausted || Repair?.RefusesCommands() == true:
-                // To Raft this is a lost message. A write to a full disk would stop the node.
-                _turn.Metrics.Dropped();
-                break;
-            case RaftPeerMessage raft when raft.Message.From == from && raft.Message.To == _raft.Self:
-                RaftMessage admitted = Presence?.Admit(raft) ?? raft.Message;
-                AcknowledgedLog.Check(Name, admitted, Raft);
-                Proposals.Forwarder.Observe(raft.Message);
-                Step(new MessageReceived(admitted), raft.EntrySpan);
-                break;
-            case RepairReport or RepairEntries:
-                Repair?.Received(from, message);
-                break;
-            case ResourceReport report:
-                Resources.Received(from, report, Raft.Membership);
-                break;
-            case ForwardedProposal proposal when Proposals.Forwarder.TryAccept(from, proposal):
-                new ForwardedIn(this, _turn.Messages, from, proposal).Deliver(Executor);
-                break;
-            case ForwardedProposalReply reply:
-                Proposals.Receive(from, reply);
-                break;
-            default:
-                if (IsWitness || !Snapshots.TryReceive(from, message))
-                {
-                    _turn.Metrics.Dropped();
-                }
-
-                break;
-        }
-    }
+    public void Received(NodeId from, PeerMessage message) => GroupMessages.Route(this, _duties, _turn, from, message);
 
     /// <summary>Handles a broken connection, which the peer may have closed itself.</summary>
     public void Disconnected(NodeId peer, bool hasClosed)

@@ -30,7 +30,6 @@ namespace Replication.Hosting;
 /// </remarks>
 public sealed class ReplicaHost : IAsyncDisposable
 {
-    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
     private readonly ReplicaHostDefinition _definition;
     private readonly HostedGroups _groups;
     private readonly HostRuntime _runtime;
@@ -417,37 +416,14 @@ public sealed class ReplicaHost : IAsyncDisposable
         CancellationToken cancellationToken = default)
     {
         HostedGroup found = Find(group);
-        GroupClient client = found.Client;
-        Membership members = client.Status.Raft.Membership;
-        if (!target.IsNone && !members.IsVoter(target))
+        NodeId leader = await LeaderTransfer.RunAsync(_definition, _runtime, found, target, cancellationToken)
+            .ConfigureAwait(false);
+        if (!leader.IsNone && leader == target && found.Record.IsPlaced)
         {
-            throw new ArgumentException(
-                $"Node {target} is not a voter of group {group}, whose members are {members}.", nameof(target));
+            _catalog.LeaderChosen(found, leader);
         }
 
-        _runtime.TransferLeadership(found.Id, target);
-        TimeProvider time = _definition.TimeProvider;
-        long start = time.GetTimestamp();
-        while (true)
-        {
-            NodeId leader = client.Status.Raft.Leader;
-            if (!leader.IsNone && leader != NodeId)
-            {
-                if (leader == target && found.Record.IsPlaced)
-                {
-                    _catalog.LeaderChosen(found, leader);
-                }
-
-                return true;
-            }
-
-            if (time.GetElapsedTime(start) > 2 * _definition.Options.ElectionTimeoutMax || Fault is not null)
-            {
-                return false;
-            }
-
-            await Task.Delay(PollInterval, time, cancellationToken).ConfigureAwait(false);
-        }
+        return !leader.IsNone;
     }
 
     /// <summary>Changes which nodes belong to a group (thesis §4.3). Callable on any member.</summary>
