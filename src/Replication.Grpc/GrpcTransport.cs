@@ -187,8 +187,7 @@ public sealed class GrpcTransport
 
     /// <summary>Listens until a bootstrap or an existing cluster starts the node. Meanwhile peers are neither dialed
     /// nor accepted, and clients are rejected so that they try another node.</summary>
-    /// <returns>The level that all founders allow, if a bootstrap has heard from them all.</returns>
-    internal static async Task<ClusterLevel> WaitForBootstrapAsync(
+    internal static async Task WaitForBootstrapAsync(
         GrpcTransportOptions options, FoundingDirectory directory, ClusterLevel allowed, ILoggerFactory loggers,
         TimeProvider time, Action listening, CancellationToken cancellationToken)
     {
@@ -206,7 +205,7 @@ public sealed class GrpcTransport
                 .ConfigureAwait(false);
             detector.Listening();
             listening();
-            return await node.Start.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await node.Start.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -8,6 +8,7 @@ using Replication.Grpc.Api.V1;
 using Replication.Grpc.Founding;
 using Replication.Grpc.Tests.Security;
 using Replication.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -129,6 +130,19 @@ public sealed class BootstrapTests : Applications
     [InlineData(2, null, 2)]
     public void The_level_is_the_lowest_that_the_founders_report(int first, int? second, int level) =>
         Assert.Equal(level, (int)BootstrapRules.LevelOf([(ClusterLevel)first, (ClusterLevel?)second]));
+
+    [Fact]
+    public async Task Every_founder_records_the_level()
+    {
+        IHost[] apps = [await StartAsync(1), await StartAsync(2), await StartAsync(3, "Host:HoldUpgrade=true")];
+        using ReplicationClient client = Client(1);
+
+        Assert.True(await client.BootstrapAsync());
+
+        await ReadyAsync(apps);
+        Assert.All(apps, app => Assert.Equal(
+            ClusterLevel.Revisions, FoundingLevel.Read(Node(app).Host.Definition.Directory.Files)));
+    }
 
     [Fact]
     public async Task Over_tls_it_needs_the_certificate_of_an_operator_or_member()

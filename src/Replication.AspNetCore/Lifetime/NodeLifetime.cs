@@ -29,7 +29,6 @@ internal sealed class NodeLifetime(
     private Task _waiting = Task.CompletedTask;
     private Task? _stopped;
     private ReplicaHost? _host;
-    private ClusterLevel _foundingLevel;
 
     public async Task StartingAsync(CancellationToken cancellationToken)
     {
@@ -111,7 +110,7 @@ internal sealed class NodeLifetime(
                 ClusterLevel allowed = HostLevel.Allowed(
                     _options.Host,
                     services.GetService<IKeyValueEngineFactory>() ?? ReplicaHostDefinition.DefaultEngines);
-                _foundingLevel = await GrpcTransport.WaitForBootstrapAsync(
+                await GrpcTransport.WaitForBootstrapAsync(
                     _options.Transport, directory, allowed, loggers, time, OnListening, _stopping.Token)
                     .ConfigureAwait(false);
                 _options.Host.NodeId = directory.Identity.NodeId;
@@ -173,7 +172,6 @@ internal sealed class NodeLifetime(
     private async Task StartHostAsync(CancellationToken cancellationToken)
     {
         ReplicaHostDefinition definition = ReplicationServices.Define(services, _options.Host);
-        definition.FoundingLevel = _foundingLevel;
         GrpcTransport transport = (GrpcTransport)definition.Transport;
         _host = await ReplicaHost.StartAsync(definition, cancellationToken).ConfigureAwait(false);
         node.SetStarted(_host, transport);

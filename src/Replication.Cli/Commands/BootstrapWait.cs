@@ -36,7 +36,7 @@ internal static partial class BootstrapWait
         try
         {
             ClusterLevel allowed = HostLevel.Allowed(settings.Host, ReplicaHostDefinition.DefaultEngines);
-            settings.FoundingLevel = await GrpcTransport.WaitForBootstrapAsync(
+            await GrpcTransport.WaitForBootstrapAsync(
                 settings.Network, directory, allowed, loggers, TimeProvider.System, OnListening, signals.Requested);
             settings.Host.NodeId = directory.Identity.NodeId;
             return true;

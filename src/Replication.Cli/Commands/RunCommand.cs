@@ -139,7 +139,6 @@ internal static partial class RunCommand
             Records = new FasterRecordLogFactory(),
             Transport = transport,
             LoggerFactory = loggers,
-            FoundingLevel = settings.FoundingLevel,
         };
         foreach (string store in settings.Stores)
         {

@@ -33,9 +33,6 @@ internal sealed class NodeSettings
     /// <summary>Gets or sets whether <c>run</c> waits for a bootstrap if the node has never run.</summary>
     public bool WaitForBootstrap { get; set; }
 
-    /// <summary>Gets or sets the level that all founders reported to the bootstrap that started this node.</summary>
-    public Primitives.ClusterLevel FoundingLevel { get; set; }
-
     /// <summary>Gets or sets the cluster of which <c>recover-quorum</c> may lose data; none if it may not.</summary>
     public Guid AcceptDataLoss { get; set; }
 

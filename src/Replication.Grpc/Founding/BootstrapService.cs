@@ -53,7 +53,7 @@ internal sealed class BootstrapService(
         }
     }
 
-    public override Task<BootstrapState> Start(BootstrapRequest request, ServerCallContext context)
+    public override async Task<BootstrapState> Start(BootstrapRequest request, ServerCallContext context)
     {
         Authorize(context);
         RequireSameDirectory(request);
@@ -67,8 +67,18 @@ internal sealed class BootstrapService(
             throw new RpcException(new Status(StatusCode.Aborted, "The node restarted with other settings."));
         }
 
-        node.Start.TrySetResult((ClusterLevel)request.Level);
-        return Task.FromResult(State());
+        try
+        {
+            await Task.Run(() => _directory.RecordLevel((ClusterLevel)request.Level)).ConfigureAwait(false);
+        }
+        catch (ReplicationException e)
+        {
+            node.Start.TrySetException(e);
+            throw new RpcException(new Status(StatusCode.FailedPrecondition, e.Message));
+        }
+
+        node.Start.TrySetResult();
+        return State();
     }
 
     private void Authorize(ServerCallContext context)

@@ -5,7 +5,6 @@ using Replication.Errors;
 using Replication.Grpc.Security;
 using Replication.Hosting;
 using Replication.Hosting.Enrolling;
-using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
 
@@ -17,9 +16,8 @@ internal sealed partial class WaitingNode(
 {
     public FoundingDirectory Directory => directory;
 
-    /// <summary>Gets what lets the node start, with the level that all founders allow. It fails if the disk does.
-    /// </summary>
-    public TaskCompletionSource<ClusterLevel> Start { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    /// <summary>Gets what lets the node start. It fails if the disk does.</summary>
+    public TaskCompletionSource Start { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Gets the id that the node's certificate must name. An empty node may already have the one for its
     /// next id, but that of another founder is a mistake.</summary>
@@ -73,7 +71,7 @@ internal sealed partial class WaitingNode(
             if (directory.TryEnroll(id, members))
             {
                 LogEnrolled(logger, id.Value);
-                Start.TrySetResult(ClusterLevel.None);
+                Start.TrySetResult();
             }
         }
         catch (StorageFailedException e)

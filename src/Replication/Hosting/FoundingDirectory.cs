@@ -1,3 +1,4 @@
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
@@ -70,6 +71,20 @@ internal sealed class FoundingDirectory : IDisposable
 
     /// <summary>Durably initializes the directory as that of <see cref="Founder"/>, if it is empty.</summary>
     public void Prepare() => Write(_configured);
+
+    /// <summary>Durably records the level that all founders allow. The directory must be prepared.</summary>
+    /// <param name="level">None keeps what an interrupted bootstrap has recorded.</param>
+    public void RecordLevel(ClusterLevel level)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            if (level != ClusterLevel.None)
+            {
+                FoundingLevel.Write(_files, level);
+            }
+        }
+    }
 
     /// <summary>Durably initializes the directory to join, if it is empty.</summary>
     /// <param name="id">The id that the cluster has reserved for this directory.</param>

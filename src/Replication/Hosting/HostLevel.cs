@@ -23,10 +23,10 @@ internal static class HostLevel
     public static RecordSettings SettingsOf(ReplicaHostDefinition definition, CatalogVote vote, bool hasLog)
     {
         bool isWilling = Allowed(definition.Options, definition.Engines) == ClusterLevel.Record;
-        bool isNew = vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1;
-        return new(
-            isWilling,
-            isWilling && isNew && definition.FoundingLevel is ClusterLevel.None or ClusterLevel.Record,
-            definition.FoundingLevel == ClusterLevel.Record ? TimeSpan.Zero : FounderWait);
+        ClusterLevel founded = FoundingLevel.Read(definition.Directory.Files);
+        bool isNew = founded == ClusterLevel.None
+            ? vote.IsFounding || !hasLog || definition.Directory.Boots.Count == 1
+            : founded >= ClusterLevel.Record;
+        return new(isWilling, isWilling && isNew, founded == ClusterLevel.None ? FounderWait : TimeSpan.Zero);
     }
 }

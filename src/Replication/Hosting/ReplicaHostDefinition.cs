@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Geo.Shell;
-using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Identity;
@@ -58,9 +57,6 @@ public sealed class ReplicaHostDefinition
 
     /// <summary>Gets where meters come from; null makes one that stands alone.</summary>
     public IMeterFactory? MeterFactory { get; init; }
-
-    /// <summary>Gets or sets the level that all founders allowed in a bootstrap; none without one.</summary>
-    internal ClusterLevel FoundingLevel { get; set; }
 
     /// <summary>Gets what reaches other clusters; by default the transport, if it can.</summary>
     internal ILinkTransport? LinkTransport { get => field ?? Transport as ILinkTransport; set; }

@@ -200,6 +200,7 @@ internal sealed class ClusterCalls(
     /// <summary>Changes the record's node list, or else the members of the catalog, which must exist.</summary>
     public async Task ChangeNodeListAsync(MembershipChange change, CancellationToken token)
     {
+        _ = Apply(change, changes.Nodes);
         if (!await WaitForGateAsync(token).ConfigureAwait(false))
         {
             await new MembershipSteps(host.Groups.Catalog!.Client, host.Self, change, host.Time).RunAsync(token)
@@ -290,13 +291,15 @@ internal sealed class ClusterCalls(
     private static bool IsRefusal(Exception failure) =>
         failure is ClusterException or QuorumUnavailableException { Reason: RejectReason.MajorityNotActive };
 
-    // An older release stops when it gets the record, so its vote would be lost. Version 1 means no handshake yet.
+    // An older release cannot follow the record, so its vote would be lost. Version 1 means no handshake yet.
+    // A witness is never a learner first, so it is checked before it is a member.
     private RaftMember[] Apply(MembershipChange change, Membership present)
     {
         (RaftMember[] wanted, ITransport network) = (change.ApplyTo(present), host.Definition.Transport);
-        NodeId older = wanted.VoterIds().FirstOrDefault(id => !present.IsVoter(id) && present.Find(id) is not null
-            && network.ProtocolVersionOf(id) > 1 && !network.Supports(id, ClusterLevel.Record));
-        return HasRecord && !older.IsNone
+        NodeId older = wanted.Where(member => !member.HoldsData || present.Find(member.Id) is not null)
+            .Where(member => member.Votes && !present.IsVoter(member.Id)).Select(member => member.Id)
+            .FirstOrDefault(id => network.ProtocolVersionOf(id) > 1 && !network.Supports(id, ClusterLevel.Record));
+        return (HasRecord || host.HasPromised) && !older.IsNone
             ? throw NodeErrors.Refusal($"Node {older} runs an older release. Upgrade it, and add it again.")
             : wanted;
     }
