@@ -54,7 +54,7 @@ internal interface IRecordNode
 
 /// <summary>An unplaced group of this node.</summary>
 /// <param name="Record">What the disk records of it.</param>
-/// <param name="IsDeclared">Whether the node's startup definition has it.</param>
+/// <param name="IsDeclared">Whether the node's startup definition has it, or once had it.</param>
 /// <param name="Status">Its status; null for a state machine whose code the node lacks.</param>
 /// <param name="IsIsolated">See <see cref="ReplicaGroup.IsIsolated"/>.</param>
 internal sealed record HeldGroup(GroupRecord Record, bool IsDeclared, GroupStatus? Status, bool IsIsolated)

@@ -48,10 +48,16 @@ internal static class DeclaredGroups
             .Concat(definition.ReplicatedLogs.Select(name => (name, GroupKind.ReplicatedLog)))
             .Concat(definition.StateMachines.Keys.Select(name => (name, GroupKind.StateMachine)));
 
-    /// <summary>Gives each group that has no record one, so that it outlives its declaration.</summary>
-    public static void Save(IEnumerable<HostedGroup> groups, HostCatalog catalog)
+    /// <summary>Gives the declared groups a record, so that they outlive their declaration.</summary>
+    /// <remarks>The kinds come first. They tell a later start that these are not per-node groups.</remarks>
+    public static void Save(HostedGroups groups, HostCatalog catalog)
     {
-        HostedGroup[] unsaved = [.. groups.Where(group => catalog.Find(group.Name) is null)];
+        groups.Kinds.Record();
+        HostedGroup[] unsaved =
+        [
+            .. groups.All.Where(group => catalog.Find(group.Name) is null
+                && (groups.Level.Promised != ClusterLevel.None || groups.Kinds.IsCertain(group))),
+        ];
         DiskWork.Run(unsaved.Length, at => catalog.Write(unsaved[at].Record));
     }
 

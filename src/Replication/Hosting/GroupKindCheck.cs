@@ -11,7 +11,7 @@ internal sealed class GroupKindCheck
 {
     private readonly IFileSystem _files;
     private readonly Dictionary<GroupId, RecordedKind> _kinds;
-    private readonly bool _hasChanged;
+    private bool _hasChanged;
 
     /// <summary>Checks the groups before any of them is opened.</summary>
     /// <param name="definition">The host's definition.</param>
@@ -53,13 +53,16 @@ internal sealed class GroupKindCheck
     /// <summary>Tells whether a group's contents have ruled out the other kinds.</summary>
     public bool IsCertain(HostedGroup group) => _kinds.GetValueOrDefault(group.Id).IsCertain;
 
-    /// <summary>Records the kinds. Called after the start has succeeded, so a refused definition binds
-    /// nothing.</summary>
+    /// <summary>Tells whether a startup definition of this node has brought a group, now or earlier.</summary>
+    public bool WasDefined(GroupId group) => _kinds.ContainsKey(group);
+
+    /// <summary>Records the kinds. Called once the groups have opened, so a refused definition binds nothing.</summary>
     public void Record()
     {
         if (_hasChanged)
         {
             GroupKindsFile.Write(_files, _kinds);
+            _hasChanged = false;
         }
     }
 }

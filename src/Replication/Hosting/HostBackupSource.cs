@@ -24,7 +24,8 @@ namespace Replication.Hosting;
 
 /// <summary>Exports a host's groups. A slow receiver delays neither writes nor checkpoints. Thread-safe.</summary>
 internal sealed class HostBackupSource(
-    HostedGroups groups, DataDirectory directory, CatalogCalls catalog, HostPlacement placement) : IBackupSource
+    HostedGroups groups, DormantGroups dormant, DataDirectory directory, CatalogCalls catalog, HostPlacement placement)
+    : IBackupSource
 {
     private const int MaxExports = 4;
     private static readonly TimeSpan CheckpointTimeout = TimeSpan.FromMinutes(10);
@@ -66,7 +67,7 @@ internal sealed class HostBackupSource(
     {
         HostedGroup group = groups.Find(request.Group) ?? throw new BackupException(
             BackupError.Invalid,
-            groups.Dormant.Any(record => record.Name == request.Group)
+            dormant.Find(request.Group) is not null
                 ? DormantGroups.Explain(request.Group)
                 : $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
         GroupLayout? layout = group.Record.IsPlaced ? LayoutOf(group, request) : null;

@@ -45,9 +45,7 @@ internal sealed class HostedGroups : IDisposable
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         (Level.Promised, Level.Recorded) = (catalog.Vote.Level, catalog.Saved.Catalog.Level);
         KnownCatalog = () => catalog.Saved.Catalog;
-        GroupRecord[] records = DeclaredGroups.RecordsOf(definition, catalog);
-        Dormant = Array.FindAll(records, LacksCode);
-        records = Array.FindAll(records, record => !LacksCode(record));
+        GroupRecord[] records = [.. DeclaredGroups.RecordsOf(definition, catalog).Where(record => !LacksCode(record))];
         foreach (GroupRecord record in records.Where(record => definition.StateMachines.ContainsKey(record.Name)))
         {
             Claim(definition.StateMachines[record.Name], record.Name);
@@ -91,9 +89,6 @@ internal sealed class HostedGroups : IDisposable
     /// <inheritdoc cref="CatalogState.IsInUse"/>
     /// <remarks>Before the gate, only such a call founds the catalog.</remarks>
     public bool IsCatalogInUse => Level.Promised == ClusterLevel.None || KnownCatalog().IsInUse;
-
-    /// <summary>Gets the state machines that the directory holds, and whose code this host lacks.</summary>
-    public GroupRecord[] Dormant { get; }
 
     /// <summary>Gets a number that changes whenever a group is added or removed.</summary>
     public int Version => Volatile.Read(ref _version);

@@ -52,8 +52,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         _catalog = new(
             new(definition, records, groups, changes, definition.LoggerFactory.CreateLogger("Replication")), runtime);
         runtime.Router.CatalogReceived = _catalog.Received;
-        BackupSource = new HostBackupSource(groups, definition.Directory, _catalog.Calls, Placement);
-        runtime.Router.NameOf = id => Placement.View.Placement.Roster.Groups.GetValueOrDefault(id.Value)?.Name;
+        BackupSource = new HostBackupSource(groups, runtime.Dormant, definition.Directory, _catalog.Calls, Placement);
         groups.KnownCatalog = () => Placement.View.Catalog;
         runtime.Links.Roster = () => Placement.View.Placement.Roster;
         _closed = new Lazy<Task>(CloseAsync);
@@ -118,10 +117,14 @@ public sealed class ReplicaHost : IAsyncDisposable
             ReplicaHost host = new(definition, groups, runtime, runtime.Changes, catalog);
             runtime.Faulted.UnsafeRegister(static state => ((ReplicaHost)state!).EndSubscriptions(), host);
             host._catalog.CheckFounders(groups.All.Where(group => !CatalogContext.HasLog(group)).Select(g => g.Record));
-            DeclaredGroups.Save(groups.All.Where(_ => groups.Level.Promised != ClusterLevel.None), catalog);
+            if (groups.Level.Promised != ClusterLevel.None)
+            {
+                // After the promise, no group may get a log before it has a record.
+                DeclaredGroups.Save(groups, catalog);
+            }
+
             await runtime.StartAsync(cancellationToken).ConfigureAwait(false);
-            groups.Kinds.Record();
-            DeclaredGroups.Save(groups.All.Where(groups.Kinds.IsCertain), catalog);
+            DeclaredGroups.Save(groups, catalog);
             if (definition.Options.Backup.IsEnabled && !definition.Directory.Self.IsWitness)
             {
                 host._backups = new(definition, host.NodeFor(definition.Options.Backup), runtime);

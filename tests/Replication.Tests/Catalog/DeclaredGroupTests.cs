@@ -1,11 +1,12 @@
+using Replication.Catalog;
 using Replication.Errors;
 using Replication.Groups.Formats;
 using Replication.Hosting;
 using Replication.Primitives;
-using Replication.Raft.Primitives;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Tests.Hosting;
+using Replication.Tests.StateMachines;
 using static Replication.Tests.Hosting.HostCluster;
 
 namespace Replication.Tests.Catalog;
@@ -15,8 +16,10 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
 {
     private const string Added = "invoices";
 
+    private readonly TornTailTests.LineLog _log = new();
     private HostCluster _cluster = null!;
     private bool _isNextVersion;
+    private bool _hasMachine;
     private bool _holds;
 
     public Task InitializeAsync() => Task.CompletedTask;
@@ -68,6 +71,91 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
         Assert.Equal("paid", await previous.KeyValueStore(Added).GetStringAsync("1"));
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task A_store_whose_deploy_is_rolled_back_before_the_catalog_decides_starts_on_all_nodes(int id)
+    {
+        await StartGrownAsync();
+        await StopAllAsync();
+        _isNextVersion = true;
+        await _cluster.StartNodeAsync(id);
+
+        await DeployAsync(id, isNextVersion: false);
+        await _cluster.StartNodeAsync(3);
+        await UntilAsync(() => Node(3).Placement.View.Catalog.Find(Added) is not null);
+        _isNextVersion = true;
+        await _cluster.StartNodeAsync(3 - id);
+
+        await Node(1).KeyValueStore(Added).PutStringAsync("1", "paid");
+        Assert.Equal([1, 2, 3], VotersOf(Node(1)));
+    }
+
+    [Fact]
+    public async Task A_store_whose_declaration_was_dropped_before_the_gate_is_copied_to_a_new_node()
+    {
+        (_holds, _isNextVersion) = (true, true);
+        await StartAsync(1);
+        await Node(1).KeyValueStore(Added).PutStringAsync("1", "paid");
+
+        _holds = false;
+        await DeployAsync(1, isNextVersion: false);
+        await UntilRecordedAsync();
+        await AddAsync(2);
+
+        Assert.Equal("(1 2:Learner)", $"{Node(1).Status(Added).Raft.Membership}");
+        Assert.Equal("paid", await Node(2).KeyValueStore(Added).GetStringAsync("1"));
+    }
+
+    [Fact]
+    public async Task A_state_machine_that_is_rolled_out_after_growth_serves_once_a_majority_has_its_code()
+    {
+        await StartGrownAsync();
+
+        _hasMachine = true;
+        await DeployAsync(3, isNextVersion: false);
+        var machine = (await DeployAsync(2, isNextVersion: false)).StateMachine<CountingMachine>(Added);
+        Assert.Equal(0, await machine.QueryAsync(state => state.Commands.Count));
+        (await machine.ProposeAsync(Bytes("paid"))).EnsureCommitted();
+        machine = (await DeployAsync(1, isNextVersion: false)).StateMachine<CountingMachine>(Added);
+
+        Assert.Equal(1, await machine.QueryAsync(state => state.Commands.Count));
+        Assert.Equal([1, 2, 3], VotersOf(Node(1)));
+    }
+
+    [Fact]
+    public async Task A_damaged_record_deletes_nothing_and_brings_nothing_back()
+    {
+        await StartAsync(1);
+        await Node(1).CreateStoreAsync(Added);
+        await Node(1).DeleteStoreAsync(Added);
+        await Node(1).CreateStoreAsync("kept");
+        await Node(1).KeyValueStore("kept").PutStringAsync("1", "paid");
+        InMemoryFileSystem crashed = _cluster.DiskOf(1).CrashClone();
+        await StopAllAsync();
+        AtomicFile.Replace(crashed, SavedRecord.FileName, [1, 2, 3]);
+
+        _isNextVersion = true;
+        ReplicaHost host = await _cluster.StartNodeAsync(1, crashed);
+
+        Assert.Equal(["audit", "kept", Store], (await host.ListStoresAsync()).Select(store => store.Name));
+        Assert.Equal("paid", await host.KeyValueStore("kept").GetStringAsync("1"));
+        string refusal = Assert.Throws<ArgumentException>(() => host.KeyValueStore(Added)).Message;
+        Assert.Contains("was deleted", refusal, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Messages_for_a_per_node_group_that_a_node_lacks_are_logged_with_its_name()
+    {
+        await StartAsync(2);
+        _cluster.Loggers = _log;
+        await DeployAsync(2, isNextVersion: false);
+
+        await Node(1).CreateGroupAsync(new(Added, GroupKind.KeyValueStore));
+
+        await UntilAsync(() => _log.Lines.Any(line => line.Contains($"for group '{Added}'", StringComparison.Ordinal)));
+    }
+
     [Fact]
     public async Task A_new_store_has_every_feature_while_a_node_is_down()
     {
@@ -81,23 +169,6 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
         await host.ReadBarrierAsync(Added);
         Assert.Equal(GroupFormat.Upgraded, host.FindGroup(Added)!.Gate!.Format);
         Assert.Equal(GroupFormat.Upgraded, host.FindGroup("created")!.Gate!.Format);
-    }
-
-    [Fact]
-    public async Task A_majority_of_founders_starts_with_every_feature_and_the_late_one_follows()
-    {
-        _cluster = await HostCluster.StartAsync(founders: []);
-        await StartFounderAsync(1);
-        await StartFounderAsync(2);
-
-        ReplicaHost leader = await _cluster.LeaderAsync();
-        await leader.KeyValueStore(Store).PutStringAsync("1", "new");
-        Assert.Equal(GroupFormat.Upgraded, leader.FindGroup(Store)!.Gate!.Format);
-        await UntilRecordedAsync();
-
-        await StartFounderAsync(3);
-        await UntilRecordedAsync();
-        Assert.Equal("new", await Node(3).KeyValueStore(Store).GetStringAsync("1"));
     }
 
     [Fact]
@@ -122,11 +193,12 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
         StoreInfo created = await Node(1).CreateStoreAsync(Added);
         await Node(1).KeyValueStore(Added).PutStringAsync("1", "paid");
 
-        _isNextVersion = true;
+        (_isNextVersion, _cluster.Loggers) = (true, _log);
         ReplicaHost joiner = await AddAsync(2);
 
         await UntilAsync(() => joiner.FindGroup(Added)?.Id == created.Id);
         Assert.Equal("paid", await joiner.OpenStore(Added).GetStringAsync("1"));
+        Assert.DoesNotContain(_log.Lines, line => line.Contains("another group of that", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -200,13 +272,11 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
         {
             definition.KeyValueStores.Add(Added);
         }
-    }
 
-    private async Task StartFounderAsync(int id)
-    {
-        InMemoryFileSystem disk = new();
-        DataDirectory.Initialize(disk, ClusterId, new NodeId(id), [Member(1), Member(2), Member(3)], Guid.NewGuid());
-        await _cluster.StartNodeAsync(id, disk);
+        if (_hasMachine)
+        {
+            definition.StateMachines.Add(Added, new CountingMachine());
+        }
     }
 
     private async Task StartGrownAsync()

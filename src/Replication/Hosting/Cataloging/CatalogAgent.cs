@@ -64,6 +64,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;
         runtime.Router.PlacementReceived = _placing.Received;
         runtime.Router.IsPlaced = group => _placing.Agent.State.Find(group) is not null;
+        runtime.Router.NameOf = group => _replica.State.Changes.Find(change => change.Group.Id == group)?.Group.Name;
         host.Groups.CatalogMachine.Changed = Applied;
         _recovering = new RecoveryLoop(host, runtime, Placement, TryAsync);
         _placing.IsPaused = () => _recovering.Progress.IsUnfinished;
@@ -121,7 +122,8 @@ internal sealed class CatalogAgent : IAsyncDisposable
             return;
         }
 
-        foreach (GroupRecord group in groups.Where(group => group is { Founders: null, IsSeeded: false }))
+        foreach (GroupRecord group in groups.Where(group =>
+            group is { Founders: null, IsSeeded: false } && !_replica.State.Groups.ContainsKey(group.Name)))
         {
             _host.Logger.FoundedOnOldMembers(group.Name, founders, members);
         }

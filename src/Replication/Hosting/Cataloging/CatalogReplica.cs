@@ -123,6 +123,11 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
     // A witness applies nothing, so only what it has heard shows that older releases are shut out.
     private bool MayTell(NodeId peer) => !State.HasPlaced || host.SpeaksPlacement(peer);
 
+    // The record agent discards a declared replica that has never run, and the node then gets the catalog's group.
+    private bool WillBeReplaced(CatalogState state, string name) => state.HasRecord
+        && host.Groups.Find(name) is { } own && own.Id != state.Groups[name].Group.Id
+        && !CatalogContext.HasLog(own) && host.Groups.Kinds.WasDefined(own.Id);
+
     private async Task ReconcileAsync(Func<GroupRecord, bool> isWanted, CancellationToken token)
     {
         await _reconciling.WaitAsync(token).ConfigureAwait(false);
@@ -131,12 +136,13 @@ internal sealed class CatalogReplica(CatalogContext host, Action changed)
             CatalogState state = State;
             CatalogPlan plan = CatalogPlan.Of(
                 state, host.Groups.All.Select(group => group.Record), host.Records.IsRemoved, host.Incarnation);
-            foreach (string name in plan.Conflicts.Except(_conflicts))
+            string[] conflicts = [.. plan.Conflicts.Where(name => !WillBeReplaced(state, name))];
+            foreach (string name in conflicts.Except(_conflicts))
             {
                 host.Logger.CatalogNameConflict(name);
             }
 
-            _conflicts = plan.Conflicts;
+            _conflicts = conflicts;
             IEnumerable<GroupRecord> deleted =
                 plan.Remove.Concat(host.Records.Freed.Where(freed => state.Removed.Contains(freed.Id)));
             await Task.WhenAll(deleted.Where(isWanted).Select(old => host.Changes.RemoveAsync(old.Name, old.Id)))

@@ -116,8 +116,8 @@ internal sealed class RecordLoop : IRecordNode
            let replica = _runtime.FindPlace(record.Id)?.Group
            where !record.IsPlaced && replica is not null
            orderby record.Id.Value
-           select new HeldGroup(record, _declared.Contains(record.Name), replica.Status, replica.IsIsolated),
-        .. _host.Groups.Dormant.Where(record => !record.IsSeeded)
+           select new HeldGroup(record, IsDeclared(record), replica.Status, replica.IsIsolated),
+        .. _runtime.Dormant.All.Select(group => group.Record).OfType<GroupRecord>().Where(record => !record.IsSeeded)
             .Select(record => new HeldGroup(record, IsDeclared: false, Status: null, IsIsolated: false)),
     ];
 
@@ -154,6 +154,10 @@ internal sealed class RecordLoop : IRecordNode
         await _host.Changes.RemoveAsync(record.Name, record.Id).WaitAsync(token).ConfigureAwait(false);
         await _replica.ReconcileAsync(record.Name, token).ConfigureAwait(false);
     });
+
+    // A rollback must not turn a group that still waits for its members into a per-node group on the founders.
+    private bool IsDeclared(GroupRecord group) =>
+        _declared.Contains(group.Name) || _host.Groups.Kinds.WasDefined(group.Id);
 
     private Instant Step(Instant now)
     {

@@ -184,6 +184,9 @@ internal sealed class GroupRouter : IGroupAccess
                 _host.FindGroup(group) is null && IsPlaced(group)
                     ? $"Group '{group}' is placed on other nodes. Use OpenStore or OpenLog, which work on any node."
                     : _host.Dormant.Find(group) is not null ? DormantGroups.Explain(group)
+                    : View.Catalog.WasDeleted(group) && View.Catalog.Find(group) is null
+                        ? $"There is no {kind} '{group}': it was deleted, and a declaration does not bring it back. "
+                            + "Create it again with 'replication store create'."
                     : $"There is no {kind} '{group}' on this host; its groups are: {string.Join(", ", _host.Groups)}.",
                 nameof(group));
 
