@@ -76,7 +76,13 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
         },
         Resumed = result.Run.IsResumed,
         Unchanged = result.Run.IsNeedless && result.Replacements.Count == 0,
-        Warnings = { result.Replacements.SelectMany(each => each.Backup?.Choice.Warnings ?? []).Distinct() },
+        Warnings =
+        {
+            result.Replacements.SelectMany(each => each.Backup?.Choice.Warnings ?? []).Distinct(),
+            result.Run.Unchecked.Select(
+                group => $"No survivor has the code of '{group}', so it was not checked. Run 'replication recover' "
+                    + "again when they have."),
+        },
     };
 
     private static RecoverResponse.Types.Group Convert(GroupPlan group, Replacement? replacement) => new()

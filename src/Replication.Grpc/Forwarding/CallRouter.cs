@@ -227,8 +227,7 @@ internal sealed class CallRouter(PeerGroups peers, ApiErrors errors, TimeProvide
 
         if (route is { Hint.Replicas.Count: 0 } && peers.Router!.View.FindGroup(group) is { IsLost: true })
         {
-            throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected,
-                $"A quorum recovery left '{group}' without a replica. Restore it from a backup, or delete its store.");
+            throw errors.Of(group, RejectReason.NoQuorum, WriteOutcome.Rejected, peers.Router.View.DescribeLoss(group));
         }
 
         string? obstacle = !peers.HoldsData(peers.Self) ? "it is a witness or not a member"

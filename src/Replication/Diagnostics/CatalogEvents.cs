@@ -21,6 +21,7 @@ internal static partial class CatalogEvents
 
     [LoggerMessage(3960, LogLevel.Error,
         "The quorum recovery lost '{GroupName}', because this node has no complete replica of it. It stays "
-        + "unavailable. Export what remains of '{Store}', delete it, create it again, and import the data.")]
+        + "unavailable. Run 'replication recover' with --fill or --empty. Before the upgrade gate of release 0.4, "
+        + "export what remains of '{Store}', delete it, create it again, and import the data.")]
     public static partial void PlacedGroupLost(this ILogger logger, string groupName, string store);
 }

@@ -26,6 +26,7 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
     private RecoveryRun? _run;
     private Instant? _steppedAt;
     private TimeSpan _warnAt;
+    private volatile bool _isReplacing;
 
     public IRecoveryNode Node => node;
 
@@ -35,6 +36,14 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
 
     /// <summary>Gets for how long the agent has run, without the pauses of its process.</summary>
     public TimeSpan Clock { get; private set; }
+
+    /// <summary>Gets or sets whether this node writes the state of lost groups. Until it has, no other node may start
+    /// a recovery, which could make those replicas members of a working group. Thread-safe.</summary>
+    public bool IsReplacing
+    {
+        get => _isReplacing;
+        set => _isReplacing = value;
+    }
 
     /// <summary>Starts a run, and abandons any earlier one. A step should follow.</summary>
     /// <param name="id">A random number.</param>
@@ -148,7 +157,9 @@ internal sealed class RecoveryAgent(IRecoveryNode node, TimeSpan interval, ILogg
 
     private void Work(NodeId asker, StageWork work)
     {
-        StageReply reply = work.Step();
+        StageReply reply = IsReplacing && asker != node.Id && work.Request.Stage <= RecoveryStage.Hold
+            ? work.Refuse($"Node {node.Id} is filling or emptying a group. Wait until that command has ended.")
+            : work.Step();
         bool hasEnded = reply.Outcome != StageOutcome.Working;
         if (_owed.Remove(asker) || hasEnded)
         {

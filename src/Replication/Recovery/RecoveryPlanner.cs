@@ -46,14 +46,16 @@ internal static class RecoveryPlanner
 
     public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
 
+    public static string LacksCode(NodeId node, string group) =>
+        $"Node {node} has the log of '{group}', but not its code. Start that node with a version of the application "
+        + "that defines the group.";
+
     private static GroupPlan PlanGroup(Survivors survivors, SurvivingGroup group, Membership? earlier)
     {
         GroupPlan plan = new(group.Id, group.Record.Name, survivors.NextGenerationOf(group));
         if (survivors.Nodes.FirstOrDefault(node => node.Value.Dormant.Contains(group.Id)).Key is { IsNone: false } idle)
         {
-            throw Refusal(
-                $"Node {idle} has the log of '{plan.Name}', but not its code. Start that node with a version of the "
-                + "application that defines the group.");
+            throw Refusal(LacksCode(idle, plan.Name));
         }
 
         if (group.ChooseSource() is not { } source)

@@ -42,6 +42,9 @@ internal sealed class RecoveryRun
     /// <summary>Gets whether an earlier run has left nothing to do.</summary>
     public bool IsNeedless { get; private set; }
 
+    /// <inheritdoc cref="Survivors.Unchecked"/>
+    public IReadOnlyList<string> Unchecked { get; private set; } = [];
+
     public ClusterException? Failure { get; private set; }
 
     public IReadOnlyCollection<NodeId> Nodes => _nodes.Keys;
@@ -161,7 +164,21 @@ internal sealed class RecoveryRun
 
     private void Decide(Survivors survivors)
     {
+        if (survivors.Lost.FirstOrDefault(_nodes.ContainsKey) is { IsNone: false } alive)
+        {
+            throw RecoveryPlanner.Refusal(
+                $"Node {alive} was named as lost earlier, but it responds. Stop it for good.");
+        }
+
+        // An interrupted run may have fenced only some survivors. The others must probe its nodes again.
         RecoveryProgress[] progress = [.. survivors.Nodes.Values.Select(node => node.Progress)];
+        if (progress.Any(node => !node.Refused.Union(_request.Lost).IsSupersetOf(survivors.Lost)))
+        {
+            Begin(_request with { Lost = survivors.Lost });
+            return;
+        }
+
+        Unchecked = [.. survivors.Unchecked];
         bool isUnfinished = progress.Any(node => node.IsUnfinished);
         IsResumed = isUnfinished && survivors.LastPlan is { } last && last.Lost.SetEquals(survivors.Lost)
             && progress.All(node => node.Number == last.Number);
@@ -183,12 +200,6 @@ internal sealed class RecoveryRun
 
     private void CheckNames(Survivors survivors)
     {
-        if (survivors.Lost.FirstOrDefault(_nodes.ContainsKey) is { IsNone: false } alive)
-        {
-            throw RecoveryPlanner.Refusal(
-                $"Node {alive} was named as lost earlier, but it responds. Stop it for good.");
-        }
-
         NodeId[] nodes = [.. survivors.ListNodes()];
         if (_request.Lost.Except(nodes).Except(survivors.Placement.Roster.Nodes.Keys)
             .Except(survivors.Nodes.Values.SelectMany(node => node.Progress.Refused)) is [var unknown, ..])

@@ -33,7 +33,7 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
     {
         if (FindRefusal() is { } refusal)
         {
-            return Reply(StageOutcome.Refused) with { Detail = refusal };
+            return Refuse(refusal);
         }
 
         if (request.Stage > RecoveryStage.Hold && !Node.Progress.IsUnfinished)
@@ -61,6 +61,8 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
             : Reply(StageOutcome.Done) with { Inventory = TakeInventory(replicas) };
     }
 
+    public StageReply Refuse(string reason) => Reply(StageOutcome.Refused) with { Detail = reason };
+
     private StageReply Reply(StageOutcome outcome) => new(request.Run, request.Round, outcome);
 
     private string? FindRefusal()
@@ -80,7 +82,16 @@ internal sealed class StageWork(RecoveryAgent agent, StageRequest request)
             RecoveryStage.Prepare => request.Number == own.Number && request.Plan?.Number == own.Number,
             _ => request.Number == own.Number && own.Plan?.Number == own.Number,
         };
-        return isCurrent ? null : $"Node {Node.Id} has joined another recovery. Run one at a time.";
+        if (!isCurrent)
+        {
+            return $"Node {Node.Id} has joined another recovery. Run one at a time.";
+        }
+
+        // The node may have restarted with another version of the application since the plan was made.
+        return request.Stage is RecoveryStage.Continue or RecoveryStage.Rebuild && Node.Dormant is [_, ..] dormant
+            && own.Plan!.Groups.FirstOrDefault(each => !each.Source.IsNone && dormant.Contains(each.Id)) is { } planned
+                ? RecoveryPlanner.LacksCode(Node.Id, planned.Name)
+                : null;
     }
 
     private void SaveProgress()

@@ -67,6 +67,11 @@ internal sealed class Survivors
 
     public SurvivingGroup? CatalogGroup { get; }
 
+    /// <summary>Gets the groups that survivors keep but none runs, by id if the name is unknown.</summary>
+    public IEnumerable<string> Unchecked =>
+        Nodes.Values.SelectMany(node => node.Dormant).Except(Groups.Select(group => group.Id)).Select(
+            id => Catalog.Local.Values.FirstOrDefault(change => change.Group.Id == id)?.Group.Name ?? $"{id}");
+
     public RecoveryPlan? LastPlan =>
         Nodes.Values.Select(node => node.Progress.Plan).OfType<RecoveryPlan>().MaxBy(plan => plan.Number);
 

@@ -7,9 +7,12 @@ using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Recovery;
 using Replication.Storage.Files;
+using Replication.Storage.Inspection;
+using Replication.Tests.Backup.Scheduling;
 using Replication.Tests.Catalog;
 using Replication.Tests.Hosting;
 using Replication.Tests.Placement;
+using Replication.Tests.StateMachines;
 using Replication.Transport;
 using static Replication.Tests.Catalog.CatalogCluster;
 using static Replication.Tests.Hosting.HostCluster;
@@ -53,21 +56,14 @@ public sealed class LostNodesTests : IDisposable
     [Fact]
     public async Task An_interrupted_recovery_of_the_catalog_resumes_its_plan_and_later_nodes_refuse_the_lost_ones()
     {
-        int prepares = 0;
-        TaskCompletionSource interrupted = new(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using HostCluster cluster = await PlacedCluster.StartAsync(
-            5, wrap: transport => new FilteredPeers(transport) { Drops = Interrupts });
+        Interruption interruption = new(RecoveryStage.Prepare);
+        await using HostCluster cluster = await PlacedCluster.StartAsync(5, wrap: interruption.Wrap);
         await CreateAsync(cluster.Node(1), "a");
         await WriteAsync(cluster, "a");
         KeyValueStore handle = cluster.Node(2).KeyValueStore("a");
-        ReplicaHost one = await LoseAsync(cluster, 3, 4, 5);
+        await LoseAsync(cluster, 3, 4, 5);
 
-        Task first = one.Recovery.RecoverAsync(Request(3, 4, 5), default);
-        await interrupted.Task.WaitAsync(Patience);
-        InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
-        await cluster.StopNodeAsync(one);
-        await Assert.ThrowsAsync<ObjectDisposedException>(() => first);
-        one = await cluster.StartNodeAsync(1, crashed);
+        ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3, 4, 5)));
         RecoveryRun resumed = (await cluster.Node(2).Recovery.RecoverAsync(Request(3, 4, 5), default)).Run;
 
         Assert.Equal((true, 1L), (resumed.IsResumed, resumed.Plan!.Number));
@@ -82,17 +78,91 @@ public sealed class LostNodesTests : IDisposable
         ReplicaHost zombie = await cluster.StartNodeAsync(3);
         await Assert.ThrowsAsync<QuorumUnavailableException>(() => zombie.ReadBarrierAsync("a"));
         Assert.InRange(zombie.Status("a").Raft.CurrentTerm.Value, 1, 1000);
+    }
 
-        bool Interrupts(NodeId to, PeerMessage message)
+    [Fact]
+    public async Task A_repeat_without_names_still_refuses_a_lost_node_that_responds()
+    {
+        Interruption interruption = new(RecoveryStage.Fence);
+        await using HostCluster cluster = await PlacedCluster.StartAsync(3, wrap: interruption.Wrap);
+        await LoseAsync(cluster, 3);
+        ReplicaHost one = await cluster.StartNodeAsync(1, await interruption.CrashAsync(cluster, Request(3)));
+        await cluster.StartNodeAsync(3);
+
+        await RefusedAsync(one, Request(), "Node 3 is named as lost, but it responds");
+
+        Assert.Equal(RecoveryProgress.None, cluster.Node(2).Recovery.Progress);
+    }
+
+    [Fact]
+    public async Task A_state_machine_is_recovered_even_without_commands_but_only_with_its_code()
+    {
+        bool hasCode = true;
+        Interruption interruption = new(RecoveryStage.Prepare);
+        await using HostCluster cluster = await HostCluster.StartAsync(
+            Configure, Define, founders: [.. Enumerable.Range(1, 4).Select(Member)], wrap: interruption.Wrap);
+        await Task.WhenAll(cluster.Hosts.Select(ReachAsync));
+        await UntilAsync(() => cluster.Hosts.All(host => host.Placement.View.Catalog.Find("x") is not null));
+        await LoseAsync(cluster, 3, 4);
+        InMemoryFileSystem disk = await interruption.CrashAsync(cluster, Request(3, 4));
+
+        ReplicaHost one = await RestartAsync(withCode: false);
+        RecoveryResult plan = await one.Recovery.RecoverAsync(Request() with { Consent = Guid.Empty }, default);
+        Assert.Equal(["x"], plan.Run.Unchecked);
+        await RefusedAsync(one, Request(), "has the log of 'x', but not its code");
+
+        one = await RestartAsync(withCode: true);
+        Assert.Empty((await one.Recovery.RecoverAsync(Request(), default)).Run.Unchecked);
+        await ReachAsync(one);
+
+        void Define(ReplicaHostDefinition definition)
         {
-            bool drops = to.Value == 2 && message is RecoveryMessage { Packet: var packet }
-                && RecoveryCodec.Read(packet) is StageRequest { Stage: RecoveryStage.Prepare };
-            if (drops && Interlocked.Increment(ref prepares) == 2)
+            PlacedCluster.DefineNothing(definition);
+            if (hasCode)
             {
-                interrupted.SetResult();
+                definition.StateMachines.Add("x", new CountingMachine());
             }
+        }
 
-            return drops;
+        async Task<ReplicaHost> RestartAsync(bool withCode)
+        {
+            hasCode = withCode;
+            await Task.WhenAll(cluster.Hosts.ToArray().Select(cluster.StopNodeAsync));
+            await cluster.StartNodeAsync(2);
+            return await cluster.StartNodeAsync(1, disk);
+        }
+
+        static Task ReachAsync(ReplicaHost host) => RetryAsync(async () =>
+        {
+            await host.ReadBarrierAsync("x");
+            return true;
+        });
+    }
+
+    [Fact]
+    public async Task The_offline_command_ends_an_unfinished_recovery_and_what_it_loses_can_be_emptied()
+    {
+        Interruption interruption = new(RecoveryStage.Prepare);
+        await using HostCluster cluster = await PlacedCluster.StartAsync(4, wrap: interruption.Wrap);
+        await CreateAsync(cluster.Node(1), "a");
+        await cluster.CreatePlacedAsync("p", 1, 4);
+        string[] groups = PartitionName.GroupsOf("p", 4);
+        string[] elsewhere = [.. groups.Except(cluster.Node(1).Groups)];
+        await WriteAsync(cluster, ["a", .. groups]);
+        await LoseAsync(cluster, 3, 4);
+        InMemoryFileSystem disk = await interruption.CrashAsync(cluster, Request(3, 4));
+        await cluster.StopNodeAsync(cluster.Node(2));
+
+        QuorumRecovery.Execute(disk, ClusterId, "test");
+        ReplicaHost one = await cluster.StartNodeAsync(1, disk);
+        await RetryAsync(() => one.Placement.ReadAsync(default));
+        await one.Recovery.RecoverAsync(Request() with { Empty = elsewhere }, default);
+
+        foreach (string group in groups.Append("a"))
+        {
+            Assert.Equal(elsewhere.Contains(group) ? null : group, await ReadAsync(one, group));
+            await WriteAsync(cluster, group);
+            Assert.InRange(EpochOf(cluster, group), 2, 10);
         }
     }
 
@@ -116,6 +186,24 @@ public sealed class LostNodesTests : IDisposable
         Assert.Equal(2, EpochOf(cluster, Store));
         await AddAsync(cluster, two, 4);
         await UntilAsync(() => $"{cluster.Node(3).Status(Store).Raft.Membership}" == "(2 3:Witness 4)");
+    }
+
+    [Fact]
+    public async Task A_learner_continues_alone_and_a_lost_learner_leaves()
+    {
+        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1));
+        await UntilRecordedAsync(cluster);
+        ReplicaHost two = await cluster.AddNodeAsync(2);
+        await cluster.AddNodeAsync(3);
+        await WriteAsync(cluster, Store);
+        Assert.Equal("(1 2:Learner 3:Learner)", $"{two.Status(Store).Raft.Membership}");
+        await LoseAsync(cluster, 1, 3);
+
+        await two.Recovery.RecoverAsync(Request(1, 3), default);
+
+        await CreateAsync(two, "new");
+        Assert.Equal(Store, await ReadAsync(two, Store));
+        Assert.Equal(("(2)", "(2)"), ($"{two.Status(Store).Raft.Membership}", MembersOfCatalog(two)));
     }
 
     [Fact]
@@ -149,6 +237,59 @@ public sealed class LostNodesTests : IDisposable
         Assert.Equal(0, (await RetryAsync(async () => await one.OpenLog(logs[1]).GetInfoAsync())).Count);
         await WriteAsync(cluster, stores);
         Assert.All(stores, group => Assert.InRange(EpochOf(cluster, group), 2, 10));
+    }
+
+    [Fact]
+    public async Task A_fill_excludes_other_recoveries_and_the_same_command_resumes_it()
+    {
+        await using HostCluster cluster = await PlacedCluster.StartAsync(4);
+        await cluster.CreatePlacedAsync("p", 1, 4);
+        (ReplicaHost one, ReplicaHost two) = (cluster.Node(1), cluster.Node(2));
+        string[] lost = [.. PartitionName.GroupsOf("p", 4).Except(one.Groups).Except(two.Groups)];
+        await WriteAsync(cluster, lost);
+        MemoryStorage backups = new();
+        await RetryAsync(() => one.BackupAsync(backups));
+        await LoseAsync(cluster, 3, 4);
+        RecoveryRequest fill = Request(3, 4) with { Fill = lost, Backups = backups };
+
+        // This happens when the first group is filled, and the second is being restored.
+        Exception? rival = null;
+        backups.Before = async (_, token) =>
+        {
+            if (one.FindGroup(lost[1]) is not null)
+            {
+                rival = await Record.ExceptionAsync(
+                    () => two.Recovery.RecoverAsync(Request() with { Empty = [lost[1]] }, token));
+                throw MemoryStorage.Outage;
+            }
+        };
+        await Assert.ThrowsAsync<BackupException>(() => one.Recovery.RecoverAsync(fill, default));
+        Assert.Contains("Node 1 is filling", rival?.Message, StringComparison.Ordinal);
+
+        await RefusedAsync(two, Request() with { Empty = lost }, $"'{lost[0]}' is not one");
+        await one.Recovery.RecoverAsync(fill with { Backups = backups.Connect() }, default);
+        Assert.Equal(lost, await Task.WhenAll(lost.Select(group => ReadAsync(two, group))));
+    }
+
+    [Fact]
+    public async Task A_pinned_store_without_a_survivor_is_unavailable_until_it_is_emptied()
+    {
+        await using HostCluster cluster = await CatalogCluster.StartAsync(Member(1), Member(2));
+        ReplicaHost one = cluster.Node(1);
+        await WriteAsync(cluster, Store);
+        await UntilRecordedAsync(cluster);
+        await RetryAsync(() => one.ChangeMembershipAsync(Store, new() { Removed = [new(2)] }));
+        await UntilAsync(() => one.Placement.View.Placement.Roster.Groups.Values.Any(group => group.IsPinned));
+        ReplicaHost three = await AddAsync(cluster, one, 3);
+        await LoseAsync(cluster, 1, 2);
+
+        await three.Recovery.RecoverAsync(Request(1, 2), default);
+        await Assert.ThrowsAsync<QuorumUnavailableException>(
+            () => three.OpenStore(Store).GetStringAsync(KeyOf(Store), ReadConsistency.Eventual));
+        await three.Recovery.RecoverAsync(Request() with { Empty = [Store] }, default);
+
+        Assert.Null(await ReadAsync(three, Store));
+        await PutAsync(three, Store, "new");
     }
 
     [Fact]
@@ -212,7 +353,7 @@ public sealed class LostNodesTests : IDisposable
     {
         foreach (string group in groups)
         {
-            await RetryAsync(() => cluster.Node(1).OpenStore(group).PutAsync(KeyOf(group), group));
+            await RetryAsync(() => cluster.HostsOf(group)[0].OpenStore(group).PutAsync(KeyOf(group), group));
             await UntilAsync(
                 () => cluster.Node(1).Router.IsPlaced(group) || cluster.HostsOf(group).Length == cluster.Hosts.Count);
             await Task.WhenAll(cluster.HostsOf(group).Where(host => !host.FindGroup(group)!.Client.IsWitness)
@@ -229,4 +370,37 @@ public sealed class LostNodesTests : IDisposable
 
     private static int EpochOf(HostCluster cluster, string group) =>
         cluster.HostsOf(group).Max(host => host.FindGroup(group)!.Duties!.Machine.PublishedHead?.Epoch ?? 0);
+
+    /// <summary>Crashes node 1 when it has completed a stage of its run, which node 2 has not heard of.</summary>
+    private sealed class Interruption(RecoveryStage stage)
+    {
+        private readonly TaskCompletionSource _reached = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private int _requests;
+        private volatile bool _isOver;
+
+        public FilteredPeers Wrap(ITransport transport) => new(transport) { Drops = Drops };
+
+        public async Task<InMemoryFileSystem> CrashAsync(HostCluster cluster, RecoveryRequest request)
+        {
+            Task run = cluster.Node(1).Recovery.RecoverAsync(request, default);
+            await _reached.Task.WaitAsync(Patience);
+            InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
+            await cluster.StopNodeAsync(cluster.Node(1));
+            await Assert.ThrowsAsync<ObjectDisposedException>(() => run);
+            _isOver = true;
+            return crashed;
+        }
+
+        private bool Drops(NodeId to, PeerMessage message)
+        {
+            bool drops = !_isOver && to.Value == 2 && message is RecoveryMessage { Packet: var packet }
+                && RecoveryCodec.Read(packet) is StageRequest request && request.Stage == stage;
+            if (drops && Interlocked.Increment(ref _requests) == 2)
+            {
+                _reached.SetResult();
+            }
+
+            return drops;
+        }
+    }
 }

@@ -26,6 +26,10 @@ internal sealed class ReplacementSnapshot(DataDirectory directory, GroupRecord g
     // It lies within the group's own folder, so it is encrypted and deleted like the group's other files.
     private readonly string _scratch = FilePath.Combine(DirectoryLayout.SnapshotsOf(group.Id), "restoring");
 
+    /// <summary>Tells whether an entry is the last of such a snapshot, with or without a backup's content.</summary>
+    public static bool EndsAt(LogId id, bool hasBackup) =>
+        RecoveryTerms.IsHold(id.Term.Next()) && hasBackup == (id.Index.Value % IndexGap != 0);
+
     /// <param name="backup">The content; null for none.</param>
     /// <param name="number">The recovery that holds the replica.</param>
     /// <param name="reserveBytes">What must stay free on the disk.</param>

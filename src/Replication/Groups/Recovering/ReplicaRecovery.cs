@@ -27,11 +27,12 @@ internal sealed class ReplicaRecovery(ReplicaGroup replica, RaftCore core, Group
         RaftMember alone = (self ?? new RaftMember(Self)) with { Role = MemberRole.Voter };
         RaftMember[] survivors = [.. members.Members.Where(member => !lost.Contains(member.Id))];
 
-        // The first entry of a log is never a command.
+        // The first entry of a log is never a command. A state machine that has had none cannot be emptied instead.
+        int blank = record.Kind == GroupKind.StateMachine ? 0 : 1;
         ReplicaTraits traits = If(replica.IsWitness, ReplicaTraits.Witness)
             | If(Raft.Role == RaftRole.Leader, ReplicaTraits.Leader)
             | If(core.IsEligible, ReplicaTraits.Eligible)
-            | If(self is not null && last.Index.Value > 1, ReplicaTraits.Complete)
+            | If(self is not null && last.Index.Value > blank, ReplicaTraits.Complete)
             | If(replica.Repair is { IsActive: true }, ReplicaTraits.Damaged)
             | If(core.Config.CommitRule.Obstacle([alone]) is not null, ReplicaTraits.UnableAlone)
             | If(core.Config.CommitRule.Obstacle(survivors) is not null, ReplicaTraits.UnableWithSurvivors);

@@ -39,6 +39,12 @@ internal sealed class ClusterView(CatalogState catalog, PlacementState placement
         : catalog.Groups.TryGetValue(group, out CatalogChange? creation) ? _groups[group] = ViewOf(creation)
         : null;
 
+    /// <summary>Says what to do about a group that <see cref="GroupView.IsLost"/>.</summary>
+    public string DescribeLoss(string group) =>
+        $"A recovery lost '{group}', which has no replica. " + (catalog.HasRecord
+            ? "Run 'replication recover' with --fill or --empty."
+            : "Export what remains of its store, delete the store, and create it again.");
+
     private GroupView ViewOf(CatalogChange creation)
     {
         (GroupId id, string name, GroupKind? kind) = creation.Group;

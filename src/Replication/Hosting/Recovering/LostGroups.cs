@@ -21,6 +21,11 @@ internal sealed class LostGroups(CatalogContext host, RecoveryLoop loop)
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
 
+    /// <summary>Tells whether an interrupted command has already filled, or emptied, a group that a plan continues.
+    /// </summary>
+    public static bool IsInstalled(RecoveryPlan plan, string name, bool hasBackup) =>
+        plan.Groups.Any(group => group.Name == name && ReplacementSnapshot.EndsAt(group.Kept, hasBackup));
+
     /// <summary>Checks that a group can be replaced, and changes nothing.</summary>
     public async Task<Replacement> PlanAsync(
         RecoveryPlan plan, string name, IBackupStorage? backups, CancellationToken token)
@@ -59,7 +64,6 @@ internal sealed class LostGroups(CatalogContext host, RecoveryLoop loop)
         string? problem = !lost.Contains(name)
             ? $"Only a group without a surviving replica can be filled or emptied, and '{name}' is not one. "
                 + (lost is [] ? "There is none." : $"Those are: {string.Join(", ", lost)}.")
-                + " To finish an interrupted recovery, repeat it without that name."
             : record is null
                 ? $"'{name}' is not a store or log of this node's catalog. Recover without it first. A state machine "
                     + "or per-node group needs a new name, or a restore of the cluster."

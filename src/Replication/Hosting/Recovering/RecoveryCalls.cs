@@ -55,6 +55,7 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
                 }
                 finally
                 {
+                    loop.IsReplacing = false;
                     _calling.Release();
                 }
             },
@@ -90,12 +91,16 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
         foreach (string group in request.Fill.Union(request.Empty))
         {
             IBackupStorage? backups = request.Fill.Contains(group) ? request.Backups ?? scheduled : null;
-            replacements.Add(await lost.PlanAsync(run.Plan!, group, backups, token).ConfigureAwait(false));
+            if (!LostGroups.IsInstalled(run.Plan!, group, hasBackup: backups is not null))
+            {
+                replacements.Add(await lost.PlanAsync(run.Plan!, group, backups, token).ConfigureAwait(false));
+            }
         }
 
         if (acceptsLoss && replaces)
         {
             // The first run records the loss. For the second, each replacement is a survivor like any other.
+            loop.IsReplacing = true;
             run = await loop.ExecuteAsync(request.Lost, acceptsLoss, token).ConfigureAwait(false);
             foreach (Replacement replacement in replacements)
             {

@@ -70,6 +70,13 @@ internal sealed class RecoveryLoop : IRecoveryNode
     public (CatalogState Catalog, PlacementState Placement) Known =>
         (_placement.View.Catalog, _placement.View.Placement);
 
+    /// <inheritdoc cref="RecoveryAgent.IsReplacing"/>
+    public bool IsReplacing
+    {
+        get => _agent.IsReplacing;
+        set => _agent.IsReplacing = value;
+    }
+
     private DataDirectory Directory => _host.Definition.Directory;
 
     /// <summary>Makes one run after the earlier ones. Once begun, it continues without its caller. Thread-safe.

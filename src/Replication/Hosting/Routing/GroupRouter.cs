@@ -152,10 +152,7 @@ internal sealed class GroupRouter : IGroupAccess
         ObjectDisposedException.ThrowIf(_host.IsStopping, _host);
         if (View.FindGroup(group) is { IsLost: true })
         {
-            throw new QuorumUnavailableException(
-                $"'{group}' was lost in a quorum recovery, and has no replica. Run 'replication recover' with --fill "
-                    + "or --empty.",
-                RejectReason.NoQuorum, NodeId.None);
+            throw new QuorumUnavailableException(View.DescribeLoss(group), RejectReason.NoQuorum, NodeId.None);
         }
 
         if (_definition.Transport is not InMemoryTransport memory)
