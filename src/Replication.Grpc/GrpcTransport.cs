@@ -237,6 +237,7 @@ public sealed class GrpcTransport
     internal Task<Survey> SurveyAsync(TimeSpan timeout, bool includeActivity, CancellationToken cancellationToken) =>
         new ClusterSurvey([], _peerChannels.Find, _time)
         {
+            DialsPeers = true,
             Local = () => _reporter.WithPlacement(_reporter.Create(_ => true, includeActivity), _ => true),
             Request = new() { IncludeActivity = includeActivity },
         }.RunAsync(timeout, cancellationToken);

@@ -27,6 +27,7 @@ internal static class StatusCommand
     {
         (SurveyedNode[] nodes, PlacedStoreStatus[] placed) =
             await Terminal.WithProgressAsync("Querying nodes", SurveyStoresAsync(context));
+        Survey survey = new(nodes);
         bool hasDetails = context.Arguments.GetValue(Details);
         string LabelOf(Replica replica) =>
             hasDetails || replica.Status.Group == context.StoreName ? replica.Status.Group : replica.Store;
@@ -49,11 +50,11 @@ internal static class StatusCommand
                 ["Node", "Address", "Store", "Role", "Term", "Commit", "Applied", "Keys", "Size"],
                 nodes.SelectMany(node => GroupsOf(node).GroupBy(LabelOf)
                     .Select(same => same.Key == same.First().Status.Group ? Row(node, same.First()) : Sum(node, same))
-                    .DefaultIfEmpty(Row(node, null))));
+                    .DefaultIfEmpty(Row(node, null, IsNotChecked(survey, node)))));
             PlacedStoreStatus.Write(placed);
             WriteRegionLosses(views, LabelOf);
             EncryptionText.Write(nodes);
-            foreach (Finding finding in BackupRules.Check(new([.. nodes])))
+            foreach (Finding finding in BackupRules.Check(survey))
             {
                 Console.WriteLine(DataText.Printable($"Warning: {finding.Evidence}"));
             }
@@ -61,13 +62,16 @@ internal static class StatusCommand
 
         string[] problems =
         [
-            .. nodes.Where(node => node.Error is not null)
-                .Select(node => $"Node {node.Id}: {node.Error!.TrimEnd('.')}."),
+            .. nodes.Where(node => node.Error is not null).Select(node => IsNotChecked(survey, node)
+                ? $"Node {node.Id} was not checked. {node.Error} Give its own address in --endpoints."
+                : node.WasAsked ? $"Node {node.Id}: {node.Error!.TrimEnd('.')}."
+                : $"The nodes that reported do not hear from node {node.Id}."),
             .. nodes.SelectMany(node => GroupsOf(node).Where(group => group.Status.Damage is not null).Select(
                 group => $"Node {node.Id} has a damaged replica of '{group.Status.Group}': {group.Status.Damage}")),
             .. EncryptionText.Problems(nodes),
             .. views.Where(replica => !replica.IsPlaced).Select(replica => replica.Status).GroupBy(view => view.Group)
-                .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader))
+                .Where(replicas => replicas.All(replica => replica.Role != RaftRole.Leader)
+                    && survey.IsLed(survey.Groups.First(group => group.Status.Group == replicas.Key)) == false)
                 .Select(replicas => $"No leader of '{replicas.Key}' responded."),
             .. Amounts.Stores(placed.SelectMany(store => store.Unavailable), _ => true)
                 .Select(store => $"No leader of {store} responded."),
@@ -81,6 +85,8 @@ internal static class StatusCommand
         }
     }
 
+    private static bool IsNotChecked(Survey survey, SurveyedNode node) => !node.WasAsked && !survey.IsDown(node.Id);
+
     private static bool KnowsNoLeader(SurveyedNode node) => node.Report is { Groups: var all }
         && all.Any(group => !new Replica(node.Id, group).IsMoving)
         && !all.Any(group => group.Status.Leader?.NodeId > 0);
@@ -92,7 +98,7 @@ internal static class StatusCommand
         SurveyedNode[] nodes = await SurveyAsync(context);
         PlacedStoreStatus[] stores = PlacedStoreStatus.Of(new(nodes), context.StoreName);
         string[] missing = [.. stores.SelectMany(store => store.Unavailable)];
-        if (missing is [] || nodes.Any(node => node.Error is not null))
+        if (missing is [] || nodes.Any(node => node is { WasAsked: true, Error: not null }))
         {
             return (nodes, stores);
         }
@@ -132,10 +138,10 @@ internal static class StatusCommand
     private static string AddressOf(SurveyedNode node) =>
         Uri.TryCreate(node.Address, UriKind.Absolute, out Uri? address) ? ReportLine.Plain(address) : node.Address;
 
-    private static string[] Row(SurveyedNode node, Replica? group) =>
+    private static string[] Row(SurveyedNode node, Replica? group, bool isNotChecked = false) =>
     [
         $"{node.Id}", AddressOf(node), group?.Status.Group ?? "-",
-        node.Report is null ? "unreachable" : node.Error is not null ? "faulted"
+        isNotChecked ? "not checked" : node.Report is null ? "unreachable" : node.Error is not null ? "faulted"
             : group?.Status.Damage is not null ? "damaged" : group?.Role ?? "",
         $"{group?.Status.Term}", $"{group?.Status.CommitIndex}", $"{group?.Status.AppliedIndex}",
         $"{group?.KeyCount}", group?.DataBytes is { } bytes ? Amounts.Bytes(bytes) : "",

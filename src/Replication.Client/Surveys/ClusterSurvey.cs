@@ -20,6 +20,9 @@ internal sealed class ClusterSurvey(
     /// <summary>Gets where the report of the node that runs the survey comes from.</summary>
     public Func<NodeReport?>? Local { get; init; }
 
+    /// <summary>Gets whether nodes are dialed at their peer addresses, which no load balancer shares.</summary>
+    public bool DialsPeers { get; init; }
+
     public NodeReportRequest Request { get; init; } = new();
 
     private DateTimeOffset Now => _origin.Time + time.GetElapsedTime(_origin.Timestamp);
@@ -75,7 +78,7 @@ internal sealed class ClusterSurvey(
         }
     }
 
-    private static string KeyOf(MemberReport node) => node.Address.Length > 0 ? node.Address : $"{node.NodeId}";
+    private string KeyOf(MemberReport node) => node.Address.Length > 0 && !DialsPeers ? node.Address : $"{node.NodeId}";
 
     // A node that is behind may still list removed members, so each group's newest view decides.
     private static IEnumerable<MemberReport> MembersOf(IEnumerable<SurveyedNode> reached)
@@ -89,30 +92,48 @@ internal sealed class ClusterSurvey(
             .Where(member => current.Count == 0 || current.Contains(member.NodeId));
     }
 
-    private static IEnumerable<SurveyedNode> Merge(
+    private IEnumerable<SurveyedNode> Merge(
         Dictionary<int, SurveyedNode> reached, Dictionary<string, Task<SurveyedNode>> calls) =>
         MembersOf(reached.Values)
             .Select(member => (reached.GetValueOrDefault(member.NodeId)
-                ?? Failure(member, calls.GetValueOrDefault(KeyOf(member))?.Result)) with
+                ?? Failure(member, calls.GetValueOrDefault(KeyOf(member))?.Result, reached.Values)) with
             { Region = member.Region })
             .UnionBy(reached.Values, node => node.Id).OrderBy(node => node.Id);
 
-    private static SurveyedNode Failure(MemberReport member, SurveyedNode? result) => result is { Report: null }
-        ? result with { Id = member.NodeId }
-        : new(member.NodeId, member.Address, NodeState.Unreachable)
+    private SurveyedNode Failure(MemberReport member, SurveyedNode? result, IEnumerable<SurveyedNode> reached)
+    {
+        SurveyedNode failed = new(member.NodeId, member.Address, NodeState.Unreachable);
+        return result switch
         {
-            WasAsked = result?.Report?.NodeId == member.NodeId,
-            Error = result?.Report is not { } other ? $"A survey asks at most {MaxNodes} nodes."
-                : other.NodeId == member.NodeId ? "Its address leads to another cluster."
-                : $"Its address leads to node {other.NodeId}.",
+            null => failed with { WasAsked = false, Error = $"A survey asks at most {MaxNodes} nodes." },
+            { Report: null } => result with { Id = member.NodeId },
+            { Report: var other } when FindOfOtherCluster(other, reached) is not null =>
+                failed with { Error = "Its address leads to another cluster." },
+            { Report: var other } => failed with
+            {
+                WasAsked = DialsPeers || !MayBeBalancer(member, other, reached),
+                Error = $"Its address leads to node {other.NodeId}.",
+            },
         };
+    }
+
+    // Several nodes advertise a load balancer, and it is not where the peers reach the node that responded.
+    private static bool MayBeBalancer(MemberReport member, NodeReport responder, IEnumerable<SurveyedNode> reached) =>
+        reached.SelectMany(node => node.Report!.Members)
+            .Any(other => other.NodeId != member.NodeId && AreSame(other.Address, member.Address))
+        && !responder.Members.Any(own => own.NodeId == responder.NodeId && AreSame(own.PeerAddress, member.Address));
+
+    private static bool AreSame(string left, string right) =>
+        Uri.TryCreate(left, UriKind.Absolute, out Uri? one) && Uri.TryCreate(right, UriKind.Absolute, out Uri? other)
+        && one == other;
+
+    private static SurveyedNode? FindOfOtherCluster(NodeReport report, IEnumerable<SurveyedNode> reached) =>
+        reached.FirstOrDefault(known => report.ClusterId.Length > 0
+            && known.Report!.ClusterId is { Length: > 0 } theirs && theirs != report.ClusterId);
 
     private bool IsOfCluster(SurveyedNode node, IEnumerable<SurveyedNode> reached)
     {
-        string id = node.Report!.ClusterId;
-        SurveyedNode? other = id.Length == 0
-            ? null
-            : reached.FirstOrDefault(known => known.Report!.ClusterId is { Length: > 0 } theirs && theirs != id);
+        SurveyedNode? other = FindOfOtherCluster(node.Report!, reached);
         return other is not null && seeds.Any(seed => seed.Address == node.Address)
             ? throw new ArgumentException(
                 $"{node.Address} and {other.Address} belong to different clusters. Give the endpoints of one cluster.")

@@ -32,7 +32,7 @@ internal sealed record Diagnosis(
             .Concat(QuotaRules.Check(before, after, horizon))
             .Concat(BackupRules.Check(after))
             .Concat(comparisons.SelectMany(DataRules.Check))
-            .GroupBy(finding => finding.Evidence)
+            .GroupBy(finding => (finding.Evidence, finding.Remedy))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
             .OrderBy(finding => finding.Severity).ThenBy(finding => finding.Kind);
         IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(groups.SelectMany(GroupRules.Skipped))

@@ -50,6 +50,7 @@ internal enum FindingKind
     DormantGroup,
     PinnedGroup,
     ConcentratedVoters,
+    UnfinishedRecovery,
 }
 
 internal enum Severity

@@ -34,7 +34,9 @@ internal static class PlacementRules
                 $"Working voters of the catalog: {voters.Length - down.Length} of {voters.Length}. No replica can "
                     + "move, and no store can be created or deleted.",
                 "Bring a majority of the voters back. 'replication node list' shows them. If they are lost for good, "
-                    + $"run 'replication recover --lost-nodes {string.Join(',', down)}'.")
+                    + (RecordRules.RecordOf(survey) is null
+                        ? "see 'Continue from one node' under 'Recovery' in the manual."
+                        : $"run 'replication recover --lost-nodes {string.Join(',', down)}'."))
             { Nodes = down };
         }
     }
@@ -49,9 +51,19 @@ internal static class PlacementRules
             $"Working replicas: {working} of {placed.Replicas}."
                 + (down.Length > 0 ? $" No response from {Amounts.Nodes(down)}." : ""),
             down.Length > 0
-                ? "Start the node. If it is lost for good, replace its replicas with 'replication node drain'."
+                ? HowToRepair(survey, hasMajority: working > down.Length)
                 : $"{HowToGrow(survey)} The missing replicas are then created automatically.")
         { Nodes = down, Groups = [placed.Group] };
+
+    // Only a group with a majority can replace a replica.
+    private static string HowToRepair(Survey survey, bool hasMajority) => "Start the node. If it is lost for good, "
+        + (RecordRules.RecordOf(survey) is not null, hasMajority) switch
+        {
+            (true, true) => "run 'replication node replace ID ADDRESS', or 'node drain' to do without it.",
+            (true, false) => "run 'replication recover --lost-nodes IDS'.",
+            (false, true) => "replace its replicas with 'replication node drain'.",
+            (false, false) => "see 'Recovery' in the manual.",
+        };
 
     private static string HowToGrow(Survey survey)
     {

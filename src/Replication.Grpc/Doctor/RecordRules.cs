@@ -36,6 +36,7 @@ internal static class RecordRules
         && view.Members.Members.Any(member => member.NodeId == node.Id);
 
     private static IEnumerable<Finding> FindingsOf(Survey survey) => Dormant(survey).Concat(Conflicts(survey))
+        .Concat(Recovery(survey))
         .Concat(RecordOf(survey) is { } record ? Pinned(survey, record).Concat(Regions(record)) : Gate(survey));
 
     private static IEnumerable<IGrouping<T, int>> NodesBy<T>(Survey survey, Func<ClusterRecord, IEnumerable<T>> read) =>
@@ -63,6 +64,20 @@ internal static class RecordRules
             "Save what you need of its data with 'replication export' from there, and correct any declaration of "
                 + "another kind. Then run 'replication node replace ID ADDRESS' for each such node, with an empty one.")
         { Nodes = [.. nodes], Groups = [nodes.Key] };
+
+    private static IEnumerable<Finding> Recovery(Survey survey)
+    {
+        int[] nodes = [.. survey.Nodes.Where(node => node.Report?.Record?.IsRecovering == true).Select(n => n.Id)];
+        if (nodes.Length > 0)
+        {
+            yield return new(
+                FindingKind.UnfinishedRecovery, Severity.Critical,
+                $"A recovery from lost nodes is unfinished on {Amounts.Nodes(nodes)}. No replica moves, and no node "
+                    + "can be added or removed.",
+                "Do this first: unless 'replication recover' is still running, repeat it.")
+            { Nodes = nodes };
+        }
+    }
 
     private static IEnumerable<Finding> Pinned(Survey survey, ClusterRecord record) =>
         from view in survey.Groups

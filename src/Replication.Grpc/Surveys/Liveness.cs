@@ -25,6 +25,12 @@ internal static class Liveness
             : 2 * voters.Count(voter => survey.IsUnchecked(voter.NodeId)) > voters.Length);
     }
 
+    /// <summary>Tells whether a group's leader reported; null if it may be among the unchecked nodes.</summary>
+    public static bool? IsLed(this Survey survey, GroupReport group) =>
+        group.Status.Role == GroupStatus.Types.Role.Leader ? true
+        : survey.IsUnchecked(group.Status.Leader?.NodeId ?? 0) || survey.IsUnchecked(group) ? null
+        : false;
+
     // Null without evidence. A paused process keeps its connections, and an idle leader is slow to miss a follower.
     private static bool? IsHeard(Survey survey, int id)
     {

@@ -32,6 +32,7 @@ internal static class RecordReporter
             CrowdedRegions = { state.HasRecord ? FindCrowded(state, definition.Options.CommitRule) : [] },
             Pinned = { pinned.Select(group => group.Name).Where(isVisible) },
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
+            IsRecovering = host.Recovery.Progress.IsUnfinished,
             Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },
         };
     }

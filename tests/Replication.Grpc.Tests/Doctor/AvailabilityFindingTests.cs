@@ -73,18 +73,38 @@ public sealed class AvailabilityFindingTests : DoctorTest
         await Client.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Warning, 3));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_address_that_leads_to_another_node_is_wrong_unless_it_could_be_a_balancer(bool isDirect)
+    {
+        await using TcpRelay relay = new(Members[1].Address.Port);
+        Configure = (_, options) => options.AdvertisedAddresses[new(3)] = isDirect ? Members[1].Address : relay.Address;
+        await StartAsync();
+
+        Diagnosis diagnosis = await Client.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Warning, 3));
+
+        Assert.EndsWith("leads to node 2.", diagnosis.Only(UnreachableNode).Evidence, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Behind_a_load_balancer_only_proven_faults_are_findings()
     {
+        await using TcpRelay balancer = new(Members[1].Address.Port);
         Configure = (_, options) =>
-            Array.ForEach(Members, member => options.AdvertisedAddresses[member.NodeId] = Members[1].Address);
+            Array.ForEach(Members, member => options.AdvertisedAddresses[member.NodeId] = balancer.Address);
         await StartAsync();
         using ReplicationClient balanced =
-            new(new() { Endpoints = { Members[1].Address }, ConnectTimeout = LoopbackCluster.Patience });
+            new(new() { Endpoints = { balancer.Address }, ConnectTimeout = LoopbackCluster.Patience });
 
         Diagnosis healthy = await balanced.ExpectAsync([]);
         Assert.False(healthy.IsComplete);
         Assert.Equal([1, 3], healthy.Skipped.Where(check => check.Groups is []).SelectMany(check => check.Nodes));
+
+        // The dashboard's survey uses the peers' own addresses.
+        var transport = (GrpcTransport)Cluster[2].Definition.Transport;
+        Surveys.Survey survey = await transport.SurveyAsync(LoopbackCluster.Patience, default);
+        Assert.Equal([1, 2, 3], survey.Nodes.Select(node => node.Report?.NodeId));
 
         await Cluster[3].DisposeAsync();
         await balanced.ExpectAsync([UnreachableNode, NoFaultTolerance], d => d.Has(UnreachableNode, Critical, 3));

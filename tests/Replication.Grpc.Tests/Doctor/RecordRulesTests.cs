@@ -20,6 +20,7 @@ public sealed class RecordRulesTests
         Assert.Equal("", Check(waiting, new(waiting) { HoldsGate = true, IsUnsupported = true }));
         Assert.Equal("ConflictingGroup 2", Check(waiting, conflict));
         Assert.Equal("ConcentratedVoters ", Check(new() { Version = 2, CrowdedRegions = { "a" } }, null));
+        Assert.Equal("UnfinishedRecovery 2", Check(new() { Version = 2 }, new() { Version = 2, IsRecovering = true }));
         Assert.Empty(RecordRules.Check(SurveyOf(waiting, waiting), SurveyOf(waiting, conflict), []));
     }
 

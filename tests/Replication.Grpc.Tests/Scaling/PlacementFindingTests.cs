@@ -58,6 +58,7 @@ public sealed class PlacementFindingTests
         Assert.Equal(
             [FindingKind.NoLeader, FindingKind.UnreachableNode, FindingKind.NoCatalogQuorum], KindsOf(survey, survey));
         GroupView view = Assert.Single(SurveyView.Of(survey, 4).Groups);
+        Assert.False(survey.IsLed(survey.Groups[0]));
         Assert.Equal(("No quorum", null), (view.Status, view.KeyCount));
     }
 
@@ -77,6 +78,7 @@ public sealed class PlacementFindingTests
         Assert.Equal(reason == "heard" ? 3 : 0, diagnosis.Findings.Count);
         Assert.DoesNotContain(diagnosis.Findings, finding => finding.Severity == Severity.Critical);
         Assert.Contains(diagnosis.Skipped, check => check is { IsExpected: false, Groups: [Partition] });
+        Assert.Null(survey.IsLed(survey.Groups[0]));
         DashboardState dashboard = SurveyView.Of(survey, 4);
         Assert.Equal("Not reported", Assert.Single(dashboard.Groups).Status);
         Assert.DoesNotContain(dashboard.Nodes, node => node.Health == Condition.Critical);
@@ -128,6 +130,38 @@ public sealed class PlacementFindingTests
             PlacementRules.Check(survey, survey, [new GroupHealth(survey, survey, survey.Groups.Single())]));
 
         Assert.StartsWith("Start node 4", finding.Remedy, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(1, new[] { 3 }, "node replace")]
+    [InlineData(1, new[] { 2, 3 }, "recover --lost-nodes")]
+    [InlineData(0, new[] { 3 }, "node drain")]
+    [InlineData(0, new[] { 2, 3 }, "in the manual")]
+    public void The_remedy_for_lost_nodes_is_one_that_the_cluster_accepts(int record, int[] down, string remedy)
+    {
+        Survey survey = SurveyOf(Still, down);
+        survey.Find(1)!.Report!.Record = new() { Version = record };
+
+        Finding[] findings = [.. PlacementRules.Check(survey, survey, [new(survey, survey, survey.Groups[0])])];
+
+        Assert.Equal(down.Length, findings.Length);
+        Assert.All(findings, finding => Assert.Contains(remedy, finding.Remedy, StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void An_unplaced_group_does_not_get_the_remedy_of_a_placed_one()
+    {
+        NodeReport report = ReportOf(new() { Nodes = Still.Nodes, Groups = [new(Partition, [new(1)])] }, 1);
+        report.Groups.Add(report.Groups[0].Clone());
+        (report.Groups[1].Status.Group, report.Groups[1].Members.Placed) = ("kv", false);
+        Survey survey = new([new(1, "", NodeState.Reported) { Report = report }]);
+        GroupHealth[] groups = [.. survey.Groups.Select(group => new GroupHealth(survey, survey, group))];
+
+        Finding finding = Assert.Single(
+            Diagnosis.Of(survey, survey, groups, [], [], default).Findings, each => each.Groups.Contains("kv"));
+
+        Assert.Equal(["kv"], finding.Groups);
+        Assert.StartsWith("Add voters", finding.Remedy, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
@@ -26,5 +27,27 @@ public sealed class StatusCommandTests : ToolTestBase
         });
 
         Assert.Matches(@"(?m)^ *3 .* learner .* 2 +2 KiB", (await RunAsync("status")).Output);
+    }
+
+    [Fact]
+    public async Task Behind_a_load_balancer_status_tells_unchecked_partitions_from_unavailable_ones()
+    {
+        await using TestCluster cluster = await TestCluster.InitializeAsync();
+        string shared = $"localhost:{cluster.Nodes.Addresses[1].Port}";
+        await Task.WhenAll(cluster.Nodes.NodeIds.Select(id => cluster.Nodes.StartAsync(
+            id, launch => launch with
+            {
+                Options = [.. launch.Options, "--advertise", $"1={shared},2={shared},3={shared}"],
+            })));
+        Connection = ["--endpoints", shared];
+        await TestCluster.EventuallyAsync("the store exists", async () =>
+            (await RunAsync("store", "create", "orders", "--partitions", "3", "--replicas", "1")).ExitCode == 0);
+
+        await UntilAsync(@"(?s)not checked.*orders +3 +1 \(2 not checked\)(?!.*No leader).*Node 3 was not checked");
+        await cluster.Nodes.KillAsync([3]);
+        await UntilAsync(@"(?s)orders +3 +1 \(1 not checked\).*do not hear from node 3.*No leader of orders");
+
+        Task UntilAsync(string pattern) => TestCluster.EventuallyAsync(pattern, async () =>
+            await RunAsync("status") is { ExitCode: 9 } result && Regex.IsMatch(result.Output + result.Error, pattern));
     }
 }
