@@ -1,11 +1,17 @@
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Encryption;
 using Replication.Errors;
 using Replication.Grpc;
+using Replication.Grpc.Founding;
+using Replication.Grpc.Security;
 using Replication.Grpc.Tests.Security;
 using Replication.Hosting;
+using Replication.Hosting.Enrolling;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Identity;
 
 namespace Replication.AspNetCore.Tests;
 
@@ -93,10 +99,126 @@ public sealed class EnrollmentTests : Applications
         await RefusedAsync("No node responds", Node(founder).Host.Enrollment.EnrollAsync(
             new(Address(3), new(1), null, null), (_, _, _) => Task.CompletedTask, TimeSpan.Zero, default));
         await Assert.ThrowsAsync<ArgumentException>(() => cluster.AddNodeAsync(new Uri("localhost:7004")));
+        await Assert.ThrowsAsync<ArgumentException>(() => cluster.AddNodeAsync(new Uri("http://me:secret@db:7004")));
         await Assert.ThrowsAsync<ArgumentException>(() => cluster.AddNodeAsync(Address(2), priority: -1));
 
         Assert.Single(await cluster.ListNodesAsync());
         Assert.Single(Directory.GetFiles(Root.Path, "identity", SearchOption.AllDirectories));
+    }
+
+    [Fact]
+    public async Task Attempts_that_time_out_keep_their_progress()
+    {
+        IHost founder = await StartSharedAsync(1), second = await StartSharedAsync(2);
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        await ReadyAsync(founder);
+        NewNode request = new(Address(2), default, null, null);
+
+        await UnfinishedAsync("has not started yet", AttemptAsync(founder, request));
+        await Waiting.UntilAsync(() => Node(second).IsStarted);
+        await StopAsync(second);
+        await UnfinishedAsync("If it is starting", AttemptAsync(founder, request));
+        await RefusedAsync("has given id 2", client.Cluster.AddNodeAsync(new ClusterMember(new(2), Address(3))));
+
+        // The node responds, but cannot connect within the attempt.
+        second = await StartSharedAsync(2);
+        await UnfinishedAsync("node remove 2", AttemptAsync(founder, request, () => StopAsync(second)));
+        await UnfinishedAsync("has not started yet", AttemptAsync(founder, request));
+        using ReplicationClient hasty = Client(1, TimeSpan.FromSeconds(4));
+        await UnfinishedAsync("has not started yet", hasty.Cluster.AddNodeAsync(Address(2)));
+
+        second = await StartSharedAsync(2);
+        await Waiting.UntilAsync(() => Node(founder).Host.Status("orders").Raft.Membership.Find(new(2)) is not null);
+        await ReadyAsync(second);
+    }
+
+    [Fact]
+    public async Task A_replacement_that_is_lost_before_it_joins_is_removed_and_repeated()
+    {
+        IHost[] apps = await FoundAsync();
+        using ReplicationClient client = Client(1);
+        await WipeAsync(apps[2], 3);
+        IHost empty = await StartAsync(3);
+        using CancellationTokenSource interrupt = new();
+        Task first = Node(apps[0]).Host.Enrollment.EnrollAsync(
+            new(Address(3), new(3), null, null), (_, _, _) => StopAsync(empty), TimeSpan.MaxValue, interrupt.Token);
+        await Waiting.UntilAsync(async () => first.IsCompleted || (await client.Cluster.ListNodesAsync()).Count == 4);
+        await interrupt.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
+        await WipeAsync(empty, 3);
+        await StartAsync(3);
+
+        await RefusedAsync("node remove 4', and then", client.Cluster.ReplaceNodeAsync(new(3), Address(3)));
+        await RefusedAsync("node remove 4', and then", client.Cluster.ReplaceNodeAsync(new(4), Address(3)));
+        await client.Cluster.RemoveNodeAsync(new(4));
+
+        Assert.Equal(5, (await client.Cluster.ReplaceNodeAsync(new(3), Address(3))).Value);
+        Assert.Equal("1 2 5", await VotersAsync(client.Cluster));
+    }
+
+    [Fact]
+    public async Task Of_two_replacements_one_wins_and_the_other_node_stays_usable()
+    {
+        IHost founder = await StartSharedAsync(1);
+        IHost[] empty = [await StartSharedAsync(2), await StartSharedAsync(3), await StartSharedAsync(4)];
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        await client.Cluster.AddNodeAsync(Address(2));
+        await StopAsync(empty[0]);
+
+        // The second operator finishes after the first has given its node an id.
+        Task<NodeId>? second = null;
+        await RefusedAsync("Node 4 has taken the place of node 2", Node(founder).Host.Enrollment.EnrollAsync(
+            new(Address(3), new(2), null, null),
+            (_, _, _) => second ??= client.Cluster.ReplaceNodeAsync(new(2), Address(4)), TimeSpan.MaxValue, default));
+        await RefusedAsync("whose replacement is node 4", client.Cluster.ReplaceNodeAsync(new(2), Address(3)));
+
+        Assert.Equal(3, (await client.Cluster.ReplaceNodeAsync(new(4), Address(3))).Value);
+        Assert.Equal(3, (await client.Cluster.ReplaceNodeAsync(new(4), Address(3))).Value);
+        Assert.Equal([1, 3], (await client.Cluster.ListNodesAsync()).Select(node => node.Id.Value));
+    }
+
+    [Fact]
+    public async Task An_encrypted_node_keeps_its_new_id()
+    {
+        KeyFile.Create(Path.Combine(Root.Path, "master.key"));
+        string settings = $"NodeId=1 Host:EncryptionKey={Path.Combine(Root.Path, "master.key")}";
+        IHost founder = await StartSharedAsync(1, settings), second = await StartSharedAsync(2, settings);
+        using ReplicationClient client = Client(1);
+        await client.BootstrapAsync();
+        await ReadyAsync(founder);
+        await Store(founder).PutStringAsync("a", "1");
+
+        await client.Cluster.AddNodeAsync(Address(2));
+        await StopAsync(second);
+
+        await Assert.ThrowsAsync<EncryptionKeyException>(() => StartSharedAsync(2, "NodeId=1"));
+        second = await StartSharedAsync(2, settings);
+        await ReadyAsync(second);
+        Assert.Equal((2, "1"), (Node(second).Host.NodeId.Value, await Store(second).GetStringAsync("a")));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_client_of_the_cluster_cannot_give_a_waiting_node_an_id(bool hasCertificate)
+    {
+        Guid cluster = Guid.NewGuid();
+        using TestAuthority authority = new();
+        using X509Certificate2 own = authority.IssueNode(cluster, 1), user = authority.Issue([], host: "app.example");
+        await File.WriteAllTextAsync(Path.Combine(Root.Path, "ca.pem"), authority.Certificate.ExportCertificatePem());
+        await File.WriteAllBytesAsync(Path.Combine(Root.Path, "own.pfx"), own.Export(X509ContentType.Pfx));
+        await StartSharedAsync(1, $"ClusterName={cluster} Members:1={Address(1, "https")} "
+            + $"Certificate={Path.Combine(Root.Path, "own.pfx")} Authority={Path.Combine(Root.Path, "ca.pem")}");
+        TlsCredentials credentials = new(hasCertificate ? user : null, [], [authority.Certificate]);
+        using CandidateChannel channel = new(
+            new(NodeId.None, Address(1, "https")), cluster, new() { Certificate = user },
+            new(() => credentials, TimeProvider.System, NullLogger.Instance), TimeProvider.System);
+
+        await RefusedAsync("requires a certificate", channel.DescribeAsync(default));
+        await RefusedAsync(
+            "requires a certificate", channel.AssignAsync(new(cluster, new(1), Guid.NewGuid()), [], false, default));
     }
 
     [Fact]
@@ -162,6 +284,14 @@ public sealed class EnrollmentTests : Applications
 
     private static async Task RefusedAsync(string message, Task call) =>
         Assert.Contains(message, (await Assert.ThrowsAsync<ClusterException>(() => call)).Message);
+
+    private static async Task UnfinishedAsync(string message, Task call) =>
+        Assert.Contains(message, (await Assert.ThrowsAsync<QuorumUnavailableException>(() => call)).Message);
+
+    // An attempt whose time is over at its first wait.
+    private static Task<NodeId> AttemptAsync(IHost via, NewNode request, Func<Task>? beforeRecording = null) =>
+        Node(via).Host.Enrollment.EnrollAsync(
+            request, (_, _, _) => beforeRecording?.Invoke() ?? Task.CompletedTask, TimeSpan.Zero, default);
 
     private static async Task<string> VotersAsync(ClusterAdmin cluster) => string.Join(
         ' ', (await cluster.ListNodesAsync()).Where(node => node.Role == MemberRole.Voter).Select(node => node.Id));

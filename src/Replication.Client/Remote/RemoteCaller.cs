@@ -25,8 +25,11 @@ internal sealed class RemoteCaller(
 
     public TimeProvider Time => time;
 
+    private bool IsPatient { get; init; }
+
     /// <summary>Gets a caller whose attempts may take all the time that is left.</summary>
-    public RemoteCaller WithoutAttemptTimeout() => new(endpoints, selector, callTimeout, callTimeout, time);
+    public RemoteCaller WithoutAttemptTimeout() =>
+        new(endpoints, selector, callTimeout, callTimeout, time) { IsPatient = true };
 
     /// <summary>Sends later calls to a leader, if it is ready.</summary>
     public void MoveTo(string group, string leader)
@@ -188,13 +191,16 @@ internal sealed class RemoteCaller(
     private static bool HasTooManyWatchers(ReplicationError? error) =>
         error is { StoreError: StoreErrorCode.TooManyWatchers };
 
-    // A store's refusal says more than a later attempt that only ran out of time or reached no node.
-    private static RemoteResult<TResponse> Record<TResponse>(
+    // A store's refusal says more than a later attempt that only ran out of time or reached no node. So does the
+    // reason for which a node has given up a long wait.
+    private RemoteResult<TResponse> Record<TResponse>(
         in RemoteResult<TResponse> before, CallException failure, ReplicationError? error, FailureVerdict verdict)
         where TResponse : class
     {
         bool mayHaveEntered = before.MayHaveEntered || verdict.MayHaveEntered;
-        return before.Error is { Reason: RejectReason.StoreError } && error is null && verdict.MayRetry
+        bool isTelling = before.Error is { Reason: RejectReason.StoreError }
+            || (IsPatient && before.Error is { Reason: RejectReason.NoQuorum });
+        return isTelling && error is null && verdict.MayRetry
             ? before with { MayHaveEntered = mayHaveEntered }
             : new() { Failure = failure, Error = error, MayHaveEntered = mayHaveEntered };
     }

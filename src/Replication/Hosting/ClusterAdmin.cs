@@ -9,8 +9,8 @@ namespace Replication.Hosting;
 
 /// <summary>Adds, replaces and removes a cluster's nodes, and balances its placed replicas. Thread-safe.</summary>
 /// <remarks>Every call is idempotent: after a <see cref="QuorumUnavailableException"/> or a cancellation, repeat it at
-/// any node. A drain or a rebalance continues without its caller, so a cancellation token stops only the wait.
-/// </remarks>
+/// any node. A drain, a rebalance or a recorded node change continues without its caller, so a cancellation token
+/// stops only the wait.</remarks>
 public sealed class ClusterAdmin
 {
     private const int MaxRounds = 5;

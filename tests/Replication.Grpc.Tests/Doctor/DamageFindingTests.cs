@@ -54,7 +54,7 @@ public sealed class DamageFindingTests : DoctorTest
     private static Task PutAsync(IKeyValueStore store) => LoopbackCluster.UntilAsync(async () =>
         (await store.PutAsync(Key, RandomNumberGenerator.GetBytes(100 << 10))).Outcome == WriteOutcome.Committed);
 
-    private sealed class Filter(ITransport inner, Func<PeerMessage, bool> passes) : ITransport
+    internal sealed class Filter(ITransport inner, Func<PeerMessage, bool> passes) : ITransport
     {
         public ValueTask StartAsync(ITransportHandler handler, CancellationToken cancellationToken) =>
             inner.StartAsync(handler, cancellationToken);

@@ -1,12 +1,13 @@
 using Replication.Errors;
 using Replication.Grpc.Tests.Peers;
+using Replication.Primitives;
 using Replication.Storage.Identity;
 using static Replication.Grpc.Tests.LoopbackCluster;
 using static Replication.Grpc.Tests.Scaling.GrowingCluster;
 
 namespace Replication.Grpc.Tests.Scaling;
 
-/// <summary>Node changes that meet an obstacle. Node 1 is the only voter, so the leader never changes.</summary>
+/// <summary>Node changes that meet an obstacle. Node 1 is the store's only voter, so it always leads.</summary>
 public sealed class UnfinishedNodeChangeTests
 {
     private readonly ClusterMember[] _members = TestNode.Members(3);
@@ -64,6 +65,42 @@ public sealed class UnfinishedNodeChangeTests
         await refused;
         await RepeatAsync(() => cluster[1].Cluster.RemoveNodeAsync(new(3)));
         Assert.Equal("(1 2:Learner)", MembersOf(cluster));
+    }
+
+    [Fact]
+    public async Task With_the_record_a_learner_that_cannot_catch_up_stays_until_it_is_removed()
+    {
+        (SkippingClock clock, int started) = (new(), 0);
+        await using LoopbackCluster cluster = new(_members)
+        {
+            Founders = 1,
+            HostTimeOf = node => node == 1 ? clock : TimeProvider.System,
+
+            // Node 3 follows the catalog, but never responds in the store.
+            Decorate = transport => ++started < 3
+                ? transport
+                : new Doctor.DamageFindingTests.Filter(transport, sent => sent.Group != GroupId.FromName(Store)),
+        };
+        await cluster.StartAsync(1, 2, 3);
+        await UntilAsync(() => Task.FromResult(cluster[1].Placement.View.Placement.HasRecord));
+        await RepeatAsync(() => cluster[1].Cluster.AddNodeAsync(_members[1]));
+
+        // An attempt that ends names the obstacle, and may be repeated.
+        await UntilAsync(async () => cluster.Transports[3].IsConnectedTo(new(1))
+            && (await Assert.ThrowsAsync<QuorumUnavailableException>(() => cluster[1].ClusterCalls.AddAsync(
+                _members[2], (_, _) => Task.CompletedTask, TimeSpan.FromSeconds(1), default)))
+            .Message.Contains("'kv': The replica on node 3 does not respond", StringComparison.Ordinal));
+        Assert.Equal("(1 2:Learner 3:Learner)", MembersOf(cluster));
+
+        Task blocked = RefusedAsync(ClusterError.Blocked, "'kv': ", () => cluster[1].Cluster.AddNodeAsync(_members[2]));
+        while (await Task.WhenAny(blocked, Task.Delay(1000)) != blocked)
+        {
+            clock.Skip(TimeSpan.FromSeconds(20));
+        }
+
+        await blocked;
+        await RepeatAsync(() => cluster[1].Cluster.RemoveNodeAsync(new(3)));
+        Assert.DoesNotContain('3', MembersOf(cluster));
     }
 
     [Fact]

@@ -23,16 +23,15 @@ public sealed class NodeIntentTests
         await cluster.CreatePlacedAsync("placed", 3);
         ReplicaHost four = await cluster.StartJoinerAsync(4);
 
-        await RepeatAsync(() => one.ClusterCalls.ReplaceAsync(new(3), Member(4), default));
+        await RepeatAsync(() => ReplaceAsync(one, 3, 4));
         await cluster.StopNodeAsync(cluster.Node(3));
 
         Assert.Equal(("(1 2 4)", "(1 2 4)"), (MembersOfCatalog(one), MembersOf(one, Store)));
         Assert.Equal("(1 4)", MembersOf(one, "audit"));
         Assert.Equal([1, 2, 4], cluster.NodesOf("placed"));
         Assert.Equal("kept", await GetAsync(four, Store));
-        await RepeatAsync(() => one.ClusterCalls.ReplaceAsync(new(3), Member(4), default));
-        await Assert.ThrowsAsync<ClusterException>(
-            () => RepeatAsync(() => one.ClusterCalls.ReplaceAsync(new(3), Member(5), default)));
+        await RepeatAsync(() => ReplaceAsync(one, 3, 4));
+        await Assert.ThrowsAsync<ClusterException>(() => RepeatAsync(() => ReplaceAsync(one, 3, 5)));
 
         await RepeatAsync(() => one.ClusterCalls.UnpinAsync("audit", default));
         Assert.InRange(cluster.Hosts.Count(host => MembersOf(host, "audit") == "(1 2 4)"), 2, 3);
@@ -88,6 +87,9 @@ public sealed class NodeIntentTests
         Assert.Contains("Node 2 runs an older release", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("(1 2:Learner)", MembersOf(one, "a"));
     }
+
+    private static Task ReplaceAsync(ReplicaHost via, int old, int added) => via.ClusterCalls.AddEnrolledAsync(
+        Member(added), new(old), (_, _) => Task.CompletedTask, TimeSpan.MaxValue, default);
 
     private static string MembersOf(ReplicaHost host, string group) => $"{host.Status(group).Raft.Membership}";
 

@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Hosting.Scaling;
 using Replication.Placement;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -20,15 +21,27 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
             .DistinctBy(member => member.Id).Select(member => ClusterMember.Of(member)),
     ];
 
+    /// <summary>Gets whether an earlier attempt has recorded this change, and it has not finished.</summary>
+    public bool IsUnderWay => Nodes.Any(node => node.Address == request.Address && node.NodeId != request.Replaces
+        && roster.Reserved.ContainsKey(node.NodeId)
+        && (roster.Find(node.NodeId)?.State == NodeState.Joining
+            || (roster.Find(request.Replaces) is { State: NodeState.Leaving } old && old.Successor == node.NodeId)));
+
+    /// <summary>Gets whether a request like this one has given out an id whose node has not joined.</summary>
+    public bool HasUnusedId =>
+        roster.Reserved.Values.Any(given => given.Replaces == request.Replaces && roster.Find(given.Id) is null);
+
+    private NodeId Successor => roster.Find(request.Replaces)?.Successor ?? NodeId.None;
+
     private ClusterMember? Replaced => Find(request.Replaces)
         ?? (roster.Find(request.Replaces) is { } gone ? ClusterMember.Of(gone.Member) : null);
 
     public ClusterMember? Find(NodeId id) => Nodes.FirstOrDefault(node => node.NodeId == id);
 
-    /// <summary>Tells whether a node takes the old one's place. If self-healing or a recovery has removed that one
-    /// already, it is simply added.</summary>
-    public bool IsReplacement(NodeId id) =>
-        Find(request.Replaces) is not null || roster.Find(request.Replaces)?.Successor == id;
+    /// <summary>Tells whether a node takes the old one's place. If self-healing or a recovery has filled that place
+    /// or removed the old node already, it is simply added.</summary>
+    public bool IsReplacement(NodeId id) => Successor == id
+        || (Find(request.Replaces) is not null && roster.Find(Successor)?.State != NodeState.Active);
 
     public void CheckReplaced()
     {
@@ -40,6 +53,38 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
                     + $"{string.Join(", ", Nodes.Select(node => node.NodeId))}. To add a node without replacing one, "
                     + $"run 'replication node add {request.Address.Authority}'.");
         }
+
+        // Its successor would have no place to take, and the node that it was to replace would stay.
+        if (roster.Find(request.Replaces) is { State: NodeState.Joining, Replaces.IsNone: false } joining)
+        {
+            throw Unfinished(joining);
+        }
+    }
+
+    /// <summary>Refuses a second replacement of one node.</summary>
+    /// <param name="id">The new node; none while it is empty.</param>
+    public void CheckRivals(NodeId id)
+    {
+        if (request.Replaces.IsNone || (!id.IsNone && Successor == id))
+        {
+            return;
+        }
+
+        NodeRecord[] others =
+            [.. roster.NodesIn(NodeState.Joining).Concat(roster.NodesIn(NodeState.Active)).Where(n => n.Id != id)];
+        if (Array.Find(others, node => node.Replaces == request.Replaces) is { } joining)
+        {
+            throw Unfinished(joining);
+        }
+
+        // While the old node stays, a node that was enrolled to replace it has joined for another request.
+        if (!others.Any(node => node.Id == request.Replaces) && Array.Find(
+            others, node => roster.Reserved.GetValueOrDefault(node.Id)?.Replaces == request.Replaces) is { } rival)
+        {
+            throw Refusal(
+                $"cannot replace node {request.Replaces}, whose replacement is node {rival.Id}. If that one is lost "
+                + $"too, run 'replication node replace {rival.Id} {request.Address.Authority}'.");
+        }
     }
 
     /// <summary>Chooses the id of an empty node. It is safe to use only once the record holds the result.</summary>
@@ -47,7 +92,7 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
     /// <param name="met">The ids that the members have met. The record lacks those that left before it began.</param>
     public NodeReservation Reserve(Candidate empty, IEnumerable<NodeId> met)
     {
-        if (Nodes.FirstOrDefault(node => node.Address == request.Address) is { } owner
+        if (Nodes.Where(node => node.Address == request.Address).MaxBy(node => node.NodeId) is { } owner
             && Find(request.Replaces)?.Address != request.Address)
         {
             throw Refusal(
@@ -55,12 +100,10 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
                 + $"'replication node replace {owner.NodeId} {request.Address.Authority}'.");
         }
 
-        if (!request.Replaces.IsNone && roster.Reserved.Values
-            .FirstOrDefault(other => other.Replaces == request.Replaces && Find(other.Id) is not null) is { } rival)
+        CheckRivals(NodeId.None);
+        if (Nodes.Count >= Membership.MembersMax)
         {
-            throw Refusal(
-                $"cannot replace node {request.Replaces}, whose replacement is node {rival.Id}. If that one is lost "
-                + $"too, run 'replication node replace {rival.Id} {request.Address.Authority}'.");
+            throw NodeErrors.Full();
         }
 
         HashSet<NodeId> used =
@@ -111,8 +154,7 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
         };
     }
 
-    /// <summary>Accepts an initialized node only if this request, or an earlier attempt at it, gave it its id.
-    /// </summary>
+    /// <summary>Accepts an initialized node only if it was enrolled, and has not joined for another request.</summary>
     public ClusterMember Resume(Candidate running)
     {
         NodeId id = running.Identity.NodeId;
@@ -125,13 +167,13 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
 
         if (roster.Reserved.GetValueOrDefault(id) is not { } reserved
             || reserved.Directory != running.Identity.DirectoryId
-            || (!request.Replaces.IsNone && reserved.Replaces != request.Replaces)
+            || !Serves(reserved)
             || (Find(id) ?? running.Self) is not { } member)
         {
             throw Refusal(
                 $"is not empty: its data directory belongs to node {id}. Nothing was changed. Check the address, or "
                 + "start that node with an empty directory and without Join."
-                + (Find(id) is null
+                + (Find(id) is null && !(roster.Reserved.ContainsKey(id) && roster.Find(id) is null)
                     ? $" To add it under its own id, run 'replication node add {id}={request.Address.Authority}'."
                     : ""));
         }
@@ -151,4 +193,13 @@ internal sealed class EnrollmentRules(NewNode request, Roster roster, Membership
 
     public ClusterException Refusal(string problem) =>
         new(ClusterError.Refused, $"The node at {request.Address.Authority} {problem}");
+
+    // A node whose request was refused or interrupted before it joined holds no data, and is free for any other.
+    private bool Serves(NodeReservation given) => request.Replaces.IsNone || (given.Id != request.Replaces
+        && (roster.Find(given.Id) is not { } known || given.Replaces == request.Replaces
+            || known.Replaces == request.Replaces || Successor == given.Id));
+
+    private ClusterException Unfinished(NodeRecord joining) => NodeErrors.Refusal(
+        $"Node {joining.Id} has not finished replacing node {joining.Replaces}. If it is lost, run 'replication node "
+        + $"remove {joining.Id}', and then 'replication node replace {joining.Replaces} {request.Address.Authority}'.");
 }

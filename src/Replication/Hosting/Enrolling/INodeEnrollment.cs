@@ -17,6 +17,7 @@ internal sealed record NewNode(Uri Address, NodeId Replaces, string? Region, int
     public NewNode Checked()
     {
         if (Address is not { IsAbsoluteUri: true, Scheme: "http" or "https", PathAndQuery: "/", Port: > 0 }
+            || Address is not { UserInfo: "", Fragment: "" }
             || Address.AbsoluteUri.Length > ClusterMember.AddressCharsMax)
         {
             throw new ArgumentException($"The address '{Address}' must be like https://node4.example:7001.");

@@ -37,40 +37,32 @@ internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement p
     {
         long began = Time.GetTimestamp();
         using ICandidateChannel channel = Network.Dial(request.Address, NodeId.None);
-        (await ReadAsync(request, token).ConfigureAwait(false)).CheckReplaced();
         ClusterMember node = await StartAsync(request, channel, patience, token).ConfigureAwait(false);
         EnrollmentRules now = await ReadAsync(request, token).ConfigureAwait(false);
-        TimeSpan left = patience - Time.GetElapsedTime(began);
-        Task change = now.IsReplacement(node.NodeId)
-            ? cluster.ReplaceAsync(request.Replaces, node, ApproveAsync, left, token)
-            : cluster.AddAsync(node, ApproveAsync, left, token);
-        try
-        {
-            await change.ConfigureAwait(false);
-            return node.NodeId;
-        }
-        catch (ClusterException e) when (e.Error == ClusterError.Refused && Time.GetElapsedTime(began) >= patience)
-        {
-            // The node has responded, but a slow start may have left it no time to connect within this attempt.
-            throw new QuorumUnavailableException($"{e.Message} Repeat the call.", RejectReason.NoQuorum, NodeId.None);
-        }
-
-        Task ApproveAsync(string group, Membership members) => approve(node, group, members);
+        now.CheckRivals(node.NodeId);
+        await cluster.AddEnrolledAsync(
+            node, now.IsReplacement(node.NodeId) ? request.Replaces : NodeId.None,
+            (group, members) => approve(node, group, members), patience - Time.GetElapsedTime(began), token)
+            .ConfigureAwait(false);
+        return node.NodeId;
     }
 
     // Returns once the node runs under its new id.
     private async Task<ClusterMember> StartAsync(
         NewNode request, ICandidateChannel channel, TimeSpan patience, CancellationToken token)
     {
-        bool hasResponded = false;
-        for (long began = Time.GetTimestamp(); ;)
+        long began = Time.GetTimestamp();
+        EnrollmentRules rules = await ReadAsync(request, token).ConfigureAwait(false);
+        rules.CheckReplaced();
+        bool hasResponded = rules.IsUnderWay;
+        for (long dialed = Time.GetTimestamp(); ;)
         {
-            string problem = "It is still empty.";
+            string problem = "";
             try
             {
                 // In this order, the record includes the reservation of a node that has its id.
                 Candidate found = await channel.DescribeAsync(token).ConfigureAwait(false);
-                EnrollmentRules rules = await ReadAsync(request, token).ConfigureAwait(false);
+                rules = await ReadAsync(request, token).ConfigureAwait(false);
                 hasResponded = true;
                 if (found.Identity.ClusterId != host.Options.ClusterId)
                 {
@@ -88,30 +80,32 @@ internal sealed class NodeEnrollment(ReplicaHostDefinition host, HostPlacement p
             }
             catch (IOException e)
             {
-                problem = e.Message;
+                problem = $" {e.Message}";
             }
 
-            TimeSpan waited = Time.GetElapsedTime(began);
-            if (waited >= patience || waited >= (hasResponded ? MaxStart : host.Options.WriteTimeout))
+            bool isOverdue = Time.GetElapsedTime(dialed) >= (hasResponded ? MaxStart : host.Options.WriteTimeout);
+            if (isOverdue || Time.GetElapsedTime(began) >= patience)
             {
                 // A node that took its id in an earlier attempt does not listen while it starts.
-                Roster roster = placement.View.Placement.Roster;
-                bool mayBeStarting = waited >= patience && roster.Reserved.Keys.Any(id => roster.Find(id) is null);
-                throw Silent(request.Address, hasResponded || mayBeStarting, problem);
+                throw Silent(request.Address, hasResponded, mayBeStarting: !isOverdue && rules.HasUnusedId, problem);
             }
 
             await Task.Delay(Pause, Time, token).ConfigureAwait(false);
         }
     }
 
-    private static ReplicationException Silent(Uri address, bool hasResponded, string problem) => hasResponded
-        ? new QuorumUnavailableException(
-            $"The node at {address.Authority} has not started yet. Check its log, and repeat the call. {problem}",
-            RejectReason.NoQuorum, NodeId.None)
-        : new ClusterException(
-            ClusterError.Refused,
-            $"No node responds at {address.Authority}. Check the address, and start an empty node there: the "
-                + $"application, or 'replication run --wait-for-bootstrap true'. {problem}");
+    private static ReplicationException Silent(Uri address, bool hasResponded, bool mayBeStarting, string problem)
+    {
+        string message = hasResponded
+            ? $"The node at {address.Authority} has not started yet. Check its log, and repeat the call.{problem}"
+            : $"No node responds at {address.Authority}. "
+                + (mayBeStarting ? "If it is starting, repeat the call. Otherwise check" : "Check")
+                + " the address, and start an empty node there: the application, or 'replication run "
+                + $"--wait-for-bootstrap true'.{problem}";
+        return hasResponded || mayBeStarting
+            ? new QuorumUnavailableException(message, RejectReason.NoQuorum, NodeId.None)
+            : new ClusterException(ClusterError.Refused, message);
+    }
 
     private async Task AssignAsync(
         Candidate empty, EnrollmentRules rules, ICandidateChannel channel, CancellationToken token)

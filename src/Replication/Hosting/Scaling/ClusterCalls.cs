@@ -55,6 +55,7 @@ internal sealed class ClusterCalls(
                 if (changes.Nodes.Find(node.NodeId) is null)
                 {
                     ThrowIfIdIsInUse(node.NodeId);
+                    ThrowIfIdIsReserved(node.NodeId);
 
                     // The mark of a node that was just removed may still be there.
                     await MarkAsync(node.NodeId, false, either).ConfigureAwait(false);
@@ -68,7 +69,8 @@ internal sealed class ClusterCalls(
 
                 if (HasRecord)
                 {
-                    await intents.AddAsync(node, NodeId.None, approve, patience, either).ConfigureAwait(false);
+                    await intents.AddAsync(node, NodeId.None, isEnrolled: false, approve, patience, either)
+                        .ConfigureAwait(false);
                 }
 
                 if (changes.OwnGroups is not [])
@@ -80,53 +82,32 @@ internal sealed class ClusterCalls(
             },
             token);
 
-    public Task ReplaceAsync(NodeId old, ClusterMember added, CancellationToken token) =>
-        ReplaceAsync(old, added, (_, _) => Task.CompletedTask, TimeSpan.MaxValue, token);
-
-    /// <summary>Adds a node, moves another's votes and placed replicas away, and removes that one.</summary>
-    public async Task ReplaceAsync(
-        NodeId old, ClusterMember added, Func<string, Membership, Task> approve, TimeSpan patience,
-        CancellationToken token)
-    {
-        if (old == added.NodeId)
+    /// <summary>Adds a node that has been given its id, in the place of <paramref name="old"/> unless that is none.
+    /// The cluster must have the record.</summary>
+    public Task AddEnrolledAsync(
+        ClusterMember node, NodeId old, Func<string, Membership, Task> approve, TimeSpan patience,
+        CancellationToken token) => RunAsync(
+        async either =>
         {
-            throw NodeErrors.Refusal($"Node {old} cannot replace itself. Give the new node an id that was never used.");
-        }
-
-        if (await RunAsync(ReplaceInRecordAsync, token).ConfigureAwait(false))
-        {
-            return;
-        }
-
-        await AddAsync(added, approve, patience, token).ConfigureAwait(false);
-        if (placement.View.Placement.ReplicasOn(old) > 0)
-        {
-            await SetDrainingAsync(old, true, token).ConfigureAwait(false);
-            await new MoveWatcher(this, host.Time).WaitAsync(old, null, token).ConfigureAwait(false);
-        }
-
-        await RemoveAsync(old, token).ConfigureAwait(false);
-
-        async Task<bool> ReplaceInRecordAsync(CancellationToken either)
-        {
-            if (!await WaitForGateAsync(either).ConfigureAwait(false))
+            ThrowIfIdIsInUse(node.NodeId);
+            await intents.AddAsync(node, old, isEnrolled: true, approve, patience, either).ConfigureAwait(false);
+            bool hasOwnGroups = changes.OwnGroups is not [] && !node.IsWitness;
+            if (hasOwnGroups)
             {
-                return false;
+                await changes.AddAsync(node, approve, patience, either).ConfigureAwait(false);
             }
 
-            ThrowIfIdIsInUse(added.NodeId);
-            await intents.AddAsync(added, old, approve, patience, either).ConfigureAwait(false);
-            if (changes.OwnGroups is not [] && !added.IsWitness)
+            if (!old.IsNone)
             {
-                await changes.AddAsync(added, approve, patience, either).ConfigureAwait(false);
-                await changes.RemoveAsync(old, either).ConfigureAwait(false);
+                await (hasOwnGroups ? changes.RemoveAsync(old, either) : Task.CompletedTask).ConfigureAwait(false);
+
+                // The operator can add the new node to a per-node group only now.
+                changes.ThrowIfInPerNodeGroup(old);
             }
 
-            // The operator can add the new node to a per-node group only now.
-            changes.ThrowIfInPerNodeGroup(old);
             return true;
-        }
-    }
+        },
+        token);
 
     /// <summary>Lets a pinned group follow the node list again, and waits until it has those members.</summary>
     public Task UnpinAsync(string group, CancellationToken token) => RunAsync(
@@ -332,6 +313,18 @@ internal sealed class ClusterCalls(
                 ClusterError.NodeNotEmpty,
                 $"Node {node} has left the cluster, and its replicas are not replaced yet. Wait for that, or add a "
                     + "node with an id that was never used.");
+        }
+    }
+
+    // Two directories with one id could each vote, at the peers that met them first.
+    private void ThrowIfIdIsReserved(NodeId node)
+    {
+        if (placement.View.Placement.Roster is var roster && roster.Reserved.ContainsKey(node)
+            && roster.Find(node) is null)
+        {
+            throw NodeErrors.Refusal(
+                $"The cluster has given id {node} to an empty node. Add that node with 'replication node add "
+                + "ADDRESS'. Any other node needs an id that was never used.");
         }
     }
 

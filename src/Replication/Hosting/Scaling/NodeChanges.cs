@@ -52,7 +52,7 @@ internal sealed class NodeChanges(
         RaftMember? listed = Nodes.Find(node.NodeId);
         ThrowIfDifferent(listed, node);
         HashSet<GroupId> approved = [];
-        patience = patience < MaxPatience ? patience : MaxPatience;
+        patience = Limited(patience);
         await ApproveAsync(Groups()).ConfigureAwait(false);
 
         // Nodes connect only to members. One group is enough to find a wrong address, and is easy to restore.

@@ -10,14 +10,23 @@ namespace Replication.Hosting.Scaling;
 /// <summary>The refusals of node changes, with or without the record.</summary>
 internal static class NodeErrors
 {
-    /// <summary>How long a new node has to respond.</summary>
-    public static readonly TimeSpan MaxPatience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan MaxPatience = TimeSpan.FromMinutes(1);
+
+    /// <summary>Gets how long a call waits for a new node to respond.</summary>
+    public static TimeSpan Limited(TimeSpan patience) => patience < MaxPatience ? patience : MaxPatience;
 
     public static ClusterException Refusal(string message) => new(ClusterError.Refused, message);
 
     public static ClusterException Silent(ClusterMember node) => Refusal(
         $"Node {node.NodeId} does not respond at {node.Address}. Its log says why a connection is refused. Add an "
         + "empty node with 'replication node add ADDRESS'; one with a chosen id needs 'replication init --join true'.");
+
+    public static QuorumUnavailableException Late(ClusterMember node, bool isConnected) => new(
+        $"Node {node.NodeId} at {node.Address.Authority} "
+            + (isConnected ? "is still catching up." : "is not connected. If it runs, its log says why.")
+            + " The change continues when it can; repeat the call to wait for it. To give the node up, run "
+            + $"'replication node remove {node.NodeId}'.",
+        RejectReason.NoQuorum, NodeId.None);
 
     public static ClusterException Full() =>
         Refusal($"The cluster has its limit of {Membership.MembersMax} nodes. Remove one first.");

@@ -21,12 +21,18 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
     private Roster Roster => loop.Agent.State.Roster;
 
     /// <summary>Adds a node, in the place of <paramref name="old"/> unless that is none.</summary>
+    /// <remarks>Once the node is known to exist, the change outlives a call that times out or is canceled. An enrolled
+    /// node has just responded at its address; any other must connect first.</remarks>
     public async Task AddAsync(
-        ClusterMember node, NodeId old, Func<string, Membership, Task> approve, TimeSpan patience,
+        ClusterMember node, NodeId old, bool isEnrolled, Func<string, Membership, Task> approve, TimeSpan patience,
         CancellationToken token)
     {
         long start = host.Time.GetTimestamp();
-        bool isNew = Roster.Find(node.NodeId) is not { State: NodeState.Active or NodeState.Joining };
+        NodeState? before = Roster.Find(node.NodeId)?.State;
+        bool isNew = before is not (NodeState.Active or NodeState.Joining);
+
+        // The members may refuse the directory of a node that has left before.
+        bool exists = isEnrolled && before != NodeState.Removed;
         _ = PlanAddition(loop.Agent.Plan(), node, old);
         foreach (UnplacedGroup group in Roster.Groups.Values.Where(group => !group.IsPinned || group.Lists(old)))
         {
@@ -36,14 +42,21 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
         try
         {
             await RecordAsync(plan => PlanAddition(plan, node, old), token).ConfigureAwait(false);
-            await AwaitAdmissionAsync(node, patience, token).ConfigureAwait(false);
+            if (!await waits.UntilAsync(
+                () => exists || IsConnected(node.NodeId) || IsDecided(node), Limited(patience), token)
+                .ConfigureAwait(false))
+            {
+                throw Silent(node);
+            }
         }
-        catch (Exception e) when (e is ClusterException or OperationCanceledException && (isNew || !old.IsNone))
+        catch (Exception e)
+            when (e is ClusterException or OperationCanceledException && isNew && !exists && !IsConnected(node.NodeId))
         {
             await WithdrawAsync(node.NodeId).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             throw;
         }
 
+        await AwaitAdmissionAsync(node, patience - host.Time.GetElapsedTime(start), token).ConfigureAwait(false);
         await ReachAsync(
             new() { Added = [node.NodeId], Removed = old.IsNone ? [] : [old] },
             old.IsNone ? $"Adding node {node.NodeId}" : $"Replacing node {old}",
@@ -190,7 +203,7 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
     }
 
     private static ReplicationException Unfinished(
-        NodePlan plan, string what, (string Name, MoveNote? Note)[] groups, bool isCopying)
+        NodePlan plan, string what, (string Name, MoveNote? Note)[] groups, bool isCopying, bool isStalled)
     {
         PlacementView view = plan.View;
         HashSet<string> names = [.. groups.Select(group => group.Name)];
@@ -205,10 +218,13 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
                 .DistinctBy(each => each.Obstacle).Take(3).Select(each => $"'{each.Name}': {each.Obstacle}"),
         ];
         string cause = isCopying ? "Data is still being copied."
-            : causes is [] ? $"'{groups[0].Name}' has no leader, or cannot commit. Run 'replication doctor'."
-            : string.Join(' ', causes);
+            : causes is not [] ? string.Join(' ', causes)
+            : isStalled ? $"'{groups[0].Name}' has no leader, or cannot commit. Run 'replication doctor'."
+            : $"'{groups[0].Name}' has yet to change its members.";
         string message = $"{what} has not finished. {cause} It continues when it can; repeat the call to wait for it.";
-        return isCopying || causes is []
+
+        // An obstacle may be brief, so the end of a caller's attempt does not make it an error.
+        return !isStalled || causes is []
             ? new QuorumUnavailableException(message, RejectReason.NoQuorum, NodeId.None)
             : new ClusterException(ClusterError.Blocked, message);
     }
@@ -238,32 +254,39 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
 
     private async Task AwaitAdmissionAsync(ClusterMember node, TimeSpan patience, CancellationToken token)
     {
-        NodeId id = node.NodeId;
-        if (!await waits.UntilAsync(IsAdmitted, patience < MaxPatience ? patience : MaxPatience, token)
-            .ConfigureAwait(false))
+        await waits.UntilAsync(() => IsDecided(node) || ProblemOf(node.NodeId) is not null, Limited(patience), token)
+            .ConfigureAwait(false);
+        if (ProblemOf(node.NodeId) is { } problem)
         {
-            throw Silent(node);
+            await WithdrawAsync(node.NodeId).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw Refusal(problem);
         }
 
-        bool IsAdmitted()
+        if (!IsDecided(node))
         {
-            NodePlan plan = loop.Agent.Plan();
-            if (plan.Roster.Find(id) is not ({ State: NodeState.Joining } or { Replaces.IsNone: false }))
-            {
-                return node.IsWitness || plan.View.HealthOf(id).IsReachable;
-            }
-
-            // The version is 1 until a handshake has told it.
-            bool isConnected = plan.View.Members.Find(id) is not null && loop.Transport.IsConnectedTo(id)
-                && loop.Transport.ProtocolVersionOf(id) > 1;
-            if (isConnected && plan.ProblemOf(plan.Roster.Nodes[id]) is { } problem && loop.Transport.IsConnectedTo(id))
-            {
-                throw Refusal(problem);
-            }
-
-            return false;
+            throw Late(node, IsConnected(node.NodeId));
         }
     }
+
+    // The version is 1 until a handshake has told it.
+    private bool IsConnected(NodeId node) =>
+        loop.Transport.IsConnectedTo(node) && loop.Transport.ProtocolVersionOf(node) > 1;
+
+    // The node has its role, or a later change has taken it out.
+    private bool IsDecided(ClusterMember node) => loop.Agent.Plan() is var plan && plan.Roster.Find(node.NodeId) switch
+    {
+        { State: NodeState.Joining } or { Replaces.IsNone: false } => false,
+        { State: NodeState.Active } => node.IsWitness || plan.View.HealthOf(node.NodeId).IsReachable,
+        _ => true,
+    };
+
+    // A connection that ends meanwhile can look like an older release.
+    private string? ProblemOf(NodeId id) => loop.Agent.Plan() is var plan
+        && plan.Roster.Find(id) is ({ State: NodeState.Joining } or { Replaces.IsNone: false }) and var node
+        && plan.View.Members.Find(id) is not null && IsConnected(id)
+        && plan.ProblemOf(node) is { } problem && IsConnected(id)
+            ? problem
+            : null;
 
     // It has its own time limit, because the caller may be gone. A node that was admitted meanwhile stays.
     private async Task WithdrawAsync(NodeId node)
@@ -298,9 +321,10 @@ internal sealed class NodeIntents(CatalogContext host, CatalogClient client, Pla
             bool isCopying = groups.Any(group => group.Note is { Phase: MovePhase.Copying, Obstacle: null });
             progressAt = isCopying || groups.Length < fewest ? host.Time.GetTimestamp() : progressAt;
             fewest = Math.Min(fewest, groups.Length);
-            if (host.Time.GetElapsedTime(progressAt) > MaxStandstill || host.Time.GetElapsedTime(start) > patience)
+            bool isStalled = host.Time.GetElapsedTime(progressAt) > MaxStandstill;
+            if (isStalled || host.Time.GetElapsedTime(start) > patience)
             {
-                throw Unfinished(plan, what, groups, isCopying);
+                throw Unfinished(plan, what, groups, isCopying, isStalled);
             }
 
             host.Changes.ThrowIfStopped();
