@@ -63,6 +63,21 @@ public sealed class LinkAddressTests
         Assert.Equal(expected, (await west[1].Links(Store).GetStatusAsync()).Links[0].Peer.Endpoints);
     }
 
+    [Fact]
+    public async Task A_switchover_first_tells_the_primary_which_nodes_have_left()
+    {
+        await using LoopbackCluster east = await StartAsync(_east, founders: 1);
+        await using LoopbackCluster west = await StartAsync(_west, founders: 1);
+        LinkDefinition link = new("dr", new([_east[0].Address]));
+        await Site.RetryAsync(() => west[1].Links(Store).CreateAsync(link));
+        await UntilAsync(async () => !(await west[1].Links(Store).GetStatusAsync()).IsSeeding);
+        await ReplaceAsync(west, _west);
+
+        await Site.RetryAsync(() => west[2].Links(Store).SwitchoverAsync("dr"));
+
+        Assert.Equal([_west[1].Address], (await east[1].Links(Store).GetStatusAsync()).Links[0].Peer.Endpoints);
+    }
+
     private static async Task<LoopbackCluster> StartAsync(ClusterMember[] members, int founders)
     {
         LoopbackCluster cluster = new(members) { ClusterId = Guid.NewGuid(), Founders = founders };

@@ -55,6 +55,13 @@ internal sealed class AddressUpkeep(LinkedReplica replica, LinkContacts contacts
         }
     }
 
+    /// <summary>Tells a source at once which nodes have left this cluster. One of release 0.3 can learn that only
+    /// while it is the primary.</summary>
+    public Task AnnounceBeforeSwitchoverAsync(Link link, CancellationToken token) =>
+        contacts.Addresses.Directory is not null && contacts.Addresses.OwnNodes() is { Former.Length: > 0 } own
+            ? AnnounceAsync(link.Peer, own, token)
+            : Task.CompletedTask;
+
     // A hub never dials its edges.
     private static IEnumerable<ClusterAddress> PeersOf(GeoState state) =>
         state.Mesh?.Peers.Select(peer => peer.Address)

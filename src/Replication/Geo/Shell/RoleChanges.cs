@@ -24,6 +24,12 @@ internal sealed class RoleChanges(LinkedReplica replica, LinkContacts contacts, 
                     + $"{replica.State.Role}{(link.IsPaused ? " and paused" : "")} and the other is {source.Role}.");
             }
 
+            if (source.Role == GeoRole.Primary)
+            {
+                await new AddressUpkeep(replica, contacts).AnnounceBeforeSwitchoverAsync(link, cancellationToken)
+                    .ConfigureAwait(false);
+            }
+
             // Writes stop only once the standby is close.
             await ReachAsync(source, cancellationToken).ConfigureAwait(false);
             LinkMessage drained =

@@ -62,10 +62,10 @@ public sealed class PlacedUpgradeTests(ITestOutputHelper output)
         await ForEachGroupAsync(copy, links => links.SwitchoverAsync(Link));
         await load.AssertNothingLostAsync(copy);
         await AssertCopiesAsync(copy, client, "from the release");
-        await LoadedCluster.EventuallyAsync("the release knows the standby's current nodes", async () =>
-            (await copy.Links(ClusterClient.Group).GetStatusAsync()).Links[0].Peer.Endpoints.ToHashSet()
-                .SetEquals(Cluster.Nodes.Addresses.Values));
         await ForEachGroupAsync(client, links => links.SwitchoverAsync(Link));
+        Assert.Equal(
+            Cluster.Nodes.Addresses.Values.ToHashSet(),
+            (await copy.Links(ClusterClient.Group).GetStatusAsync()).Links[0].Peer.Endpoints.ToHashSet());
         await standby.KillAsync([1]);
         await standby.StartAsync(1, launch => launch with { Assembly = Current });
         await AssertCopiesAsync(client, copy, "both upgraded");
