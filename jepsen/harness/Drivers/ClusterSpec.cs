@@ -28,6 +28,9 @@ internal sealed record ClusterSpec(int Nodes, string Directory, NodeProgram Prog
     /// hit.</summary>
     public bool HasSnapshots { get; init; }
 
+    /// <summary>Gets whether a wiped node starts empty, and waits for the cluster to give it its id.</summary>
+    public bool WaitsWhenWiped { get; init; }
+
     /// <summary>Gets what file names add to a node's number, so that clusters can share a directory.</summary>
     public int NodeOffset { get; init; }
 

@@ -105,6 +105,8 @@ internal sealed class ProcessDriver : IClusterDriver
         options.AddRange(Program.Options);
         options.AddRange(_spec.HasLeases ? ["--lease-duration", LeaseDuration] : []);
         options.AddRange(_spec.HasSnapshots ? ForSnapshots : []);
+        bool mayWait = _spec.WaitsWhenWiped && _members.NumberOf(node) != node;
+        options.AddRange(mayWait ? ["--wait-for-bootstrap", "true"] : []);
 
         // Our power loss doesn't empty the disk's own cache, so a direct write may outlive it without a flush: every
         // other node goes through the page cache, where a missing flush shows.
@@ -219,7 +221,10 @@ internal sealed class ProcessDriver : IClusterDriver
 
         Directory.Delete(DataOf(node), recursive: true);
         _members.Renumber(node);
-        await InitializeAsync(node, joins: true).ConfigureAwait(false);
+        if (!_spec.WaitsWhenWiped)
+        {
+            await InitializeAsync(node, joins: true).ConfigureAwait(false);
+        }
     }
 
     /// <inheritdoc/>

@@ -9,7 +9,8 @@ using Replication.Testing.Histories;
 namespace Harness.Moves;
 
 /// <summary>Keeps replicas moving: drains a node, takes it back and rebalances. Records each completed move.</summary>
-internal sealed class MoveOperator(Region region, Recorder recorder, SplitMix64 random)
+/// <remarks>It takes turns with <see cref="NodesNemesis"/>, whose drains it would cancel.</remarks>
+internal sealed class MoveOperator(Region region, SemaphoreSlim turn, Recorder recorder, SplitMix64 random)
 {
     private readonly Dictionary<string, IReadOnlyList<NodeId>> _nodes = [];
 
@@ -19,6 +20,7 @@ internal sealed class MoveOperator(Region region, Recorder recorder, SplitMix64 
     {
         while (true)
         {
+            await turn.WaitAsync(stop);
             try
             {
                 await RunRoundAsync(stop);
@@ -26,6 +28,10 @@ internal sealed class MoveOperator(Region region, Recorder recorder, SplitMix64 
             catch (Exception error) when (WorkloadClient.IsOfStore(error) && !stop.IsCancellationRequested)
             {
                 await Task.Delay(200, stop);
+            }
+            finally
+            {
+                turn.Release();
             }
         }
     }
@@ -42,7 +48,7 @@ internal sealed class MoveOperator(Region region, Recorder recorder, SplitMix64 
         // A fault may have interrupted the previous round.
         ClusterPlacement start = await ObserveAsync(stop);
         await CancelDrainsAsync(start, stop);
-        NodeId node = new(region.Driver.Nodes[random.Next(0, region.Driver.Nodes.Count)]);
+        NodeId node = new(region.Driver.Members!.NumberOf(random.Next(0, region.Driver.Nodes.Count) + 1));
         await Cluster.StartDrainAsync(node, stop);
         await FollowAsync(placement => !placement.Groups.Any(group => group.Nodes.Contains(node)), stop);
         await Cluster.CancelDrainAsync(node, stop);

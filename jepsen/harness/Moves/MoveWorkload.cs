@@ -13,10 +13,12 @@ namespace Harness.Moves;
 /// <summary>Registers and whole-store watches on a partitioned store, while an operator moves its replicas.</summary>
 internal sealed class MoveWorkload : IWorkload, IAsyncDisposable
 {
-    private const string Store = "orders";
+    public const string Store = "orders";
+
     private const int CatchUpMilliseconds = 45_000;
     private static readonly StoreLayout Layout = new() { Replicas = 3, Partitions = 4 };
     private readonly Region _region;
+    private readonly SemaphoreSlim _turn;
     private readonly ReplicationClient _pinned;
     private readonly PartitionedRegisters _store = new(Store);
     private readonly RegisterWorkload _registers;
@@ -27,9 +29,9 @@ internal sealed class MoveWorkload : IWorkload, IAsyncDisposable
     private MoveOperator? _operator;
     private Task _moving = Task.CompletedTask;
 
-    public MoveWorkload(Region region)
+    public MoveWorkload(Region region, SemaphoreSlim turn)
     {
-        _region = region;
+        (_region, _turn) = (region, turn);
         _registers = new RegisterWorkload(_store);
         _pinned = new ClientTargets([1], region.Driver).Connect(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(2));
     }
@@ -55,7 +57,7 @@ internal sealed class MoveWorkload : IWorkload, IAsyncDisposable
             ];
             _watching = [.. _watchers.Select(watcher => watcher.RunAsync(start, _stopWatches.Token))];
         }, cancellationToken);
-        _operator = new MoveOperator(_region, client.Recorder, new(client.Random.Next()));
+        _operator = new MoveOperator(_region, _turn, client.Recorder, new(client.Random.Next()));
         _moving = _operator.RunAsync(_stopMoves.Token);
     }
 

@@ -34,8 +34,8 @@ internal sealed class Region : IAsyncDisposable
             Options = ["--connect-timeout", "3s", "--stores", stores, .. log is null ? [] : new[] { "--logs", log }],
         };
         _placement = new LoopbackPlacement(options.Nodes);
-        Driver = new ProcessDriver(
-            new ClusterSpec(options.Nodes, directory, program) { NodeOffset = nodeOffset }, _placement);
+        ClusterSpec spec = new(options.Nodes, directory, program) { NodeOffset = nodeOffset, WaitsWhenWiped = true };
+        Driver = new ProcessDriver(spec, _placement);
         Client = Connect(Driver.Nodes);
         Log = log is null ? null : Client.ReplicatedLog(log);
         _pinned = [.. Driver.Nodes.Select(node => Connect([node]))];

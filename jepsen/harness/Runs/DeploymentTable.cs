@@ -24,7 +24,7 @@ internal static class DeploymentTable
             (options, directory) => new GeoDeployment(options, directory),
             ["region-cut", "one-way-cut", "leader-kill", "compaction", "failover", "switchover"]),
         ["moves"] = new(
-            (options, directory) => new MoveDeployment(options, directory), ["partition", "kill", "pause"],
+            (options, directory) => new MoveDeployment(options, directory), ["partition", "kill", "pause", "nodes"],
             MoveDeployment.MinNodes),
         ["streams"] = new(
             (options, directory) => new StreamDeployment(options, directory),
