@@ -104,6 +104,19 @@ public sealed class UnfinishedNodeChangeTests
     }
 
     [Fact]
+    public async Task A_node_that_has_not_joined_does_not_report_a_store_as_unknown()
+    {
+        await using LoopbackCluster cluster = new(_members) { Founders = 1 };
+        await cluster.StartAsync(2);
+        using ReplicationClient client =
+            new(new() { Endpoints = { _members[1].Address }, CallTimeout = TimeSpan.FromSeconds(2) });
+
+        await Assert.ThrowsAsync<QuorumUnavailableException>(
+            async () => await client.KeyValueStore("orders#1/4").GetStringAsync("key"));
+        await Assert.ThrowsAsync<QuorumUnavailableException>(() => cluster[2].OpenPartitionedStoreAsync("orders"));
+    }
+
+    [Fact]
     public async Task A_cluster_that_holds_its_upgrade_can_drain_and_remove_a_node()
     {
         await using LoopbackCluster cluster =

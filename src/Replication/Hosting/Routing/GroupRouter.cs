@@ -50,13 +50,20 @@ internal sealed class GroupRouter : IGroupAccess
 
     IBackupSource IGroupAccess.Backups => _host.BackupSource;
 
+    private bool IsFounder => _definition.Directory.Founders.Count > 0;
+
+    // Clients may already call its address, which was that of the node that it replaces.
+    private bool IsJoining => !IsFounder
+        && !_host.Groups.Any(group => _host.FindGroup(group)?.Client.Status.Raft.Membership.Find(_host.NodeId) != null);
+
     public bool IsPlaced(string group) => _host.FindGroup(group)?.Record.IsPlaced ?? _host.Placement.IsPlaced(group);
 
     /// <summary>Tells whether this node hosts a group that is not placed.</summary>
     public bool IsUnplaced(string group) => _host.FindGroup(group) is { Record.IsPlaced: false };
 
     /// <summary>Tells whether another node may have to serve a name.</summary>
-    public bool MayRoute(string name) => _host.CatalogGroup is not null && name.Length > 0 && !IsUnplaced(name);
+    public bool MayRoute(string name) =>
+        (_host.CatalogGroup is not null || !IsFounder) && name.Length > 0 && !IsUnplaced(name);
 
     public bool Serves(string group) => _host.FindGroup(group) is { Client.Presence: null or { IsServingVoter: true } };
 
@@ -96,8 +103,19 @@ internal sealed class GroupRouter : IGroupAccess
     /// <exception cref="QuorumUnavailableException">The name may be that of a placed group.</exception>
     public async Task RefreshIfUnknownAsync(string name, CancellationToken token)
     {
-        if (_host.CatalogGroup is null || Knows(name))
+        bool hasCatalog = _host.CatalogGroup is not null;
+        if ((!hasCatalog && IsFounder) || Knows(name))
         {
+            return;
+        }
+
+        if (!hasCatalog)
+        {
+            if (IsJoining)
+            {
+                throw Unavailable($"Node {_host.NodeId} has not joined its cluster, so it cannot look for '{name}'.");
+            }
+
             return;
         }
 
@@ -110,8 +128,8 @@ internal sealed class GroupRouter : IGroupAccess
         catch (Exception e) when (e is QuorumUnavailableException or OperationCanceledException)
         {
             token.ThrowIfCancellationRequested();
-            if (!Knows(name)
-                && (View.Catalog.HasPlaced || PartitionName.TryParse(name, out _) || _host.Groups.Any(IsPlaced)))
+            if (!Knows(name) && (View.Catalog.HasPlaced || PartitionName.TryParse(name, out _)
+                || _host.Groups.Any(IsPlaced) || IsJoining))
             {
                 throw Unavailable($"Node {_host.NodeId} cannot read the catalog to look for '{name}'.");
             }
