@@ -148,37 +148,31 @@ public sealed class Membership : IEquatable<Membership>
     {
         ArgumentNullException.ThrowIfNull(members, paramName);
         RaftMember[] sorted = [.. members.OrderBy(member => member.Id)];
-        Demand(sorted.Length <= MembersMax, $"A group has at most {MembersMax} members, not {sorted.Length}.");
-        Demand(
-            sorted.Length == 0 || sorted.Any(member => member.Role == MemberRole.Voter),
-            $"None of the members {Describe(sorted)} is a voter.");
         int witnesses = sorted.Count(member => !member.HoldsData);
         int votes = sorted.Count(member => member.Votes);
-        Demand(
-            witnesses == 0 || witnesses < Majority.Of(votes),
-            $"{witnesses} of {votes} voters are witnesses. Witnesses store no data, so they must be fewer than a "
-                + "majority.");
+        string? problem =
+            sorted.Length > MembersMax ? $"A group has at most {MembersMax} members, not {sorted.Length}."
+            : sorted.Length > 0 && !sorted.Any(member => member.Role == MemberRole.Voter)
+                ? $"None of the members {Describe(sorted)} is a voter."
+            : witnesses > 0 && witnesses >= Majority.Of(votes)
+                ? $"{witnesses} of {votes} voters are witnesses. Witnesses store no data, so they must be fewer than a "
+                    + "majority."
+            : null;
         for (int at = 0; at < sorted.Length; at++)
         {
-            RaftMember member = sorted[at];
-            Demand(member.Id.Value > 0, $"The node id {member.Id} must be positive.");
-            Demand(member.Priority >= 0, $"The priority {member.Priority} of {member.Id} must be at least 0.");
-            Demand(Enum.IsDefined(member.Role), $"The role of {member.Id} is unknown.");
-            Demand(member.Address is not null, $"The address of {member.Id} must not be null.");
-            Demand(
-                member.Region is { Length: <= RegionCharsMax },
-                $"The region of {member.Id} must not be null, and have at most {RegionCharsMax} characters.");
-            Demand(at == 0 || sorted[at - 1].Id != member.Id, $"Node {member.Id} must be named once.");
+            problem ??= ProblemOf(sorted[at], isRepeated: at > 0 && sorted[at - 1].Id == sorted[at].Id);
         }
 
-        return sorted;
-
-        void Demand(bool condition, string message)
-        {
-            if (!condition)
-            {
-                throw new ArgumentException(message, paramName);
-            }
-        }
+        return problem is null ? sorted : throw new ArgumentException(problem, paramName);
     }
+
+    private static string? ProblemOf(RaftMember member, bool isRepeated) =>
+        member.Id.Value <= 0 ? $"The node id {member.Id} must be positive."
+        : member.Priority < 0 ? $"The priority {member.Priority} of {member.Id} must be at least 0."
+        : !Enum.IsDefined(member.Role) ? $"The role of {member.Id} is unknown."
+        : member.Address is null ? $"The address of {member.Id} must not be null."
+        : member.Region is not { Length: <= RegionCharsMax }
+            ? $"The region of {member.Id} must not be null, and have at most {RegionCharsMax} characters."
+        : isRepeated ? $"Node {member.Id} must be named once."
+        : null;
 }
