@@ -1,27 +1,23 @@
+using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 
 namespace Replication.Placement;
 
-/// <summary>Moves leadership off this node: to spread a store's partitions, and with self-healing to leave a slow disk
-/// or even out all groups.</summary>
-/// <remarks>Leadership moves only between voters of equal priority. Raft would return it from a lower priority, and
-/// gives it to a higher one by itself.</remarks>
+/// <summary>Decides which node should lead a group. The coordinator asks it when a store's leaders are to be spread,
+/// and self-healing asks it about the groups that this node leads.</summary>
+/// <remarks>Both get their answers from <see cref="MayBalance"/> and <see cref="LeaderLoads.IsEvenedBy"/>, so neither
+/// undoes a move of the other. No leader goes to a lower priority, from which Raft would return it.</remarks>
 internal sealed class LeaderBalancer(PlacementContext context, NodeTracker tracker)
 {
     // With flushes in fewer seconds of the window, one outlier could be the typical latency.
     private const int FlushSecondsMin = 3;
-    private readonly SortedDictionary<long, Transfer> _ordered = [];
-    private readonly SortedDictionary<long, (ChooseLeader Choice, TimeSpan Deadline)> _chosen = [];
 
     // Until when a group that this node gave away is not moved for balance, should it come back.
     private readonly SortedDictionary<long, TimeSpan> _keptUntil = [];
     private TimeSpan _refusesLeadersUntil;
-    private bool _hasRestarted = context.Node.ReplicaCount > 0;
-    private long? _askedAt;
-
-    public bool IsBusy => _ordered.Count > 0;
+    private LeaderLoads? _loads;
 
     public TimeSpan FlushLatency { get; private set; }
 
@@ -32,57 +28,56 @@ internal sealed class LeaderBalancer(PlacementContext context, NodeTracker track
 
     private PlacementSettings Settings => context.Settings;
 
-    public void Received(LeaderOrder order)
+    /// <summary>Tells whether a group's leadership may go to a node for the sake of balance.</summary>
+    public bool MayBalance(GroupId group, string store, NodeId leader, NodeId target) =>
+        !State.Roster.Leaders.Contains(new(group.Value, leader)) && ObstacleOf(store, target) is null
+        && !PeerHealth.IsMuchSlower(FlushLatencyOf(target), FlushLatencyOf(leader));
+
+    /// <summary>Finds transfers that together even out a store's leaders by one; null if there are none.</summary>
+    /// <remarks>The busiest node may share no group with an idle one, so a breadth-first search goes through others.
+    /// What it has reached in vain is of no use to a less busy node either.</remarks>
+    /// <param name="store">The store.</param>
+    /// <param name="led">Its groups that may move, by leader.</param>
+    /// <param name="loads">The leaders of all placed groups.</param>
+    public LeaderOrder[]? FindChain(string store, ILookup<NodeId, PlacedGroup> led, LeaderLoads loads)
     {
-        if (context.Node.StatusOf(order.Group) is { } status)
+        Dictionary<NodeId, LeaderOrder[]> chains = [];
+        foreach (NodeId source in led.Select(each => each.Key).OrderByDescending(node => loads.Of(node, store)))
         {
-            _ordered[order.Group.Value] = new(order, status.Raft.CommitIndex, context.Clock + Settings.Interval);
-        }
-    }
-
-    /// <summary>Records an operator's transfer, so that no later spreading undoes it.</summary>
-    public void Received(ChooseLeader choice) =>
-        _chosen[choice.Group.Value] = (choice, context.Clock + Settings.StuckAfter);
-
-    /// <param name="local">The placed groups on this node.</param>
-    public void Step(IReadOnlyList<PlacedGroup> local)
-    {
-        foreach (Transfer transfer in _ordered.Values.ToArray())
-        {
-            if (context.Clock >= transfer.Deadline || TryStart(transfer))
+            if (!chains.TryAdd(source, []))
             {
-                _ordered.Remove(transfer.Order.Group.Value);
+                continue;
+            }
+
+            List<NodeId> reached = [source];
+            for (int at = 0; at < reached.Count; at++)
+            {
+                NodeId leader = reached[at];
+                foreach (PlacedGroup group in led[leader])
+                {
+                    foreach (NodeId next in Candidates(group)
+                        .Where(id => !chains.ContainsKey(id) && MayBalance(group.Id, store, leader, id)))
+                    {
+                        chains[next] = [.. chains[leader], new LeaderOrder(group.Id, next)];
+                        reached.Add(next);
+                    }
+                }
+            }
+
+            NodeId target = reached.MinBy(node => loads.Of(node, store));
+            if (loads.IsEvenedBy(store, source, target))
+            {
+                return chains[target];
             }
         }
 
-        foreach ((long id, (ChooseLeader choice, TimeSpan deadline)) in _chosen.ToArray())
-        {
-            if (!State.HasRecord || context.Clock >= deadline || State.Roster.Leaders.Contains(new(id, choice.Node)))
-            {
-                _chosen.Remove(id);
-            }
-            else
-            {
-                context.Submit(choice);
-            }
-        }
-
-        // The wait keeps leaders off a node that restarts again and again.
-        if (_hasRestarted && State.HasRecord && context.Clock >= Settings.BalanceAfter)
-        {
-            _askedAt ??= State.Version;
-            _hasRestarted = local.FirstOrDefault(group => group.Name != group.Store) is { } partition
-                && State.Unspread.GetValueOrDefault(partition.Store) <= _askedAt;
-            if (_hasRestarted)
-            {
-                context.Submit(new SpreadLeaders(context.Self));
-            }
-        }
+        return null;
     }
 
     /// <summary>Compares this node's flushes and leaders with those of its peers.</summary>
     public void Observe(Instant now, int ownLeaders)
     {
+        _loads = null;
         foreach (long id in _keptUntil.Where(each => each.Value <= context.Clock).Select(each => each.Key).ToArray())
         {
             _keptUntil.Remove(id);
@@ -104,7 +99,7 @@ internal sealed class LeaderBalancer(PlacementContext context, NodeTracker track
     /// <summary>Carries out one of its decisions.</summary>
     public void Move(LedGroup group, Decision decision)
     {
-        tracker.Of(decision.Target).HandedOver();
+        tracker.Of(decision.Target).HandedOver(group.Id);
         TimeSpan until = _keptUntil[group.Id.Value] = context.Clock + Settings.MoveCooldown;
 
         // A node that leads nothing may look fast only because it has less to do.
@@ -145,7 +140,10 @@ internal sealed class LeaderBalancer(PlacementContext context, NodeTracker track
     /// <summary>Decides about a move for balance; null if there is none to make.</summary>
     /// <remarks>A move needs a difference of two leaders. It therefore lowers the sum of the squared counts, and
     /// balancing ends.</remarks>
-    public Decision? DecideIfUnbalanced(LedGroup group, int ownLeaders)
+    /// <param name="group">The group.</param>
+    /// <param name="ownLeaders">How many groups this node leads.</param>
+    /// <param name="led">Those groups.</param>
+    public Decision? DecideIfUnbalanced(LedGroup group, int ownLeaders, IEnumerable<GroupId> led)
     {
         // A new leader would start its wait for a dead voter from the beginning.
         if (_keptUntil.ContainsKey(group.Id.Value) || !State.Unspread.IsEmpty
@@ -154,11 +152,13 @@ internal sealed class LeaderBalancer(PlacementContext context, NodeTracker track
             return null;
         }
 
+        string? store = State.Find(group.Id)?.Store;
         PeerHealth? target = Candidates(group)
             .Where(voter => tracker.Of(voter.Id) is var peer
                 && ownLeaders - peer.Leaders >= 2 && peer.LighterFor >= Settings.BalanceAfter
-                && !PeerHealth.IsMuchSlower(peer.Report!.FlushLatency, FlushLatency)
-                && Obstacle(group, voter) is null)
+                && Obstacle(group, voter) is null
+                && MayBalance(group.Id, store ?? group.Status.Name, context.Self, voter.Id)
+                && (store is null || (_loads ??= CountLoads(led)).IsEvenedBy(store, context.Self, voter.Id)))
             .Select(voter => tracker.Of(voter.Id)).MinBy(peer => peer.Leaders);
         return target is null ? null : new Decision(
             HealingGoal.BalanceLeaders,
@@ -170,7 +170,7 @@ internal sealed class LeaderBalancer(PlacementContext context, NodeTracker track
         };
     }
 
-    // The wait also leaves a leader where an operator has just put it.
+    // The wait also leaves an unplaced group's leader where an operator has just put it.
     private IEnumerable<RaftMember> Candidates(LedGroup group) =>
         group.IsChanging || group.UndisturbedFor < Settings.BalanceAfter || group.Joining is not null
             ? []
@@ -180,29 +180,41 @@ internal sealed class LeaderBalancer(PlacementContext context, NodeTracker track
 
     private string? Obstacle(LedGroup group, RaftMember voter) =>
         voter.Priority != group.Status.Raft.Membership.Find(context.Self)?.Priority ? "that node has another priority"
-        : State.Draining.Contains(voter.Id) ? "that node is draining"
-        : !context.Node.AllowsPlacement(group.Status.Name, voter.Id) ? "a residency rule excludes that node"
-        : !tracker.Of(voter.Id).Report!.AcceptsLeaders ? "that node's disk is full, or was slow recently"
-        : !group.IsCaughtUp(voter.Id) || group.UptimeOf(voter.Id) < Settings.BalanceAfter
-            ? "that node is behind, or has not been responding steadily"
-        : null;
+        : ObstacleOf(group.Status.Name, voter.Id)
+            ?? (group.IsCaughtUp(voter.Id) && group.UptimeOf(voter.Id) >= Settings.BalanceAfter
+                ? null
+                : "that node is behind, or has not been responding steadily");
 
-    // Writes wait during a transfer, so it starts only when the target is close behind.
-    private bool TryStart(Transfer transfer)
+    private IEnumerable<NodeId> Candidates(PlacedGroup group)
     {
-        (GroupId id, NodeId target) = transfer.Order;
-        if (State.Find(id) is not { Move: null } group || !State.Unspread.ContainsKey(group.Store)
-            || State.Draining.Contains(target) || State.Roster.Leaders.Contains(new(id.Value, context.Self))
-            || context.Node.StatusOf(id) is not { } status || !MembershipDriver.IsSettled(status)
-            || !SwapCheck.HasReached(status, target, transfer.Mark))
-        {
-            return false;
-        }
-
-        context.Logger.SpreadingLeader(group.Name, target.Value);
-        context.Node.TransferLeadership(id, target);
-        return true;
+        NodeHealth[] nodes = [.. group.Nodes.Select(context.View.HealthOf).Where(node => node.IsReachable)];
+        int? priority = nodes.Max(node => node.Member?.Priority);
+        return nodes.Where(node => node.IsUsable && node.Member?.Priority == priority).Select(node => node.Id);
     }
 
-    private sealed record Transfer(LeaderOrder Order, LogIndex Mark, TimeSpan Deadline);
+    // A node without self-healing sends no report, and is never known to be slow.
+    private string? ObstacleOf(string store, NodeId target) =>
+        State.Draining.Contains(target) ? "that node is draining"
+        : !context.Node.AllowsPlacement(store, target) ? "a residency rule excludes that node"
+        : (target == context.Self ? !AcceptsLeaders : tracker.Of(target).Report is { AcceptsLeaders: false })
+            ? "that node's disk is full, or was slow recently"
+        : null;
+
+    private TimeSpan FlushLatencyOf(NodeId node) =>
+        node == context.Self ? FlushLatency : tracker.Of(node).Report?.FlushLatency ?? TimeSpan.Zero;
+
+    private LeaderLoads CountLoads(IEnumerable<GroupId> led)
+    {
+        LeaderLoads loads = new();
+        foreach ((NodeId node, IEnumerable<GroupId> groups) in
+            tracker.Peers.Select(peer => (peer.Id, peer.Led)).Append((context.Self, led)))
+        {
+            foreach (PlacedGroup group in groups.Select(State.Find).OfType<PlacedGroup>())
+            {
+                loads.Add(node, group.Store);
+            }
+        }
+
+        return loads;
+    }
 }

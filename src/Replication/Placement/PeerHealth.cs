@@ -1,3 +1,4 @@
+using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Transport;
 
@@ -14,7 +15,7 @@ internal sealed class PeerHealth(NodeId id, PlacementSettings settings, TimeSpan
     // A fast interval cancels this many slow ones, so a node that is slow only at times never counts.
     private const int RecoveryFactor = 3;
 
-    private readonly Queue<TimeSpan> _handedOverAt = new();
+    private readonly Queue<(GroupId Group, TimeSpan At)> _handovers = new();
     private HealthReport? _arrived;
     private TimeSpan _reportedAt;
     private TimeSpan _heardAt = createdAt;
@@ -50,7 +51,14 @@ internal sealed class PeerHealth(NodeId id, PlacementSettings settings, TimeSpan
     public TimeSpan LighterFor => _now - _balancedAt;
 
     /// <summary>Gets at most how many groups it leads: its report may not include the latest handovers yet.</summary>
-    public long Leaders => (long)(Report?.Leaders ?? 0) + _handedOverAt.Count;
+    public long Leaders => (long)(Report?.Leaders ?? 0) + _handovers.Count;
+
+    /// <summary>Gets the groups that it was just handed, and the placed ones that it leads. It lists those while it
+    /// leads at least two groups fewer than this node, unless it runs release 0.3.</summary>
+    public IEnumerable<GroupId> Led => _handovers.Select(each => each.Group).Union(Placement?.Led ?? []);
+
+    /// <summary>Gets whether it leads at least two groups more than this node, and so may hand some over.</summary>
+    public bool IsHeavier { get; private set; }
 
     public static bool IsMuchSlower(TimeSpan latency, TimeSpan other) =>
         other > TimeSpan.Zero && latency >= SlowFloor && latency / SlowFactor >= other;
@@ -60,7 +68,7 @@ internal sealed class PeerHealth(NodeId id, PlacementSettings settings, TimeSpan
 
     public void Received(HealthReport? report) => _arrived = report ?? _arrived;
 
-    public void HandedOver() => _handedOverAt.Enqueue(_now);
+    public void HandedOver(GroupId group) => _handovers.Enqueue((group, _now));
 
     /// <summary>Takes in what has arrived. Dating it now, and not earlier, can only shorten a silence.</summary>
     public void Advance(TimeSpan now)
@@ -77,14 +85,15 @@ internal sealed class PeerHealth(NodeId id, PlacementSettings settings, TimeSpan
         }
 
         (_arrived, _isAlive) = (null, false);
-        while (_handedOverAt.TryPeek(out TimeSpan at) && now - at > settings.ReportLifetime + settings.ReportDelay)
+        while (_handovers.TryPeek(out var first) && now - first.At > settings.ReportLifetime + settings.ReportDelay)
         {
-            _handedOverAt.Dequeue();
+            _handovers.Dequeue();
         }
     }
 
     public void CompareLeaders(int ownLeaders)
     {
+        IsHeavier = Report?.Leaders - ownLeaders >= 2;
         if (Report is null || ownLeaders - Report.Leaders < 2)
         {
             _balancedAt = _now;

@@ -28,6 +28,7 @@ internal sealed class PlacementAgent
     private readonly UnplacedGroups _unplaced;
     private readonly ImpliedNodes _implied;
     private readonly LeaderBalancer _balancer;
+    private readonly LeaderTransfers _transfers;
     private readonly SelfHealing? _healing;
     private readonly SortedSet<NodeId> _behind = [];
     private readonly SortedSet<long> _changed = [];
@@ -55,6 +56,7 @@ internal sealed class PlacementAgent
         _unplaced = new UnplacedGroups(_context);
         _implied = new ImpliedNodes(_context);
         _balancer = new LeaderBalancer(_context, _tracker);
+        _transfers = new LeaderTransfers(_context, _balancer);
         _healing = settings.IsAutomatic || settings.IsDryRun ? new(_context, _tracker, _balancer, _unplaced) : null;
         metrics?.Observe(
             MetricNames.PlacementMoving, "{move}", "Moves of replicas that are in progress in the cluster.",
@@ -89,7 +91,7 @@ internal sealed class PlacementAgent
     /// <summary>Notes an operator's transfer of a placed group's leadership. A step should follow.</summary>
     public void LeaderChosen(GroupId group, NodeId leader)
     {
-        _balancer.Received(new ChooseLeader(group, leader));
+        _transfers.Received(new ChooseLeader(group, leader));
         _hasNews = true;
     }
 
@@ -123,7 +125,7 @@ internal sealed class PlacementAgent
             _context.IsNewInterval = Clock >= _intervalEndsAt;
             _intervalEndsAt = _context.IsNewInterval ? Clock + Interval : _intervalEndsAt;
             Act(now);
-            bool isBusy = _led.IsBusy || _replicas.IsBusy || _unplaced.IsBusy || _implied.IsBusy || _balancer.IsBusy
+            bool isBusy = _led.IsBusy || _replicas.IsBusy || _unplaced.IsBusy || _implied.IsBusy || _transfers.IsBusy
                 || _catalog?.IsBusy == true || _healing?.IsBusy == true;
             int polls = isBusy && Clock - _changedAt < 2 * Interval ? FastPollsPerInterval
                 : isBusy || !State.Unspread.IsEmpty ? SlowPollsPerInterval
@@ -180,7 +182,7 @@ internal sealed class PlacementAgent
                 _context.Send(from, probe with { IsReply = true });
                 break;
             case LeaderOrder order:
-                _balancer.Received(order);
+                _transfers.Received(order);
                 break;
         }
     }
@@ -211,7 +213,7 @@ internal sealed class PlacementAgent
             _led.Step(view, _replicas.Groups);
         }
 
-        _balancer.Step(_replicas.Groups);
+        _transfers.Step(_replicas.Groups);
         _healing?.Step(now);
         FollowNodeList(state, catalog);
         _context.Flush();
@@ -250,7 +252,8 @@ internal sealed class PlacementAgent
         {
             if (_coordinator?.Term != catalog.Raft.CurrentTerm)
             {
-                _coordinator = new PlacementCoordinator(_context, catalog.Raft.CurrentTerm, SendOrder, _metrics);
+                LeaderOrders leaders = new(_context, _balancer, SendOrder);
+                _coordinator = new PlacementCoordinator(_context, catalog.Raft.CurrentTerm, leaders, _metrics);
             }
 
             _gossip.CoordinatorHad(view.State.Version);
@@ -269,7 +272,7 @@ internal sealed class PlacementAgent
     {
         if (leader == _node.Id)
         {
-            _balancer.Received(order);
+            _transfers.Received(order);
         }
         else
         {
@@ -289,7 +292,8 @@ internal sealed class PlacementAgent
         }
 
         _reportAt = Clock + (Interval / SlowPollsPerInterval);
-        GroupId[] led = state.Unspread.IsEmpty ? [] :
+        HashSet<NodeId> heavier = [.. _tracker.Peers.Where(peer => peer.IsHeavier).Select(peer => peer.Id)];
+        GroupId[] led = state.Unspread.IsEmpty && heavier.Count == 0 ? [] :
             [.. _replicas.Groups.Select(each => each.Id).Where(id => _node.StatusOf(id)?.Raft.Role == RaftRole.Leader)];
         NodeReport report = new(
             state.Version, _coordinator is not null, _context.Space.IsFull, _node.ReplicaCount, _tracker.Heard,
@@ -306,7 +310,7 @@ internal sealed class PlacementAgent
             : [coordinator];
         foreach (NodeId peer in receivers.Where(peer => peer != _node.Id && !peer.IsNone))
         {
-            _context.Send(peer, peer == coordinator ? report : report with { Led = [] });
+            _context.Send(peer, peer == coordinator || heavier.Contains(peer) ? report : report with { Led = [] });
         }
 
         _report = isInUse ? report : null;

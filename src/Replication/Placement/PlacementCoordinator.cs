@@ -7,13 +7,12 @@ namespace Replication.Placement;
 /// <summary>Plans and starts moves during one term in which this node leads the catalog.</summary>
 /// <remarks>It stores nothing. Its commands carry conditions, so those of a deposed coordinator do no harm.</remarks>
 internal sealed class PlacementCoordinator(
-    PlacementContext context, Term term, Action<NodeId, LeaderOrder> sendOrder, ReplicationMetrics? metrics)
+    PlacementContext context, Term term, LeaderOrders leaders, ReplicationMetrics? metrics)
 {
     // Nothing announces a change of the residency rules, so even an unchanged cluster is planned now and then.
     private const int PlanLifetimeIntervals = 500;
     private const int SpaceLifetimeIntervals = 5;
     private readonly MoveWatch _watch = new(context, metrics);
-    private readonly LeaderSpreader _spreader = new(context, sendOrder);
     private PlannerNode[] _nodes = [];
     private TimeSpan _changedAt = context.Clock;
     private bool _wasRebalancing;
@@ -49,7 +48,7 @@ internal sealed class PlacementCoordinator(
         List<(NodeId From, NodeId To)> running = [.. active.Select(group => (group.Move!.From, group.Move.To))];
         MakeRoom(view, urgent, running);
         Start(view, urgent.Length > 0 ? urgent : ready, running);
-        _spreader.Step(view, active.Concat(ready.Select(start => state.Find(start.Move.Group)!)));
+        leaders.Step(view, active.Concat(ready.Select(start => state.Find(start.Move.Group)!)));
 
         // A node that was just added, or is briefly unreachable, would be left without its share.
         bool awaitsNode = state.Count > 0 && StableFor < Settings.AbandonAfter

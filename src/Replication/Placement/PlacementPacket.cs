@@ -14,7 +14,8 @@ internal abstract record PlacementPacket;
 /// <param name="Replicas">How many placed replicas its disk holds.</param>
 /// <param name="Heard">The nodes that have reported to it in the last interval.</param>
 /// <param name="Notes">The moves that it carries out.</param>
-/// <param name="Led">The placed groups that it leads. Only the coordinator gets them, while it spreads leaders.</param>
+/// <param name="Led">The placed groups that it leads. The coordinator gets them while it spreads leaders, and with
+/// self-healing so does a node that leads at least two groups more.</param>
 internal sealed record NodeReport(
     long Version, bool IsCoordinator, bool IsDiskFull, int Replicas, IReadOnlyList<NodeId> Heard,
     IReadOnlyList<MoveNote> Notes, IReadOnlyList<GroupId> Led) : PlacementPacket

@@ -160,6 +160,7 @@ internal sealed class SelfHealing(
     private (LedGroup Group, Decision Decision)? Choose()
     {
         (LedGroup Group, Decision Decision)? best = null;
+        IEnumerable<GroupId> led = _led.Values.Select(group => group.Id);
         bool hasBalanced = false;
         foreach (LedGroup group in _led.Values.Where(group => group.RetryAt <= context.Clock))
         {
@@ -172,7 +173,7 @@ internal sealed class SelfHealing(
             Consider(group, balancer.DecideIfSlow(group));
 
             // Each move changes the counts that the next one depends on.
-            if (!hasBalanced && balancer.DecideIfUnbalanced(group, Leaders) is { } move)
+            if (!hasBalanced && balancer.DecideIfUnbalanced(group, Leaders, led) is { } move)
             {
                 hasBalanced = true;
                 Consider(group, move);

@@ -26,6 +26,9 @@ internal sealed class ModelCluster : ILogger
 
     public PlacementSettings Settings { get; init; } = Manual;
 
+    /// <summary>Gets whether self-healing sees the placed groups, and its reports arrive.</summary>
+    public bool HealsLeaders { get; init; }
+
     public ReplicationMetrics? Metrics { get; init; }
 
     public ModelNode[] Nodes { get; }

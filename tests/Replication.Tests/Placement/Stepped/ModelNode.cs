@@ -52,15 +52,18 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
 
     public GroupId CatalogId => default;
 
-    // Only a cluster with the record models the groups' own self-healing.
-    public IEnumerable<GroupId> Groups =>
-        State.HasRecord ? State.Roster.Groups.Values.Select(group => group.Id).Append(CatalogId) : [];
+    public TimeSpan FlushLatency { get; set; }
+
+    // Otherwise only a cluster with the record models the groups' own self-healing.
+    public IEnumerable<GroupId> Groups => cluster.HealsLeaders ? cluster.Groups.Select(group => group.Id).Where(Holds)
+        : State.HasRecord ? State.Roster.Groups.Values.Select(group => group.Id).Append(CatalogId)
+        : [];
 
     public IEnumerable<NodeId> Peers => State.Roster.Groups.Values.SelectMany(group => group.Members.Ids());
 
     public IEnumerable<GroupId> ReferenceGroups => [];
 
-    public FlushSummary ReadFlushes(Instant now) => default;
+    public FlushSummary ReadFlushes(Instant now) => new(5, 5, FlushLatency, FlushLatency, TimeSpan.Zero);
 
     public bool IsDormant(UnplacedGroup group) => Dormant.Contains(group.Id);
 
@@ -128,6 +131,10 @@ internal sealed class ModelNode(ModelCluster cluster, NodeId id) : IPlacementNod
         if (message is PlacementMessage placement)
         {
             cluster.Send(id, receiver, placement);
+        }
+        else if (cluster.HealsLeaders && cluster[receiver.Value].IsUp)
+        {
+            cluster[receiver.Value].Agent.Heard(id, message as HealthReport);
         }
     }
 
