@@ -10,7 +10,7 @@ namespace Replication.Placement;
 /// clock.</summary>
 internal sealed class LedGroup(GroupId id, GroupStatus first, TimeSpan since)
 {
-    private readonly List<Follower> _followers = [];
+    private readonly Dictionary<NodeId, Follower> _followers = [];
     private TimeSpan _now = since;
     private TimeSpan _changedAt = since;
     private LogIndex _commitMark = first.Raft.CommitIndex;
@@ -36,7 +36,7 @@ internal sealed class LedGroup(GroupId id, GroupStatus first, TimeSpan since)
         || !Status.Raft.TransferTarget.IsNone;
 
     /// <summary>Gets a new member that is still receiving the data, as in an operator's unfinished change.</summary>
-    public NodeId? Joining => _followers.Find(follower => follower.IsNew && follower.IsActive)?.Id;
+    public NodeId? Joining => _followers.Values.FirstOrDefault(follower => follower.IsNew && follower.IsActive)?.Id;
 
     /// <summary>Gets for how long a member has not responded in this group.</summary>
     public TimeSpan SilenceOf(NodeId member) => _now - (Find(member)?.ActiveAt ?? _now);
@@ -65,14 +65,20 @@ internal sealed class LedGroup(GroupId id, GroupStatus first, TimeSpan since)
             (_changedAt, Proposed) = (now, []);
         }
 
+        Membership membership = status.Raft.Membership;
+        if (!ReferenceEquals(membership, Status.Raft.Membership))
+        {
+            Array.ForEach([.. _followers.Keys.Where(id => membership.Find(id) is null)], id => _followers.Remove(id));
+        }
+
         (Status, _now) = (status, now);
-        _followers.RemoveAll(follower => status.Raft.Membership.Find(follower.Id) is null);
-        foreach (PeerStatus peer in status.Peers.Where(peer => status.Raft.Membership.Find(peer.Peer) is not null))
+        foreach (PeerStatus peer in status.Peers
+            .Where(peer => _followers.ContainsKey(peer.Peer) || membership.Find(peer.Peer) is not null))
         {
             if (Find(peer.Peer) is not { } follower)
             {
                 follower = new Follower(peer.Peer) { ActiveAt = now, InactiveAt = now, IsNew = isChanged };
-                _followers.Add(follower);
+                _followers.Add(peer.Peer, follower);
             }
 
             follower.IsActive = peer.IsActive;
@@ -86,7 +92,7 @@ internal sealed class LedGroup(GroupId id, GroupStatus first, TimeSpan since)
         _commitMark = isNewInterval ? status.Raft.CommitIndex : _commitMark;
     }
 
-    private Follower? Find(NodeId member) => _followers.Find(follower => follower.Id == member);
+    private Follower? Find(NodeId member) => _followers.GetValueOrDefault(member);
 
     private sealed class Follower(NodeId id)
     {

@@ -35,10 +35,15 @@ internal static class Pinning
     /// <summary>Removes the pins after a change that leaves every group with the members of the node list.</summary>
     public static Roster UnpinIfAllAgree(Roster before, Roster after)
     {
+        if (ReferenceEquals(before, after) || (after.Edited.IsEmpty && !after.Groups.Values.Any(each => each.IsPinned)))
+        {
+            return after;
+        }
+
+        // A pinned group is the most likely to differ, and every report of a node change comes here.
         Membership nodes = after.ActiveMembers();
-        return !ReferenceEquals(before, after) && after.Groups.Values.All(group => group.Members.Equals(nodes))
-            ? UnpinEqual(after)
-            : after;
+        return after.Groups.Values.Where(group => group.IsPinned).Concat(after.Groups.Values)
+            .All(group => group.Members.Equals(nodes)) ? UnpinEqual(after) : after;
     }
 
     private static Roster Choose(Roster roster, UnplacedGroup old, UnplacedGroup group, ReportMembers report)

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Replication.Placement.Planning;
 using Replication.Primitives;
 using Replication.Raft.Members;
@@ -13,6 +14,7 @@ internal sealed class PlacementView(
     Func<string, CopyRule> commitRuleOf)
 {
     private readonly Dictionary<NodeId, NodeHealth> _byId = nodes.ToDictionary(node => node.Id);
+    private ConcurrentDictionary<NodeId, string?>? _needed;
 
     public PlacementState State => state;
 
@@ -35,8 +37,7 @@ internal sealed class PlacementView(
 
     /// <summary>Names a group for which a node must stay in the catalog; null if there is none. One without a majority
     /// needs the node's address. One that spans regions needs its region, to choose a replacement.</summary>
-    public string? GroupThatNeeds(NodeId node) => state.Groups.FirstOrDefault(group => group.Nodes.Contains(node)
-        && (!HasMajority(group, other => other.Id != node && other.IsReachable) || SpansRegions(group)))?.Name;
+    public string? GroupThatNeeds(NodeId node) => (_needed ??= []).GetOrAdd(node, FindGroupThatNeeds);
 
     /// <summary>Plans the moves that follow those in progress. A move from no node adds a missing replica.</summary>
     /// <param name="balance">True to plan a rebalance, which also replaces dead nodes. False to plan only for draining
@@ -160,6 +161,9 @@ internal sealed class PlacementView(
         : HealthOf(from).IsReachable && Unreachable(group).FirstOrDefault() is { IsNone: false } down
             ? $"Node {down} has another replica and is unreachable. Start that node, or drain it."
             : null;
+
+    private string? FindGroupThatNeeds(NodeId node) => state.Groups.FirstOrDefault(group => group.Nodes.Contains(node)
+        && (!HasMajority(group, other => other.Id != node && other.IsReachable) || SpansRegions(group)))?.Name;
 
     private bool SpansRegions(PlacedGroup group) =>
         group.Nodes.Select(id => members.Find(id)?.Region).OfType<string>().Distinct().Count() > 1;

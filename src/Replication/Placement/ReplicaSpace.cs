@@ -36,6 +36,11 @@ internal sealed class ReplicaSpace(IPlacementNode node, TimeSpan refillAfter)
         _refusedCopies = refused;
         Volatile.Write(ref _hasFailedCopy, clock < _refillAt);
         (var bytes, var departures) = _sizes;
+        if (bytes.Count <= state.Count && departures.IsEmpty && !state.Moving.Any())
+        {
+            return;
+        }
+
         _sizes = new ReplicaSizes(
             bytes.Count > state.Count ? bytes.RemoveRange(bytes.Keys.Where(id => state.Find(id) is null)) : bytes,
             departures.RemoveRange(departures.Where(each => each.Value < clock).Select(each => each.Key)).SetItems(

@@ -28,6 +28,7 @@ internal sealed class ShortGroups(
         [
             .. plan.Blocked.Where(move => !moving.Contains(move.Group) && IsSpare(move)).DistinctBy(move => move.Group),
         ];
+        HashSet<BlockedMove> taken = [.. spare];
         IEnumerable<BlockedMove> held = view.State.Groups.Where(group => GoalOf(group) < group.Replicas).Select(group =>
             new BlockedMove(
                 group.Id, NodeId.None, MoveCause.DeadNode,
@@ -35,7 +36,7 @@ internal sealed class ShortGroups(
         return plan with
         {
             Moves = [.. plan.Moves, .. spare.Select(m => new PlannedMove(m.Group, m.From, default, MoveCause.Drain))],
-            Blocked = [.. plan.Blocked.Where(move => !spare.Contains(move)), .. held],
+            Blocked = [.. plan.Blocked.Where(move => !taken.Contains(move)), .. held],
         };
     }
 
