@@ -15,6 +15,9 @@ internal sealed record NodeHealth(NodeId Id, RaftMember? Member)
 
     public bool IsDraining { get; init; }
 
+    /// <summary>Gets whether it is yet to be admitted. Its addition may still be refused or withdrawn.</summary>
+    public bool IsJoining { get; init; }
+
     /// <summary>Gets whether nobody should wait for its return.</summary>
     public bool IsGone => IsDead || (IsDraining && !IsReachable);
 
@@ -30,5 +33,6 @@ internal sealed record NodeHealth(NodeId Id, RaftMember? Member)
     public int Replicas => Report?.Replicas ?? 0;
 
     /// <summary>Gets whether it may receive replicas and leaders.</summary>
-    public bool IsUsable => this is { Member.HoldsData: true, IsReachable: true, IsDiskFull: false, IsDraining: false };
+    public bool IsUsable =>
+        this is { Member.HoldsData: true, IsReachable: true, IsDiskFull: false, IsDraining: false, IsJoining: false };
 }

@@ -75,8 +75,7 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
     public ChangeNodes? Admit(NodeRecord added)
     {
         RaftMember[] joined = [.. Nodes.Members.Where(member => member.Id != added.Id), added.Member];
-        RaftMember[]? members = Nodes.Find(added.Replaces) is not null
-            ? ChoiceAmong(joined).Replace(Nodes.Members, added.Replaces, added.Member)
+        RaftMember[]? members = Nodes.Find(added.Replaces) is { } old ? Replaced(old, added.Member, joined)
             : MemberLists.IsValid(joined) ? Grown(joined) : null;
         if (members is null)
         {
@@ -216,6 +215,16 @@ internal sealed class NodePlan(PlacementView view, IPlacementNode node, Placemen
         NodeState state = old.State == NodeState.Removed ? NodeState.Removed : NodeState.Leaving;
         NodeRecord leaving = new(old.Member, state) { Successor = successor };
         return change with { Nodes = [.. change.Nodes.Where(each => each.Id != id), leaving] };
+    }
+
+    // A successor in another region must not cost the cluster a region that a learner could keep.
+    private RaftMember[]? Replaced(RaftMember old, RaftMember successor, RaftMember[] joined)
+    {
+        VoterChoice choice = ChoiceAmong(joined);
+        RaftMember[]? members = choice.Replace(Nodes.Members, old.Id, successor);
+        return members is null || !old.Votes || old.Region == successor.Region
+            ? members
+            : choice.Spread(members, id => id == successor.Id || IsChosen(id));
     }
 
     private RaftMember[] Grown(IReadOnlyList<RaftMember> members)

@@ -109,6 +109,7 @@ internal sealed class NodeTracker(PlacementContext context)
                 IsReachable = isReachable,
                 IsDead = !isReachable && peer.Absence > context.Settings.DeadAfter,
                 IsDraining = state.Draining.Contains(id),
+                IsJoining = state.Roster.Find(id)?.State == NodeState.Joining,
                 IsDiskFull = isSelf ? context.Space.IsFull : peer.Report is { IsDiskFull: true },
                 Silence = isSelf ? TimeSpan.Zero : peer.Silence,
                 Report = peer.Report,

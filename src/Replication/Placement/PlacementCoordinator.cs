@@ -30,7 +30,8 @@ internal sealed class PlacementCoordinator(
     public void Step(PlacementView view)
     {
         PlacementState state = view.State;
-        foreach (NodeId gone in state.Draining.Where(node => view.Members.Find(node) is null))
+        foreach (NodeId gone in state.Draining
+            .Where(node => view.Members.Find(node) is null && state.Roster.Find(node)?.State != NodeState.Leaving))
         {
             context.Submit(new SetDraining(gone, IsDraining: false));
         }

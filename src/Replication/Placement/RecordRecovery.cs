@@ -54,7 +54,7 @@ internal sealed record RecordRecovery(
         return state with
         {
             LastRecovery = Number,
-            Roster = state.Roster.Lose(Lost, Unplaced),
+            Roster = state.Roster.Lose(Lost, Unplaced, state.Draining.Contains),
             Decisions = state.Decisions + 1,
         };
     }

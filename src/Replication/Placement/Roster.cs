@@ -120,7 +120,8 @@ internal sealed record Roster
     /// <summary>Gives nodes up for good. They leave every group, and learners take their votes.</summary>
     /// <param name="lost">The nodes.</param>
     /// <param name="recovered">The groups whose members the recovery has set. That is no operator's choice.</param>
-    public Roster Lose(IEnumerable<NodeId> lost, IEnumerable<GroupId> recovered)
+    /// <param name="isDraining">Tells whether a node must not gain a vote.</param>
+    public Roster Lose(IEnumerable<NodeId> lost, IEnumerable<GroupId> recovered, Func<NodeId, bool> isDraining)
     {
         (ImmutableSortedSet<NodeId> gone, HashSet<GroupId> reset) = ([.. lost], [.. recovered]);
         Roster next = With(gone.Select(id => new NodeRecord(Find(id)?.Member ?? new(id), NodeState.Removed)
@@ -136,7 +137,8 @@ internal sealed record Roster
                 || (!hasData && node is { State: not NodeState.Removed, Member.HoldsData: true }))
                 .Select(node => node.Member),
         ];
-        next = next.With(next.ChangeTo(VoterChoice.Refill(left, ActiveMembers().Members.VoterIds().Count())).Nodes);
+        int votes = ActiveMembers().Members.VoterIds().Count();
+        next = next.With(next.ChangeTo(VoterChoice.Refill(left, votes, isDraining)).Nodes);
         return Groups.Values.Aggregate(next with { Edited = [] }, (roster, group) => roster.With(
             reset.Contains(group.Id)
                 ? new(group.Id, group.Name, group.IsPinned) { Generation = group.Generation + 1, Evicted = gone }

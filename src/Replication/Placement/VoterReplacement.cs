@@ -160,6 +160,9 @@ internal sealed class VoterReplacement(PlacementContext context, Func<NodeId, Pe
         return !group.IsCaughtUp(spare.Id) ? "is not caught up"
             : !Allows(group, spare.Id) ? "is excluded by a residency rule"
             : context.View.State.Draining.Contains(spare.Id) ? "is draining"
+
+            // A full node fails the probe of a recorded change, which would then stay unfinished.
+            : context.View.State.HasRecord && context.View.HealthOf(spare.Id).IsDiskFull ? "lacks disk space"
             : null;
     }
 }

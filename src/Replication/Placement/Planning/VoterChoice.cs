@@ -102,11 +102,12 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] r
     }
 
     /// <summary>Chooses up to <paramref name="votes"/> voters among the survivors of a recovery. Witnesses that would
-    /// outnumber the other voters leave.</summary>
-    public static RaftMember[] Refill(RaftMember[] members, int votes)
+    /// outnumber the other voters leave. A draining node gains a vote only if no other node has data.</summary>
+    public static RaftMember[] Refill(RaftMember[] members, int votes, Func<NodeId, bool> isDraining)
     {
-        RaftMember[] learners = [.. members.Where(member => !member.Votes).OrderByDescending(each => each.Priority)];
-        VoterChoice choice = new([.. learners.Select(learner => learner.Id)]);
+        RaftMember[] learners =
+            [.. members.Where(member => !member.Votes).OrderBy(each => (isDraining(each.Id), -each.Priority))];
+        VoterChoice choice = new([.. learners.Select(learner => learner.Id).Where(id => !isDraining(id))]);
         members = choice.Promotions(members, votes).FirstOrDefault(members);
         if (learners.Length > 0 && !members.Any(member => member.Role == MemberRole.Voter))
         {

@@ -152,6 +152,73 @@ public sealed class NodeListTests
     }
 
     [Fact]
+    public void A_successor_in_another_region_leaves_the_voters_spread()
+    {
+        RaftMember learner = Node(4) with { Region = "c", Role = MemberRole.Learner };
+        Apply(Roster.ChangeTo([Node(1), Node(2) with { Region = "b" }, Node(3) with { Region = "c" }, learner]));
+
+        Apply(Plan.Add(Node(5), replaces: new(3)));
+
+        _cluster.RunUntil(() => $"{A.Members}" == "(1:Learner 2 4 5)");
+    }
+
+    [Fact]
+    public void Self_healing_passes_a_full_spare_over()
+    {
+        _cluster = Start(ModelCluster.Manual with { IsAutomatic = true });
+        Apply(Roster.ChangeTo([Node(1), Node(2), Node(3), Learner(4), Learner(5)]));
+
+        (_cluster[3].IsUp, _cluster[4].IsDiskFull) = (false, true);
+
+        _cluster.RunUntil(() => $"{A.Members}" == "(1 2 4:Learner 5)", intervals: 60);
+    }
+
+    [Fact]
+    public void A_recovery_gives_no_vote_to_a_draining_node()
+    {
+        Apply(Roster.ChangeTo([Node(1), Node(2), Node(3), Learner(4), Learner(5), Learner(6)]));
+        _cluster.Apply(new SetDraining(new(4), IsDraining: true));
+
+        _cluster.Apply(new RecordRecovery(1, [new(2), new(3)], [], []));
+
+        Assert.Equal("(1 4:Learner 5 6)", $"{Roster.ActiveMembers()}");
+    }
+
+    [Fact]
+    public void A_node_gets_no_placed_replica_before_it_is_admitted()
+    {
+        _cluster.Create(4);
+        _cluster.Delays = command => command is ChangeNodes;
+        Add(4);
+        Apply(new RequestRebalance());
+        Assert.Equal(("(1 2 3 4:Learner)", 0), ($"{_cluster.Catalog.Members}", _cluster[4].ReplicaCount));
+
+        _cluster.Delays = _ => false;
+        Apply(new RequestRebalance());
+
+        _cluster.RunUntil(() => _cluster[4].ReplicaCount == 3);
+    }
+
+    [Fact]
+    public void A_node_that_cannot_leave_yet_causes_no_writes_to_the_catalog()
+    {
+        Edit(B, 1, 2, 4);
+        B.HoldsProposals = true;
+        Apply(new ChangeNodes(Roster.Generation, [new(Node(4), NodeState.Leaving)], Evicted: new(4)));
+        List<PlacementCommand> written = [];
+        _cluster.Delays = command =>
+        {
+            written.Add(command);
+            return false;
+        };
+
+        _cluster.Run(5);
+
+        Assert.Equal(NodeState.Leaving, Roster.Find(new NodeId(4))!.State);
+        Assert.Empty(written);
+    }
+
+    [Fact]
     public void Leaders_spread_after_a_restart_except_those_that_an_operator_chose()
     {
         _cluster.Create(6);
@@ -208,6 +275,8 @@ public sealed class NodeListTests
     }
 
     private static RaftMember Node(int id) => new(new(id), Region: "a");
+
+    private static RaftMember Learner(int id) => MemberLists.AsLearner(Node(id));
 
     private static ModelCluster Start(PlacementSettings settings, int groups = 2)
     {
