@@ -16,9 +16,6 @@ namespace Replication.Testing.Simulation.Invariants;
 /// <remarks>The work of a step grows with what changed in it alone.</remarks>
 internal sealed partial class ClusterOracle
 {
-    // Recovering all disks takes long: once so many bytes were read, at one acknowledgement in so many.
-    private const long DeepBytesMax = 128L << 20;
-    private const int DeepInterval = 16;
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedGroup _group;
     private readonly NodeView[] _nodes;
@@ -31,11 +28,7 @@ internal sealed partial class ClusterOracle
     private readonly LeaderOracle _leader;
     private readonly StepDownOracle _stepDown;
     private readonly LeaseOracle _leases;
-    private long _acknowledged;
-
-    // By which members entries were committed, from an index on: those before and after the turn of who said so first.
-    private readonly List<(long From, Membership Before, Membership Now)> _committers = [];
-    private long _deepBytes;
+    private readonly CrashImageOracle _images;
 
     public ClusterOracle(SimulatedCluster cluster, SimulatedGroup group)
     {
@@ -46,6 +39,7 @@ internal sealed partial class ClusterOracle
         _stepDown = new StepDownOracle(this, cluster);
         Members = new MembershipOracle(this, cluster);
         _leases = new LeaseOracle(this, cluster);
+        _images = new CrashImageOracle(this, cluster);
         Proposals = new ProposalOracle(this);
         Reads = new ReadOracle(this, cluster.Config, cluster.ChangesMembers);
         Witnesses = new WitnessOracle(this, cluster);
@@ -307,38 +301,11 @@ internal sealed partial class ClusterOracle
         {
             Violate("acknowledged-committed", $"entry {id} is acknowledged, but it is not committed");
         }
-        else if (_cluster.Config.IsDeep && (_deepBytes < DeepBytesMax || ++_acknowledged % DeepInterval == 0))
+        else if (_cluster.Config.IsDeep)
         {
-            CheckImages(id);
+            _images.Acknowledged(id);
         }
     }
-
-    // What is recovered from the images that a power loss at this moment leaves in the worst case.
-    private void CheckImages(LogId id)
-    {
-        HashSet<int> copies = [];
-        foreach (SimulatedNode node in _cluster.Nodes)
-        {
-            _deepBytes += node.Process?.Log.RetainedBytes ?? 0;
-            if (IsCopyOf(node, id))
-            {
-                copies.Add(node.Number);
-            }
-        }
-
-        _cluster.Probes.Reached(Probe.DeepAckChecked);
-        (long _, Membership before, Membership now) = _committers.FindLast(by => by.From <= id.Index.Value);
-        if (!IsQuorum(before, now, copies.Contains))
-        {
-            Violate("acknowledged-durable",
-                $"entry {id} is acknowledged, but {copies.Count} disks hold it after a power loss");
-        }
-    }
-
-    // What a disk that lies, rots or is lost confirmed before counts as there: no algorithm stands on less.
-    private bool IsCopyOf(SimulatedNode node, LogId id) => node.IsLost || node.Disk.IsLying || node.Disk.HasLost
-        ? _nodes[node.Number].Log.Durable(id.Index.Value).Term == id.Term.Value
-        : NodeProcess.Holds(_cluster.Encryption.Unlock(node.Disk.DurableImage()), _cluster.Config, _group.Id, id);
 
     private void Appended(int node, NodeView view, in LogEntry entry)
     {
@@ -437,12 +404,7 @@ internal sealed partial class ClusterOracle
             }
 
             _committed.Add(entry, status.CurrentTerm.Value);
-            if (_committers.Count == 0 || _committers[^1].Before != view.Membership
-                || _committers[^1].Now != status.Membership)
-            {
-                _committers.Add((index, view.Membership, status.Membership));
-            }
-
+            _images.Committed(index, view.Membership, status.Membership);
             if (entry.Term < status.CurrentTerm.Value)
             {
                 _cluster.Probes.Reached(Probe.EntryFromEarlierTermCommitted);
@@ -491,7 +453,7 @@ internal sealed partial class ClusterOracle
     }
 
     // In one turn the members may change before or after what needs them: a quorum of either will do.
-    private static bool IsQuorum(Membership before, Membership now, Func<int, bool> counts) =>
+    public static bool IsQuorum(Membership before, Membership now, Func<int, bool> counts) =>
         Quorum.IsHeldBy(now, counts) || (!ReferenceEquals(before, now) && Quorum.IsHeldBy(before, counts));
 
     // A disk that was lost since counts too: what it told was true, and a minority of them may be lost.
