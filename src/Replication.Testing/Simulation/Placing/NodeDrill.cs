@@ -33,6 +33,7 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
             plan => Unblock(plan) ?? AddAll(plan) ?? (PlacementCommand?)UnpinAll()
                 ?? (Roster.Find(Lost)?.State is NodeState.Active or NodeState.Joining ? plan.Remove(Lost) : null),
             FindUnfinished);
+        Ask(Spread, () => FindUnfinished() ?? FindCrowded());
         if (Excluded.IsNone && cluster.Violation is null)
         {
             ChangeAllGroups();
@@ -67,6 +68,8 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
     }
 
     private static Membership MembersOf(SimulatedGroup group) => group.Oracle.Members.Committed;
+
+    private static ChangeNodes? Spread(NodePlan plan) => plan.Spread() is { Nodes.Count: > 0 } change ? change : null;
 
     private void ChangeAllGroups()
     {
@@ -126,6 +129,22 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
                 .Any(node => !MembersOf(group).IsVoter(node) && node != Excluded))
             .Select(group => $"{group.Name} has a lost voter and a spare: {MembersOf(group)}").FirstOrDefault();
 
+    // Tries every way to give the same number of votes to the nodes whose role nobody has chosen. With a witness, a
+    // better spread may cost a copy of the data.
+    private string? FindCrowded()
+    {
+        IReadOnlyList<RaftMember> nodes = Roster.ActiveMembers().Members;
+        RaftMember[] free = [.. nodes.Where(node => node.Id != Excluded && !Roster.Find(node.Id)!.IsChosen)];
+        return !RosterOracle.FatalRegions(nodes).Any() || nodes.Any(node => !node.HoldsData) ? null : (
+            from set in Enumerable.Range(0, 1 << free.Length)
+            where int.PopCount(set) == free.VoterIds().Count()
+            let better = new Membership(nodes.Except(free).Concat(free.Select((node, at) =>
+                node with { Role = ((set >> at) & 1) == 1 ? MemberRole.Voter : MemberRole.Learner })))
+            where !RosterOracle.FatalRegions(better.Members).Any()
+            select $"{Roster.ActiveMembers()} does not survive the loss of every region, as {better} would")
+            .FirstOrDefault();
+    }
+
     private string? FindUnfinished()
     {
         // A node cannot leave while its replicas, or a pinned group, have nowhere to go.
@@ -142,7 +161,7 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
     }
 
     private static bool IsStranded(UnplacedGroup group) =>
-        group.IsPinned && group.Members.Members.VoterIds().All(group.Evicted.Contains);
+        group.IsPinned && group.Members.Ids().Where(group.Members.MayLead).All(group.Evicted.Contains);
 
     private bool HasIntendedMembers(SimulatedGroup group)
     {

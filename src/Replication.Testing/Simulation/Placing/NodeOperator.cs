@@ -89,7 +89,7 @@ internal sealed class NodeOperator(SimulatedCluster cluster, FaultPlan faults)
         PlacementCommand? command = draw switch
         {
             < 2 when isOutside || plan.Nodes.Find(node.Id) is not null => plan.Add(node, NodeId.None),
-            < 7 when isOutside && isAllowed => plan.Add(node, member.Id),
+            < 7 when isOutside && isAllowed && node.HoldsData => plan.Add(node, member.Id),
             < 4 when !_losesNode && plan.Nodes.Members.Count > 3 && plan.GroupThatCannotLose(member.Id) is null =>
                 plan.Remove(member.Id),
             7 => new Unpin(Pick(Oracle.Groups).Id),
@@ -119,7 +119,9 @@ internal sealed class NodeOperator(SimulatedCluster cluster, FaultPlan faults)
                 IEnumerable<RaftMember> members = kind switch
                 {
                     1 when others.VoterIds().Count() >= 2 => others,
-                    2 => others.Append(present.Find(node.Id) is null ? MemberLists.AsLearner(node) : node),
+                    2 when node.HoldsData && present.Find(node.Id) is null =>
+                        others.Append(MemberLists.AsLearner(node)),
+                    2 => others.Append(node),
                     _ => present.Members,
                 };
                 return members.Select((member, at) => at == 0 ? member with { Address = address } : member);

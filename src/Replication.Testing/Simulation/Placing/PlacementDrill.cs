@@ -20,7 +20,8 @@ internal sealed class PlacementDrill(SimulatedCluster cluster)
 
     private PlacementState State => cluster.Placement!.State;
 
-    private IEnumerable<NodeId> Targets => cluster.Groups[^1].Oracle.Members.Committed.Members.Select(node => node.Id)
+    private IEnumerable<NodeId> Targets => cluster.Groups[^1].Oracle.Members.Committed.Members
+        .Where(node => node.HoldsData).Select(node => node.Id)
         .Where(node => !cluster.Node(node).IsLost && node.Value != Config.ExcludedNode).Except(State.Draining);
 
     public void Run()

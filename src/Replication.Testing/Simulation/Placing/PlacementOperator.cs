@@ -104,7 +104,7 @@ internal sealed class PlacementOperator(SimulatedCluster cluster, FaultPlan plan
         NodeId from = Pick(group.Nodes);
         NodeId[] targets =
         [
-            .. cluster.Founders.Members
+            .. cluster.Founders.Members.Where(node => node.HoldsData)
                 .Where(node => node.Region == config.RegionOf(from.Value) && node.Id.Value != config.ExcludedNode)
                 .Select(node => node.Id).Except(group.Nodes),
         ];

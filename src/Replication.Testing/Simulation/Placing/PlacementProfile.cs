@@ -79,6 +79,7 @@ internal static class PlacementProfile
     {
         RandomStream random = new(seed, RandomPurpose.Placement, 4);
         (int nodes, int unplaced) = (5 + random.Below(3), 1 + random.Below(3));
+        int excluded = nodes > 5 && random.Chance(0.3) ? nodes : 0;
         SimulationConfig config = Draw(seed);
         return config with
         {
@@ -88,7 +89,8 @@ internal static class PlacementProfile
             ChangesReplicas = false,
             StartsUnplaced = false,
             PlacedReplicas = 3,
-            ExcludedNode = nodes > 5 && random.Chance(0.3) ? nodes : 0,
+            ExcludedNode = excluded,
+            Witnesses = excluded == 0 && seed % 4 == 1 ? 1 : 0,
             OperationsPerSecond = 25,
             Faults = config.Faults | FaultClasses.PowerLosses,
             FaultIntervalMilliseconds = random.LogBetween(3_000, 12_000),
@@ -101,6 +103,7 @@ internal static class PlacementProfile
         Subject = SubjectKind.Store,
         Groups = 4,
         UnplacedGroups = 3,
+        Witnesses = 0,
         Declares = true,
         HasLateFounder = seed % 3 == 0,
     };
@@ -124,7 +127,9 @@ internal static class PlacementProfile
         else if (config.PlacedReplicas >= 3 && random.Chance(0.5))
         {
             (long at, int node) = (random.Between(20_000, 50_000), 1 + random.Below(config.Nodes));
-            faults.Add(random.Chance(0.6)
+
+            // A witness cannot make up for a lost node that alone had the latest writes.
+            faults.Add(random.Chance(0.6) && config.Witnesses == 0
                 ? new PlannedFault(at, FaultKind.Wipe, node, 0, 1, 0)
                 : new PlannedFault(at, FaultKind.Kill, node, 0, 2 * config.ReplaceVoterAfterMilliseconds, 0));
         }

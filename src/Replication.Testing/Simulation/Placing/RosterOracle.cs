@@ -69,6 +69,7 @@ internal sealed class RosterOracle(SimulatedCluster cluster)
             }
         }
 
+        CheckRegions(old, roster);
         if (!_lists.Contains(roster.ActiveMembers()))
         {
             _lists.Add(roster.ActiveMembers());
@@ -110,4 +111,25 @@ internal sealed class RosterOracle(SimulatedCluster cluster)
     public static string Describe(UnplacedGroup group) =>
         $"{group.Name} generation {group.Generation} {(group.IsPinned ? "pinned " : "")}on {group.Members}"
         + $"{(group.Next is null ? "" : $", next {group.Next}")}, evicting [{string.Join(',', group.Evicted)}]";
+
+    /// <summary>Lists the regions whose loss would leave no majority, independently of the planner.</summary>
+    public static IEnumerable<string> FatalRegions(IEnumerable<RaftMember> members)
+    {
+        RaftMember[] voters = [.. members.Where(member => member.Votes)];
+        return voters.CountBy(voter => voter.Region).Where(region => 2 * region.Value >= voters.Length)
+            .Select(region => region.Key);
+    }
+
+    // An operator asks for the risk by removing a node, choosing a role or adding a witness, which always votes.
+    private void CheckRegions(Roster old, Roster roster)
+    {
+        (Membership before, Membership after) = (old.ActiveMembers(), roster.ActiveMembers());
+        bool isAsked = before.Ids().Except(after.Ids()).Any() || after.Members.Except(before.Members)
+            .Any(member => !member.HoldsData || roster.Find(member.Id)!.IsChosen);
+        if (!isAsked && before.Members.VoterIds().Count() >= 3
+            && FatalRegions(after.Members).Except(FatalRegions(before.Members)).FirstOrDefault() is { } region)
+        {
+            cluster.Violate("nodes-regions", $"the node list {before} survived the loss of {region}, and {after} not");
+        }
+    }
 }
