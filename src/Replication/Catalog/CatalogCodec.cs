@@ -225,7 +225,12 @@ internal static class CatalogCodec
             Level = (ClusterLevel)reader.ReadInRange(0, (long)ClusterLevel.Record),
             Pinned = PlacementFields.ReadList(ref reader, PlacementFields.ReadGroupId) is [_, ..] ids ? ids : [],
         };
-        return change is { Level: not ClusterLevel.None, Seed: null } ? throw Malformed("a level without nodes") : change;
+        return change switch
+        {
+            { NeedsRecord: false } => throw Malformed("a creation with the fields of the record"),
+            { Level: not ClusterLevel.None, Seed: null } => throw Malformed("a level without nodes"),
+            _ => change,
+        };
     }
 
     private static void WriteReport(ref MessagePackWriter writer, RecordReport report)

@@ -60,7 +60,18 @@ internal static class PlacementCodec
         }
     }
 
-    private static PlacementState ReadStateFields(ref StrictReader reader) =>
+    private static PlacementState ReadStateFields(ref StrictReader reader)
+    {
+        PlacementState state = ReadPlacedFields(ref reader);
+        return reader.End ? state : state with
+        {
+            Level = (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)ClusterLevel.Record),
+            Roster = RosterCodec.Read(ref reader),
+            LastRecovery = ReadNumber(ref reader),
+        };
+    }
+
+    private static PlacementState ReadPlacedFields(ref StrictReader reader) =>
         ReadList(ref reader, ReadGroup).Aggregate(PlacementState.Empty, (state, group) => state.Add(group)) with
         {
             Version = ReadNumber(ref reader),
@@ -72,11 +83,6 @@ internal static class PlacementCodec
             Draining = [.. ReadNodes(ref reader)],
             Unspread = PlacementState.Empty.Unspread.SetItems(
                 ReadList(ref reader, static (ref r) => KeyValuePair.Create(ReadName(ref r), ReadNumber(ref r)))),
-            Level = reader.End
-                ? ClusterLevel.None
-                : (ClusterLevel)reader.ReadInRange((long)ClusterLevel.Record, (long)ClusterLevel.Record),
-            Roster = reader.End ? Roster.Empty : RosterCodec.Read(ref reader),
-            LastRecovery = reader.End ? 0 : ReadNumber(ref reader),
         };
 
     private static void WriteGroup(ref MessagePackWriter writer, PlacedGroup group)
