@@ -1,0 +1,124 @@
+using Replication.Catalog;
+using Replication.Groups.Recovering;
+using Replication.Placement;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Recovery;
+using Replication.Storage.Identity;
+
+namespace Replication.Tests.Catalog;
+
+/// <summary>A value of every message, command and state that the record and its recovery add.</summary>
+internal static class RecordSamples
+{
+    private static readonly LogId At = new(new(2), new(9));
+    private static readonly Membership Nodes = new([Node(1), Node(2), Node(3) with { Role = MemberRole.Witness }]);
+    private static readonly Membership Two = new([Node(1), Node(2)]);
+    private static readonly GroupRecord Store = new(new(8), "a", GroupKind.KeyValueStore) { IsSeeded = true };
+    private static readonly GroupRecord Machine = new(new(9), "m", GroupKind.StateMachine);
+
+    private static readonly CatalogChange[] Changes =
+    [
+        new(Machine, 1) { Source = GroupSource.Declared },
+        CatalogChange.OfLevel(ClusterLevel.Record, Nodes) with { Pinned = [Machine.Id] },
+        new(Store, 1) { Source = GroupSource.Declared, Seed = Nodes },
+        new(new(new(10), "own", GroupKind.ReplicatedLog), 1) { Source = GroupSource.PerNode },
+        ReplicaUpdate.Of(Store, 2, Two),
+    ];
+
+    private static readonly NodeRecord Joining =
+        new(Node(4), NodeState.Joining) { Replaces = new(2), IsChosen = true };
+
+    private static readonly ReportMembers Report = new(Machine.Id, 0, At, Two) { Next = Nodes, Dormant = [Store.Id] };
+    private static readonly NodeReservation Reservation = new(new(5), new Guid([.. new byte[15], 7]), new(3));
+
+    private static readonly RecoveryPlan Plan = new(1, [new(3)], [new(1), new(2)],
+    [
+        new(Store.Id, Store.Name, 2) { Source = new(1), Kept = At, Committed = At, Target = Two, Command = [7] },
+    ]);
+
+    public static RecoveryProgress Progress { get; } = new(1, 5, 0, Plan.Lost, Plan);
+
+    public static SavedRecord Saved { get; } = Save();
+
+    /// <summary>Gets the bytes of each value, and what reads such bytes and writes them again.</summary>
+    public static IReadOnlyDictionary<string, (byte[] Bytes, Func<byte[], byte[]> Rewrite)> All { get; } =
+        new SortedDictionary<string, (byte[], Func<byte[], byte[]>)>(StringComparer.Ordinal)
+        {
+            ["record-report"] = Of(new RecordReport(
+                GateStage.Reporting, true, [new(1), new(2)],
+                [new(Store, GroupSource.Declared, false, true), new(Machine, GroupSource.PerNode, true, false)],
+                [Machine.Id])),
+            ["catalog-sync"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 5, 0, Changes)),
+            ["catalog-state"] = (CatalogMachine.SnapshotOf(Changes, Saved.Placement), RewriteState),
+            ["node-report"] = Of(new NodeReport(5, true, false, 2, [new(1)], [], [Store.Id])
+            {
+                Space = new(-100, [new(Store.Id, 300)], [new(Store.Id, 200, 50)]),
+            }),
+            ["placement-commands"] = Of(new CommandBatch(
+            [
+                new ChangeNodes(1, [Joining], new(2)), Report, new Unpin(Machine.Id), new RecoverRoster(Node(1), 2),
+                new SpreadLeaders(new(1)), new ChooseLeader(Store.Id, new(2)), Reservation,
+                new RecordRecovery(1, [new(3)], [Machine.Id], [new(Store.Id, new(1), 2, At)]),
+                new AdoptKnownState(1, Saved.Placement),
+            ])),
+            ["placement-state"] = (
+                PlacementCodec.WriteState(Saved.Placement),
+                bytes => PlacementCodec.WriteState(PlacementCodec.ReadState(bytes))),
+            ["life-probe"] = Of(new LifeProbe(5, IsReply: true)),
+            ["stage-request"] =
+                Of(new StageRequest(5, 2, RecoveryStage.Prepare, 1, Plan.Lost, 4) { Held = [Store.Id], Plan = Plan }),
+            ["stage-reply"] = Of(new StageReply(5, 2, StageOutcome.Done, "a", new(
+                Progress, [new(new(1), Store, new(3), At, [At], default, Two, ReplicaTraits.Eligible)], [new(11)],
+                [Machine.Id], 4, Changes, Saved.Placement))),
+            ["lost-nodes"] = (
+                RecoveryCodec.WriteFile(1, Progress),
+                bytes => RecoveryCodec.WriteFile(1, RecoveryCodec.ReadFile(bytes).Progress)),
+        };
+
+    private static RaftMember Node(int id) => new(new(id), Region: "eu") { Address = $"http://node{id}" };
+
+    // The roster is written out, so that the bytes do not depend on the rules that change it.
+    private static SavedRecord Save()
+    {
+        Roster roster = Roster.Of(Nodes).Add(new(Machine.Id, Machine.Name, IsPinned: true)
+        {
+            Members = Two,
+            Next = Nodes,
+            Generation = 2,
+            ReportedAt = At,
+            Evicted = [new(3)],
+        });
+        PlacementState placement = PlacementState.Empty.Add(new(Store.Id, Store.Name, 2, [new(1), new(2)])) with
+        {
+            Version = 6,
+            Level = ClusterLevel.Record,
+            LastRecovery = 1,
+            Roster = roster with
+            {
+                Nodes = roster.Nodes.Add(Joining.Id, Joining),
+                Edited = [new(2)],
+                Leaders = roster.Leaders.Add(Store.Id.Value, new(2)),
+                Reserved = roster.Reserved.Add(Reservation.Id, Reservation),
+            },
+        };
+        return new(CatalogState.Empty.WithPage(0, Changes), placement);
+    }
+
+    private static byte[] RewriteState(byte[] bytes)
+    {
+        CatalogMachine machine = new();
+        machine.RestoreSnapshot(new MemoryStream(bytes));
+        return CatalogMachine.SnapshotOf(machine.State.Changes, machine.Placement);
+    }
+
+    private static (byte[], Func<byte[], byte[]>) Of(CatalogPacket packet) =>
+        (CatalogCodec.WritePacket(packet), bytes => CatalogCodec.WritePacket(CatalogCodec.ReadPacket(bytes)));
+
+    private static (byte[], Func<byte[], byte[]>) Of(PlacementPacket packet) =>
+        (PlacementPacketCodec.Write(packet), bytes => PlacementPacketCodec.Write(PlacementPacketCodec.Read(bytes)));
+
+    private static (byte[], Func<byte[], byte[]>) Of(RecoveryPacket packet) =>
+        (RecoveryCodec.Write(packet), bytes => RecoveryCodec.Write(RecoveryCodec.Read(bytes)));
+}
