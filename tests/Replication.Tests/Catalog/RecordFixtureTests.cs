@@ -64,6 +64,7 @@ public sealed class RecordFixtureTests : IDisposable
 
         Assert.Equal(2, FoundingDirectory.NodeIdOf(files, new(ConfiguredId)).Value);
         Assert.Equal(ClusterLevel.Record, CatalogVote.Read(files, found.Incarnation).Level);
+        Assert.Equal(ClusterLevel.Record, FoundingLevel.Read(files));
         Dictionary<string, GroupRecord> groups = GroupCatalog.Read(files).ToDictionary(group => group.Name);
         Assert.True(groups["late"] is { IsSeeded: true, IsPlaced: false, IsFromCatalog: false });
         Assert.True(groups[Store] is { IsPlaced: true, IsFromCatalog: false });
@@ -109,7 +110,10 @@ public sealed class RecordFixtureTests : IDisposable
         long applied = catalog.Status.AppliedId.Index.Value;
         catalog.RequestCheckpoint();
         await UntilAsync(() => catalog.Status.CheckpointId.Index.Value >= applied);
-        await DeclareAsync("late");
+        await cluster.StopNodeAsync(await DeclareAsync("late"));
+
+        // Only a bootstrap writes this file, and this node was enrolled.
+        FoundingLevel.Write(files, ClusterLevel.Record);
 
         async Task<ReplicaHost> DeclareAsync(string name)
         {
