@@ -25,7 +25,6 @@ internal sealed class SimulatedRecorder : IRecordNode
     private readonly NodeLevel _level = new();
     private readonly RecordAgent _agent;
     private readonly SortedDictionary<int, GroupRecord> _records = [];
-    private readonly HashSet<GroupId> _declared = [];
     private readonly HashSet<GroupId> _writing = [];
     private long _proposeAt;
 
@@ -40,7 +39,6 @@ internal sealed class SimulatedRecorder : IRecordNode
             GroupRecord? record = saved.FirstOrDefault(each => each.Id == group.Id);
             if (Cluster.Deployments!.Declares(Id.Value, group))
             {
-                _declared.Add(group.Id);
                 record ??= Declare(new GroupRecord(group.Id, group.Name, GroupKind.KeyValueStore));
             }
 
@@ -78,11 +76,12 @@ internal sealed class SimulatedRecorder : IRecordNode
     public void Received(NodeId from, CatalogMessage message) =>
         _agent.Received(from, (RecordReport)CatalogCodec.ReadPacket(message.Packet));
 
+    // As on a host, a group stays declared after a rollback. The profile has no per-node groups.
     public IReadOnlyList<HeldGroup> ListGroups() =>
     [
         .. from each in _records
            let replica = _process.Replicas[each.Key].Group
-           select new HeldGroup(each.Value, _declared.Contains(replica.Id), replica.Status, replica.IsIsolated),
+           select new HeldGroup(each.Value, IsDeclared: true, replica.Status, replica.IsIsolated),
     ];
 
     public NodeId[] ListNodes() => [.. Controller.Peers.Distinct().Order()];
