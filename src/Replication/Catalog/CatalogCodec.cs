@@ -243,6 +243,7 @@ internal static class CatalogCodec
             Write(ref each, [new CatalogChange(group.Record, 0) { Source = group.Source }]);
             each.Write(group.IsFounded);
             each.Write(group.HasLog);
+            PlacementFields.WriteNodes(ref each, group.Excluded);
         });
         PlacementFields.WriteGroupIds(ref writer, report.Pinned);
     }
@@ -258,6 +259,9 @@ internal static class CatalogCodec
         ReadChanges(ref reader) is [{ Group.IsRemoved: false, Source: GroupSource.Declared or GroupSource.PerNode }
             only]
             ? new ReportedGroup(only.Group, only.Source, reader.ReadBoolean(), reader.ReadBoolean())
+            {
+                Excluded = PlacementFields.ReadNodes(ref reader),
+            }
             : throw Malformed("a bad group in a report");
 
     private static void WriteReplicas(ref MessagePackWriter writer, ReplicaReport[] replicas)

@@ -62,29 +62,45 @@ internal static class Declarations
                 return change with { Pinned = catalog.HasRecord ? [change.Group.Id] : [] };
             }
 
-            // While the founders are the members, a per-node group of this name may be starting with them.
-            Membership? first = FirstMembers(node, group.Record.Name, cluster);
-            return group.Source == GroupSource.PerNode || node.Founders.Equals(first)
-                ? change with
-                {
-                    Group = group.Record with { IsSeeded = false },
-                    Seed = group.Source == GroupSource.PerNode ? null : first,
-                }
-                : first is null ? null : change with
-                {
-                    Group = group.Record with { IsSeeded = true },
-                    Seed = first,
+            if (group.Source == GroupSource.PerNode)
+            {
+                return change with { Group = group.Record with { IsSeeded = false } };
+            }
 
-                    // The residency rules have chosen other voters than the cluster's.
-                    Pinned = first.Equals(cluster) ? [] : [group.Record.Id],
-                };
+            return FirstMembers(node, reports, group.Record.Name, cluster) is not { } first ? null : change with
+            {
+                // While the founders are the members, a per-node group of this name may be starting with them.
+                Group = group.Record with { IsSeeded = !node.Founders.Equals(first) },
+                Seed = first,
+
+                // The residency rules have chosen other voters than the cluster's.
+                Pinned = first.Equals(cluster) ? [] : [group.Record.Id],
+            };
         }
     }
 
-    // Null if the residency rules allow no node.
-    private static Membership? FirstMembers(IRecordNode node, string name, Membership cluster)
+    // Null if the residency rules allow no node, or no declaring node knows all members yet. The proposer may run the
+    // previous version of the application, which lacks the rules.
+    private static Membership? FirstMembers(
+        IRecordNode node, IReadOnlyList<RecordReport> reports, string name, Membership cluster)
     {
-        RaftMember[] allowed = [.. cluster.Members.Where(each => each.HoldsData && node.Allows(name, each.Id))];
+        (IReadOnlyList<NodeId> Nodes, IReadOnlyList<NodeId> Excluded)[] declaring =
+        [
+            .. from report in reports
+               from each in report.Groups
+               where each.Source == GroupSource.Declared && each.Record.Name == name
+               select (report.Nodes, each.Excluded),
+        ];
+        if (!declaring.Any(report => cluster.Members.All(each => report.Nodes.Contains(each.Id))))
+        {
+            return null;
+        }
+
+        RaftMember[] allowed =
+        [
+            .. cluster.Members.Where(each => each.HoldsData && node.Allows(name, each.Id)
+                && !declaring.Any(report => report.Excluded.Contains(each.Id))),
+        ];
         return allowed.Length == cluster.Members.Count(each => each.HoldsData) ? new(cluster.Members)
             : allowed is [] ? null
             : new(allowed.Select(each => each with { Role = MemberRole.Voter }));

@@ -15,6 +15,7 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan FastInterval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan FastFor = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan ConnectPatience = TimeSpan.FromSeconds(5);
 
     private readonly RecordGate _gate = new(node, settings);
     private readonly HeldGroups _held = new(node);
@@ -25,6 +26,8 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     private TimeSpan _changedAt;
     private TimeSpan _sendAt;
     private TimeSpan? _mayFoundSince;
+    private NodeId[] _unconnected = [];
+    private TimeSpan _unconnectedSince;
 
     /// <summary>Gets the status as of the last step. Thread-safe.</summary>
     public RecordStatus Status => _status;
@@ -93,6 +96,12 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
     private void Report(CatalogState catalog)
     {
         NodeId[] nodes = node.ListNodes();
+        NodeId[] unconnected = [.. nodes.Where(id => id != node.Id && !node.Transport.IsConnectedTo(id))];
+        if (!unconnected.SequenceEqual(_unconnected))
+        {
+            (_unconnected, _unconnectedSince) = (unconnected, _clock);
+        }
+
         RecordReport report = CreateReport(catalog, nodes);
         _gate.Received(node.Id, report, _clock);
         _gate.Observe(nodes, _clock);
@@ -127,9 +136,19 @@ internal sealed class RecordAgent(IRecordNode node, NodeLevel level, RecordSetti
         }
 
         IEnumerable<ReportedGroup> groups = _held.Open.Select(group => Declarations.Describe(group, nodes))
-            .OrderBy(group => (!group.IsFounded, group.Source)).Take(Declarations.MaxBatch);
+            .OrderBy(group => (!group.IsFounded, group.Source)).Take(Declarations.MaxBatch)
+            .Select(group => group with { Excluded = FindExcluded(group.Record.Name, nodes) });
         GroupId[] pinned = catalog.HasRecord ? [] : Declarations.FindPinned(node.ListGroups(), node.Id, cluster);
         return new(GateStage.Reporting, _gate.IsFounding, nodes, [.. groups], pinned);
+    }
+
+    // Only a connection proves a peer's region. Excluding all nodes makes the catalog wait for the missing ones.
+    private NodeId[] FindExcluded(string name, NodeId[] nodes)
+    {
+        NodeId[] excluded = Array.FindAll(nodes, id => !node.Allows(name, id));
+        return _clock - _unconnectedSince < ConnectPatience && excluded.Intersect(_unconnected).Any()
+            ? nodes
+            : excluded;
     }
 
     // The nodes take turns, because two proposers would delay each other.

@@ -19,7 +19,11 @@ internal sealed record RecordReport(
     IReadOnlyList<GroupId> Pinned) : CatalogPacket;
 
 /// <summary>A group in a <see cref="RecordReport"/>. Only a founded one can have or get a history.</summary>
-internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, bool IsFounded, bool HasLog);
+internal sealed record ReportedGroup(GroupRecord Record, GroupSource Source, bool IsFounded, bool HasLog)
+{
+    /// <summary>Gets those of the report's nodes that the sender's residency rules exclude.</summary>
+    public IReadOnlyList<NodeId> Excluded { get; init; } = [];
+}
 
 /// <summary>A node's progress through the gate. The numbers are sent between nodes.</summary>
 internal enum GateStage : byte
