@@ -1,4 +1,5 @@
 using Replication.Groups.Snapshots;
+using Replication.Raft.Quorums;
 
 namespace Replication.Groups;
 
@@ -38,6 +39,11 @@ internal sealed class GroupSettings
     public const int UnwrittenCheckpointsMax = 4;
 
     public bool ForwardWrites { get; init; } = true;
+
+    /// <summary>Gets the group's own commit rule, which forwarded writes ask for; null if it has the host's.</summary>
+    /// <remarks>The rule may arrive in the same deploy as the group, and the leader may run the previous version.
+    /// </remarks>
+    public CopyRule? OwnCommitRule { get; init; }
 
     public TimeSpan WriteTimeout { get; init; } = TimeSpan.FromSeconds(10);
 

@@ -80,13 +80,16 @@ internal sealed class HostParts
     };
 
     /// <summary>Gets the settings of a group.</summary>
+    /// <param name="group">The group.</param>
     /// <param name="bootId">The number of this start.</param>
     /// <param name="groups">How many groups the host has had since its start, with this one.</param>
     /// <returns>The settings.</returns>
-    public GroupSettings Settings(int bootId, long groups) => new()
+    public GroupSettings Settings(GroupRecord group, int bootId, long groups) => new()
     {
         BootId = bootId,
         ForwardWrites = Options.ForwardWrites,
+        OwnCommitRule = Options.GroupCommitRules.TryGetValue(group.OptionsName, out CopyRule? rule)
+            && !CopyRule.Majority.Equals(rule) ? rule : null,
         WriteTimeout = Options.WriteTimeout,
         ReadTimeout = Options.ReadTimeout,
         LeaderWait = 2 * Options.ElectionTimeoutMax,

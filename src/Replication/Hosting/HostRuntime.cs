@@ -440,7 +440,7 @@ internal sealed class HostRuntime : IAsyncDisposable
     {
         long placed = Interlocked.Increment(ref _groupsPlaced);
         ExecutorLoop loop = _executors[(placed - 1) % _executors.Length];
-        GroupSettings settings = _parts.Settings(_bootId, Math.Max(placed, _parts.Groups.Count));
+        GroupSettings settings = _parts.Settings(hosted.Record, _bootId, Math.Max(placed, _parts.Groups.Count));
         ReplicaGroup group = new(origin, settings, loop.Executor.Turn, _log.Read);
 
         HostedGroupClient client = new(group, loop.Inbox, _clock, loop.Completions, loop.CallersStep, Refusal);

@@ -21,6 +21,21 @@ internal sealed class Acknowledgements(RaftView raft, Func<Proposal, bool> mayAc
     /// <summary>Gets when the proposal arrived that has waited longest; null if none waits.</summary>
     public Instant? OldestArrivedAt => IsEmpty ? null : _held[0].Proposal.ArrivedAt;
 
+    /// <summary>Gets what a write must ask for to meet both its own rule and a commit rule.</summary>
+    /// <remarks><see cref="AllVoters"/> stays as it is, and so does a rule whose regions would be too many.</remarks>
+    public static CopyRule? Combine(CopyRule? asked, CopyRule? commitRule)
+    {
+        if (asked is null || commitRule is null || AllVoters.Equals(asked))
+        {
+            return asked ?? commitRule;
+        }
+
+        string[] regions = [.. asked.Regions.Union(commitRule.Regions)];
+        return regions.Length > Membership.MembersMax ? asked : new(
+            Math.Max(asked.DataCopiesMin, commitRule.DataCopiesMin), Math.Max(asked.RegionsMin, commitRule.RegionsMin),
+            regions);
+    }
+
     /// <summary>Counts the voters with data that are known to have an entry on their disks.</summary>
     public int DataCopies(LogId id) => raft.DataCopies(id.Index);
 

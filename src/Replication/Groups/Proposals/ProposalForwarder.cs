@@ -61,7 +61,9 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
             && group.Turn.Transport.ProtocolVersionOf(status.Leader) >= ForwardedProposal.TracedVersion;
         ForwardedProposal message = new(group.Id, requestId, status.CurrentTerm, proposal.Payload)
         {
-            Acknowledgement = proposal.Acknowledgement,
+            Acknowledgement = MembershipRequest.IsOne(proposal.Payload.Span)
+                ? proposal.Acknowledgement
+                : Acknowledgements.Combine(proposal.Acknowledgement, group.Settings.OwnCommitRule),
             TraceParent = isTraced ? proposal.TraceParent : null,
         };
         group.Turn.Messages.Send(status.Leader, message);
