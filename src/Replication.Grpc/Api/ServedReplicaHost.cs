@@ -23,7 +23,7 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
     private readonly ConditionalWeakTable<KeyValueStore, IServedStore> _stores = [];
 
     private readonly ReadinessProbe _readiness =
-        new(host.NodeId, () => StatusesOf(host), group => host.ReadBarrierAsync(group), time, logger)
+        new(host.NodeId, () => OwnStatusesOf(host), group => host.ReadBarrierAsync(group), time, logger)
         {
             Search = new(host.NodeId)
             {
@@ -80,6 +80,9 @@ internal sealed class ServedReplicaHost(ReplicaHost host, TimeProvider time, ILo
 
     private static IEnumerable<GroupStatus> StatusesOf(ReplicaHost host) =>
         host.ListGroups().Select(group => group.Status);
+
+    private static IEnumerable<GroupStatus> OwnStatusesOf(ReplicaHost host) =>
+        StatusesOf(host).Where(status => host.Placement.FindPinnedElsewhere(status.Name) is null);
 
     private T? Find<T>(string group, Func<ReplicaHost, string, T> get)
         where T : class

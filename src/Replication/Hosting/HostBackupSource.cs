@@ -70,6 +70,14 @@ internal sealed class HostBackupSource(
             dormant.Find(request.Group) is not null
                 ? DormantGroups.Explain(request.Group)
                 : $"There is no group '{request.Group}'. The groups are: {string.Join(", ", groups.Names)}.");
+        if (placement.FindPinnedElsewhere(group.Name) is { } members)
+        {
+            throw new BackupException(
+                BackupError.Invalid,
+                $"'{group.Name}' is pinned to other nodes {members}. Back it up on one of them, or with 'replication "
+                + "backup create'.");
+        }
+
         GroupLayout? layout = group.Record.IsPlaced ? LayoutOf(group, request) : null;
         if (request.IsStateOnly)
         {

@@ -5,6 +5,7 @@ using Replication.Backup.Scheduling;
 using Replication.Encryption;
 using Replication.Geo;
 using Replication.Hosting.Placing;
+using Replication.Placement;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -75,6 +76,21 @@ internal sealed class ScheduledNode(
     {
         ClusterView view = placement.View;
         StoreView[] stores = [.. PlacedIn(view)];
+
+        // That node reads every store, so the residency rules must allow all of them there.
+        HashSet<NodeId> barred =
+        [
+            .. view.Nodes.Members.Select(node => node.Id).Where(node => Array.Exists(stores, s => IsBarred(s, node))),
+        ];
+
+        // Only its members can read a pinned group.
+        if (Unplaced.Select(group => view.Placement.Roster.Find(group.Id)).OfType<UnplacedGroup>()
+            .Where(group => group is { IsPinned: true, IsKnown: true } && !group.Members.Ids().Any(barred.Contains))
+            .MinBy(group => group.Members.Members.Count) is { } pinned)
+        {
+            return groups.Find(pinned.Name);
+        }
+
         if (stores.Length == 0)
         {
             // If no named group exists, some node must still try, and report that.
@@ -82,11 +98,6 @@ internal sealed class ScheduledNode(
                 ?? (_named.Length > 0 ? groups.Catalog : null);
         }
 
-        // That node reads every store, so the residency rules must allow all of them there.
-        HashSet<NodeId> barred =
-        [
-            .. view.Nodes.Members.Select(node => node.Id).Where(node => Array.Exists(stores, s => IsBarred(s, node))),
-        ];
         NodeId leader = groups.Catalog?.Client.Status.Raft.Leader ?? NodeId.None;
         return barred.Contains(leader) && stores.SelectMany(store => store.Groups)
             .FirstOrDefault(group => !group.IsLost && !group.Members.Any(node => barred.Contains(node.Id))) is { } safe

@@ -42,6 +42,14 @@ internal sealed class HostPlacement(
         ?? (IsPlaced(name) || replica.State.GroupsOf(name) is [{ Replicas: > 0 }, ..]
             || host.Records.Groups.Any(group => group.IsPlaced && PartitionName.StoreOf(group.Name) == name));
 
+    /// <summary>Gets the members of a group that is pinned to other nodes, and of which this node has only an unused
+    /// replica; null for any other group.</summary>
+    public Membership? FindPinnedElsewhere(string group) =>
+        host.Groups.Find(group) is { } own && CatalogContext.MembersOf(own).Find(host.Self) is null
+        && agent.State.Roster.Find(own.Id) is { IsPinned: true } pinned && !pinned.Lists(host.Self)
+            ? pinned.Members
+            : null;
+
     /// <inheritdoc cref="CatalogContext.Allows"/>
     public bool Allows(string store, NodeId node) => host.Allows(store, node);
 
