@@ -49,7 +49,12 @@ internal sealed record StoreReport(long Round, bool HoldsUpgrade, bool IsDiskFul
 
 /// <summary>One replica in a <see cref="StoreReport"/>.</summary>
 /// <param name="Group">Its group.</param>
-/// <param name="Term">Its current term.</param>
+/// <param name="Term">Its current term; -1 for a dormant state machine.</param>
 /// <param name="Leads">Whether it leads, and has applied an entry of its term and the format entry.</param>
 /// <param name="Epoch">The highest epoch that it knows; 0 for none.</param>
-internal readonly record struct ReplicaReport(GroupId Group, long Term, bool Leads, int Epoch);
+internal readonly record struct ReplicaReport(GroupId Group, long Term, bool Leads, int Epoch)
+{
+    public bool IsDormant => Term < 0;
+
+    public static ReplicaReport OfDormant(GroupId group) => new(group, Term: -1, Leads: false, Epoch: 0);
+}

@@ -48,8 +48,12 @@ internal static class RecordSamples
         {
             ["record-report"] = Of(new RecordReport(
                 GateStage.Reporting, true, [new(1), new(2)],
-                [new(Store, GroupSource.Declared, false, true), new(Machine, GroupSource.PerNode, true, false)],
+                [
+                    new(Store, GroupSource.Declared, false, true) { Excluded = [new(2)] },
+                    new(Machine, GroupSource.PerNode, true, false),
+                ],
                 [Machine.Id])),
+            ["dormant-report"] = Of(new StoreReport(5, false, false, [ReplicaReport.OfDormant(Machine.Id)])),
             ["catalog-sync"] = Of(new CatalogSync(GroupRecord.OfCatalog(new(7), Nodes), 5, 0, Changes)),
             ["catalog-state"] = (CatalogMachine.SnapshotOf(Changes, Saved.Placement), RewriteState),
             ["node-report"] = Of(new NodeReport(5, true, false, 2, [new(1)], [], [Store.Id])

@@ -58,7 +58,8 @@ internal sealed class CatalogAgent : IAsyncDisposable
         NodeChanges nodes = new(
             host, _replica, waits, description.IsReachable, id => Placement.View.Placement.Draining.Contains(id));
         NodeIntents intents = new(host, client, _placing, waits);
-        Cluster = new ClusterCalls(host, Placement, description, nodes, intents, waits, client);
+        DormantCheck dormant = new(Placement, _survey);
+        Cluster = new ClusterCalls(host, Placement, description, nodes, intents, dormant, waits, client);
         Calls.Counts = new ReplicaCounts(host, client, Placement, _survey, Cluster, () => Record);
         runtime.MembersObserver = _placing.MembersChanged;
         runtime.Router.Observer = host.Definition.Options.SelfHealing == SelfHealingMode.Off ? null : _placing.Heard;

@@ -65,11 +65,14 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
         ReplicaHostOptions options = host.Definition.Options;
         IEnumerable<HostedGroup> groups = host.Groups.Names.Where(name => PartitionName.StoreOf(name) == query.Store)
             .Select(host.Groups.Find).OfType<HostedGroup>();
+        ReplicaReport[] dormant = runtime.Dormant.Find(query.Store) is { Record: not null, Log.IsEmpty: false } kept
+            ? [ReplicaReport.OfDormant(kept.Id)]
+            : [];
         return new StoreReport(
             query.Round,
             (options.HoldUpgrade && !host.Groups.Level.IsPastRevisions) || !options.StoreDefaults.EnableRevisions,
             runtime.IsDiskFull,
-            [.. groups.Select(ReportOf)]);
+            [.. groups.Select(ReportOf), .. dormant]);
     }
 
     private static ReplicaReport ReportOf(HostedGroup group)

@@ -15,7 +15,7 @@ namespace Replication.Hosting.Scaling;
 /// <summary>Runs the calls of <see cref="ClusterAdmin"/> on a host. Thread-safe.</summary>
 internal sealed class ClusterCalls(
     CatalogContext host, HostPlacement placement, PlacementDescription description, NodeChanges changes,
-    NodeIntents intents, CatalogWaits waits, CatalogClient client) : IClusterCalls
+    NodeIntents intents, DormantCheck dormant, CatalogWaits waits, CatalogClient client) : IClusterCalls
 {
     /// <summary>Gets whether this node knows that it is in the cluster, and is no witness.</summary>
     public bool IsDataNode => changes.Nodes.Find(host.Self) is { HoldsData: true };
@@ -90,6 +90,7 @@ internal sealed class ClusterCalls(
         async either =>
         {
             ThrowIfIdIsInUse(node.NodeId);
+            await dormant.RequireMayLeaveAsync(old, either).ConfigureAwait(false);
             await intents.AddAsync(node, old, isEnrolled: true, approve, patience, either).ConfigureAwait(false);
             bool hasOwnGroups = changes.OwnGroups is not [] && !node.IsWitness;
             if (hasOwnGroups)
@@ -103,6 +104,7 @@ internal sealed class ClusterCalls(
 
                 // The operator can add the new node to a per-node group only now.
                 changes.ThrowIfInPerNodeGroup(old);
+                await dormant.ThrowIfStrandedAsync(old, either).ConfigureAwait(false);
             }
 
             return true;
@@ -126,10 +128,11 @@ internal sealed class ClusterCalls(
         async either =>
         {
             ThrowIfNotEmpty(node);
+            await dormant.RequireMayLeaveAsync(node, either).ConfigureAwait(false);
             if (await WaitForGateAsync(either).ConfigureAwait(false) && changes.OwnGroups is [])
             {
                 changes.ThrowIfInPerNodeGroup(node);
-                return await intents.RemoveAsync(node, either).ConfigureAwait(false);
+                return await RemoveFromRecordAsync(node, either).ConfigureAwait(false);
             }
 
             changes.CheckRemoval(node);
@@ -141,7 +144,7 @@ internal sealed class ClusterCalls(
             {
                 ThrowIfNotEmpty(node);
                 bool wasMember = await changes.RemoveAsync(node, either).ConfigureAwait(false);
-                return (HasRecord && await intents.RemoveAsync(node, either).ConfigureAwait(false)) || wasMember;
+                return (HasRecord && await RemoveFromRecordAsync(node, either).ConfigureAwait(false)) || wasMember;
             }
             catch (ReplicationException e) when (hasMarked && IsRefusal(e) && changes.IsInAllGroups(node))
             {
@@ -271,6 +274,13 @@ internal sealed class ClusterCalls(
 
     private static bool IsRefusal(Exception failure) =>
         failure is ClusterException or QuorumUnavailableException { Reason: RejectReason.MajorityNotActive };
+
+    private async Task<bool> RemoveFromRecordAsync(NodeId node, CancellationToken token)
+    {
+        bool wasMember = await intents.RemoveAsync(node, token).ConfigureAwait(false);
+        await dormant.ThrowIfStrandedAsync(node, token).ConfigureAwait(false);
+        return wasMember;
+    }
 
     // An older release cannot follow the record, so its vote would be lost. Version 1 means no handshake yet.
     // A witness is never a learner first, so it is checked before it is a member.

@@ -28,9 +28,13 @@ internal sealed class DormantLog
         _head = log.Recovered.GetValueOrDefault(id) ?? new RecoveredGroup();
         _entries = _head.Entries.ConvertAll(entry => entry.Location);
         Membership = _head.MembershipOr(Membership.None);
+        IsEmpty = _head.LastId == LogId.Zero;
         _head.ReleaseEntries();
         Account();
     }
+
+    /// <summary>Gets whether the log had neither an entry nor a snapshot at the start.</summary>
+    public bool IsEmpty { get; }
 
     /// <summary>Gets the latest members in the log; none if they are still the founders.</summary>
     public Membership Membership { get; private set; }
