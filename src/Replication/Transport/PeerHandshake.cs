@@ -97,7 +97,8 @@ public sealed class PeerHandshake
 
         if (peer.NodeId == own.NodeId)
         {
-            return $"the peer identifies as node {peer.NodeId}, which is this node: correct its node id or the address";
+            return $"the peer identifies as node {peer.NodeId}, which is this node: unless it is replacing a node at "
+                + "the same address, correct its node id or the address";
         }
 
         if (_directory.Refuses(peer.NodeId))
