@@ -17,7 +17,7 @@ internal static class CatalogReconciler
     private const long VersionGap = 1L << 32;
     private const int DefaultReplicas = 3;
 
-    // Such a group has been founded, so no node may found it again.
+    // The founders of a group whose real ones no survivor knows. No node may found it again.
     private static readonly Membership NoFounder = new([new RaftMember(new NodeId(int.MaxValue))]);
 
     /// <summary>Adds the groups of the catalog that a survivor holds, but whose creation none remembers. Nodes
@@ -27,6 +27,10 @@ internal static class CatalogReconciler
         ILookup<string, GroupRecord> held = replicas.Select(each => each.Record)
             .Where(record => record.IsFromCatalog && !state.Removed.Contains(record.Id))
             .ToLookup(record => record.Name, StringComparer.Ordinal);
+
+        // A founder that creates its replica after the recovery cannot learn the members from the log.
+        ILookup<GroupId, Membership> founders = replicas.Where(each => each.Is(ReplicaTraits.HasFounders))
+            .ToLookup(each => each.Record.Id, each => each.Members);
         foreach (GroupRecord found in held.Select(same => same.First()))
         {
             if (state.Groups.ContainsKey(found.Name) || state.GroupsOf(found.OptionsName).Length > 0)
@@ -44,7 +48,7 @@ internal static class CatalogReconciler
                 GroupId id = held[name].FirstOrDefault()?.Id ?? GroupId.FromName($"{name} {found.Id}");
                 GroupRecord record = new(id, name, found.Kind)
                 {
-                    Founders = NoFounder,
+                    Founders = founders[id].FirstOrDefault(NoFounder),
                     Epoch = found.Epoch,
                     IsFromCatalog = true,
                     IsPlaced = found.IsPlaced,

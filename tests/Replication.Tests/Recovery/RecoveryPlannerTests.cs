@@ -85,6 +85,24 @@ public sealed class RecoveryPlannerTests
         Assert.Equal(4, catalog.Placement.Groups.Count(group => group.Nodes.Count == 0));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_late_founder_of_a_forgotten_group_starts_with_the_members_unless_the_log_has_them(bool hasFounders)
+    {
+        ReplicaFacts held = Replica(1, Voters(1, 2, 3), Id(0, 0)) with
+        {
+            Record = Group with { IsFromCatalog = true, IsPlaced = true },
+            Traits = ReplicaTraits.Eligible | (hasFounders ? ReplicaTraits.HasFounders : ReplicaTraits.None),
+        };
+        CatalogMachine catalog = NewCatalog();
+
+        catalog.Apply(RecoveryPlanner.Plan(Survey(held), 1).Groups[0].Command.AsMemory(2));
+
+        Assert.Equal(
+            hasFounders ? held.Members : Membership.None, catalog.State.Groups[Group.Name].Group.FoundersOn(new(2)));
+    }
+
     [Fact]
     public void Packets_survive_a_round_trip_and_damaged_ones_are_rejected_cleanly()
     {

@@ -48,4 +48,7 @@ internal enum ReplicaTraits : byte
 
     /// <summary>The commit rule needs a lost member.</summary>
     UnableWithSurvivors = 64,
+
+    /// <summary>Its members are the founders, which no entry of its log names.</summary>
+    HasFounders = 128,
 }

@@ -35,7 +35,8 @@ internal sealed class ReplicaRecovery(ReplicaGroup replica, RaftCore core, Group
             | If(self is not null && last.Index.Value > blank, ReplicaTraits.Complete)
             | If(replica.Repair is { IsActive: true }, ReplicaTraits.Damaged)
             | If(core.Config.CommitRule.Obstacle([alone]) is not null, ReplicaTraits.UnableAlone)
-            | If(core.Config.CommitRule.Obstacle(survivors) is not null, ReplicaTraits.UnableWithSurvivors);
+            | If(core.Config.CommitRule.Obstacle(survivors) is not null, ReplicaTraits.UnableWithSurvivors)
+            | If(members.Members.Count > 0 && Raft.MembershipIndex == LogIndex.Zero, ReplicaTraits.HasFounders);
         LogId committed = new(core.TermAt(Raft.CommitIndex), Raft.CommitIndex);
         return new(Self, record, Raft.CurrentTerm, committed, core.ListTail(), log.LastTimestamp, members, traits);
 
