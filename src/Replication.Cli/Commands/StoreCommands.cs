@@ -167,8 +167,8 @@ internal static class StoreCommands
         {
             throw new NodeException(
                 ExitCode.NotDone,
-                $"'{name}' is not in the catalog: it is defined at startup, was created per node, or was restored. "
-                    + "Unless it is defined at startup, 'replication store create' adds it with its data.");
+                $"'{name}' is not in the catalog: it was created per node, restored, or declared earlier. Add it "
+                    + "with 'replication store create', which keeps its data. Then delete it.");
         }
 
         Confirmation.Require(

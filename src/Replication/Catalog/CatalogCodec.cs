@@ -23,6 +23,8 @@ internal static class CatalogCodec
     private const byte QueryTag = 4;
     private const byte ReportTag = 5;
     private const byte RecordTag = 6;
+    private const byte DeclaredQueryTag = 7;
+    private const byte DeclaredReportTag = 8;
 
     /// <summary>Writes a command or a snapshot.</summary>
     /// <param name="changes">The creations, removals and floors.</param>
@@ -60,7 +62,8 @@ internal static class CatalogCodec
         ArrayBufferWriter<byte> buffer = new();
         MessagePackWriter writer = new(buffer);
         writer.Write(
-            packet is RecordReport ? RecordVersion
+            packet is RecordReport or StoreQuery { AsksDeclared: true } or StoreReport { IsDeclared: true }
+                ? RecordVersion
             : packet is StoreQuery or StoreReport ? UpgradedVersion : VersionOf((packet as CatalogSync)?.Page ?? []));
         switch (packet)
         {
@@ -91,12 +94,12 @@ internal static class CatalogCodec
                 WriteReport(ref writer, report);
                 break;
             case StoreQuery query:
-                writer.Write(QueryTag);
+                writer.Write(query.AsksDeclared ? DeclaredQueryTag : QueryTag);
                 writer.Write(query.Round);
                 writer.WriteText(query.Store);
                 break;
             case StoreReport report:
-                writer.Write(ReportTag);
+                writer.Write(report.IsDeclared ? DeclaredReportTag : ReportTag);
                 writer.Write(report.Round);
                 writer.Write(report.HoldsUpgrade);
                 writer.Write(report.IsDiskFull);
@@ -112,7 +115,8 @@ internal static class CatalogCodec
     public static CatalogPacket ReadPacket(ReadOnlyMemory<byte> bytes)
     {
         StrictReader reader = Open(bytes);
-        CatalogPacket packet = reader.ReadByte() switch
+        byte tag = reader.ReadByte();
+        CatalogPacket packet = tag switch
         {
             SyncTag => new CatalogSync(
                 ReadCatalog(ref reader) ?? throw Malformed("no catalog"), ReadCount(ref reader), ReadCount(ref reader),
@@ -122,9 +126,15 @@ internal static class CatalogCodec
                 reader.ReadInt64(), new(ReadBallot(ref reader), ReadBallot(ref reader), ReadCatalog(ref reader)),
                 ReadCatalog(ref reader), NumberList.Read(ref reader)),
             RecordTag => ReadReport(ref reader),
-            QueryTag => new StoreQuery(reader.ReadInt64(), reader.ReadString() ?? ""),
-            ReportTag => new StoreReport(
-                reader.ReadInt64(), reader.ReadBoolean(), reader.ReadBoolean(), ReadReplicas(ref reader)),
+            QueryTag or DeclaredQueryTag => new StoreQuery(reader.ReadInt64(), reader.ReadString() ?? "")
+            {
+                AsksDeclared = tag == DeclaredQueryTag,
+            },
+            ReportTag or DeclaredReportTag => new StoreReport(
+                reader.ReadInt64(), reader.ReadBoolean(), reader.ReadBoolean(), ReadReplicas(ref reader))
+            {
+                IsDeclared = tag == DeclaredReportTag,
+            },
             _ => throw Malformed("an unknown kind"),
         };
         return reader.End ? packet : throw Malformed("trailing bytes");

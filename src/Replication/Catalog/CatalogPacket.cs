@@ -37,7 +37,11 @@ internal sealed record FoundingReply(long Round, CatalogVote Vote, GroupRecord? 
 /// <summary>Asks a node about itself and its replicas of one store. Only release 0.3 reads it.</summary>
 /// <param name="Round">Identifies the query in replies.</param>
 /// <param name="Store">The name of a store or log; empty for none.</param>
-internal sealed record StoreQuery(long Round, string Store) : CatalogPacket;
+internal sealed record StoreQuery(long Round, string Store) : CatalogPacket
+{
+    /// <summary>Gets whether it also asks if the node declares the store. Release 0.3 cannot read that.</summary>
+    public bool AsksDeclared { get; init; }
+}
 
 /// <summary>The reply to a <see cref="StoreQuery"/>.</summary>
 /// <param name="Round">That of the query.</param>
@@ -45,7 +49,11 @@ internal sealed record StoreQuery(long Round, string Store) : CatalogPacket;
 /// <param name="IsDiskFull">Whether its disk is below the reserve.</param>
 /// <param name="Replicas">Its groups with the name of the store or of a partition.</param>
 internal sealed record StoreReport(long Round, bool HoldsUpgrade, bool IsDiskFull, ReplicaReport[] Replicas)
-    : CatalogPacket;
+    : CatalogPacket
+{
+    /// <summary>Gets whether the sender was asked, and has the store in its startup definition.</summary>
+    public bool IsDeclared { get; init; }
+}
 
 /// <summary>One replica in a <see cref="StoreReport"/>.</summary>
 /// <param name="Group">Its group.</param>

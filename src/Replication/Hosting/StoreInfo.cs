@@ -10,8 +10,8 @@ namespace Replication.Hosting;
 /// </param>
 public sealed record StoreInfo(string Name, GroupKind Kind, GroupId Id, bool IsInCatalog)
 {
-    /// <summary>Gets whether the cluster has recorded it from a startup definition, which a deploy may have dropped
-    /// since. It is then on every node, unless it is placed or pinned.</summary>
+    /// <summary>Gets whether it comes from a startup definition, which a deploy may have dropped since. With the
+    /// cluster record, it is then on every node, unless it is placed or pinned.</summary>
     public bool IsDeclared { get; init; }
 
     /// <summary>Gets how many nodes should hold it, or each of its partitions; null if it is not placed.</summary>

@@ -21,6 +21,8 @@ public sealed class CatalogStateTests
         new StoreQuery(9, "a"),
         new StoreReport(9, true, false, [new(new(8), 2, true, 3)]),
         new CatalogSync(Own, 5, 3, Partitions(8, "a", 1)),
+        new StoreQuery(9, "a") { AsksDeclared = true },
+        new StoreReport(9, false, false, []) { IsDeclared = true },
     ];
 
     [Fact]

@@ -168,6 +168,7 @@ public sealed class CatalogTests
         await Assert.ThrowsAsync<ArgumentException>("kind", () => host.CreateStoreAsync("a", GroupKind.StateMachine));
         await AssertConflictAsync("startup definition", host.CreateStoreAsync(Store));
         await AssertConflictAsync("startup definition", host.DeleteStoreAsync(Store));
+        Assert.All(await host.ListStoresAsync(), store => Assert.True(store.IsDeclared));
         await AssertConflictAsync("as a ReplicatedLog", host.CreateStoreAsync("audit"));
         Assert.Equal(hasRecord, cluster.DiskOf(1).List("").Contains("catalog-vote"));
 

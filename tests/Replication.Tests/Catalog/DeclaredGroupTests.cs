@@ -187,6 +187,26 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task No_node_deletes_a_store_that_another_may_declare()
+    {
+        await StartAsync(3);
+        await (await DeployAsync(1, isNextVersion: true)).KeyValueStore(Added).PutStringAsync("1", "paid");
+        await UntilAsync(() => Node(3).Groups.Contains(Added));
+        Assert.Equal(await Node(1).ListStoresAsync(), await Node(3).ListStoresAsync());
+
+        CatalogException declared = await Assert.ThrowsAsync<CatalogException>(() => Node(3).DeleteStoreAsync(Added));
+        await _cluster.StopNodeAsync(Node(1));
+        CatalogException silent = await Assert.ThrowsAsync<CatalogException>(() => Node(3).DeleteStoreAsync(Added));
+
+        Assert.Contains("startup definition of node 1,", declared.Message, StringComparison.Ordinal);
+        Assert.Equal(CatalogError.MembersNotReady, silent.Error);
+        Assert.Equal("paid", await Node(3).KeyValueStore(Added).GetStringAsync("1"));
+        _isNextVersion = false;
+        await _cluster.StartNodeAsync(1);
+        Assert.True(await Node(3).DeleteStoreAsync(Added));
+    }
+
+    [Fact]
     public async Task A_node_that_joins_with_a_declaration_gets_the_store_that_was_created_under_its_name()
     {
         await StartAsync(1);

@@ -52,7 +52,7 @@ internal sealed class CatalogAgent : IAsyncDisposable
         _placing = new PlacementLoop(host, runtime, _replica, client, TryAsync);
         CatalogWaits waits = new(host, _placing);
         PlacedStores placed = new(host, _replica, client, waits, _survey, gate);
-        Calls = new CatalogCalls(host, _replica, client, waits, placed);
+        Calls = new CatalogCalls(host, _replica, client, waits, placed, _survey);
         Placement = new HostPlacement(host, _replica, client, gate, _placing.Agent);
         PlacementDescription description = new(host, Placement);
         NodeChanges nodes = new(

@@ -10,7 +10,8 @@ namespace Replication.Hosting.Cataloging;
 
 /// <summary>Creates, lists and deletes the cluster's stores and logs. Thread-safe.</summary>
 internal sealed class CatalogCalls(
-    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogWaits waits, PlacedStores placed)
+    CatalogContext host, CatalogReplica replica, CatalogClient client, CatalogWaits waits, PlacedStores placed,
+    StoreSurvey survey)
 {
     /// <summary>Gets or sets what changes replica counts. It is set before any call.</summary>
     public ReplicaCounts Counts { get; set; } = null!;
@@ -87,7 +88,7 @@ internal sealed class CatalogCalls(
                 IEnumerable<StoreInfo> others = hosted
                     .Where(group => group.Kind != GroupKind.StateMachine && !state.Groups.ContainsKey(group.Name)
                         && !state.Removed.Contains(group.Id))
-                    .Select(group => InfoOf(group) with { IsInCatalog = false });
+                    .Select(each => InfoOf(each) with { IsInCatalog = false, IsDeclared = host.Declares(each.Name) });
                 return
                 [
                     .. StoreListing.Of(state).Select(store => Describe(store, state.GroupsOf(store.Name)))
@@ -119,6 +120,12 @@ internal sealed class CatalogCalls(
 
     private static CatalogException Conflict(string message) => new(CatalogError.NameConflict, message);
 
+    private static string Name(NodeId[] nodes) => $"node{(nodes.Length == 1 ? "" : "s")} {string.Join(", ", nodes)}";
+
+    private static string ExplainDeclared(string name, params NodeId[] nodes) =>
+        $"'{name}' is in the startup definition of {Name(nodes)}, so the catalog does not delete it. Deploy "
+        + "without the declaration first.";
+
     private async Task<StoreInfo> CreateCheckedAsync(
         string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
     {
@@ -143,7 +150,7 @@ internal sealed class CatalogCalls(
             if (replica.State.GroupsOf(name) is [var listed, ..])
             {
                 StoreListing.Require(StoreListing.InfoOf(listed), kind, new StoreLayout());
-                if (listed.Source == GroupSource.Declared && IsDefined(name))
+                if (listed.Source == GroupSource.Declared && host.Declares(name))
                 {
                     throw DefinedAtStartup(name);
                 }
@@ -174,7 +181,7 @@ internal sealed class CatalogCalls(
             throw Conflict($"'{name}' already exists on node {host.Self} as a {own.Kind}. Choose another name.");
         }
 
-        return own is null ? null : !IsDefined(name) ? own with { IsSeeded = false } : throw DefinedAtStartup(name);
+        return own is null ? null : !host.Declares(name) ? own with { IsSeeded = false } : throw DefinedAtStartup(name);
     }
 
     private CatalogException DefinedAtStartup(string name) =>
@@ -188,14 +195,25 @@ internal sealed class CatalogCalls(
             : store;
 
     private bool IsDeclared(CatalogChange[] groups) =>
-        groups is [{ Group: { IsFromCatalog: false } only }] && IsDefined(only.Name);
+        groups is [{ Group: { IsFromCatalog: false } only }] && host.Declares(only.Name);
 
-    private string ExplainDeclared(string name) =>
-        $"'{name}' is in the startup definition of node {host.Self}, so the catalog does not delete it. Deploy "
-        + "without the declaration first.";
+    // A silent node may be running, and a deletion cannot be undone.
+    private async Task RequireUndeclaredAsync(string name, CancellationToken token)
+    {
+        (NodeId[] declaring, NodeId[] silent) = await survey.FindDeclaringAsync(name, token).ConfigureAwait(false);
+        if (declaring.Length > 0)
+        {
+            throw Conflict(ExplainDeclared(name, declaring));
+        }
 
-    private bool IsDefined(string name) => host.Definition.KeyValueStores.Contains(name)
-        || host.Definition.ReplicatedLogs.Contains(name) || host.Definition.StateMachines.ContainsKey(name);
+        if (silent.Length > 0)
+        {
+            throw new CatalogException(
+                CatalogError.MembersNotReady,
+                $"'{name}' was not deleted: {Name(silent)} did not respond, and may still declare it. Start, replace "
+                    + "or remove each such node first.");
+        }
+    }
 
     private async Task<GroupRecord> NewGroupAsync(
         HostedGroup catalog, string name, GroupKind kind, Func<Membership, Task>? approve, CancellationToken token)
@@ -238,7 +256,7 @@ internal sealed class CatalogCalls(
         GroupRecord? listed = groups.FirstOrDefault()?.Group;
         if (IsDeclared(groups))
         {
-            throw Conflict(ExplainDeclared(name));
+            throw Conflict(ExplainDeclared(name, host.Self));
         }
 
         if (listed is null && state.Groups.ContainsKey(name))
@@ -248,9 +266,14 @@ internal sealed class CatalogCalls(
 
         if (listed is null && own is not null && !state.Removed.Contains(own.Id) && (id == default || id == own.Id))
         {
-            throw Conflict(IsDefined(name)
-                ? ExplainDeclared(name)
+            throw Conflict(host.Declares(name)
+                ? ExplainDeclared(name, host.Self)
                 : $"'{name}' is not in the catalog. Create it once to add it, which keeps its data. Then delete it.");
+        }
+
+        if (groups is [{ Source: GroupSource.Declared } declared] && (id == default || id == declared.Group.Id))
+        {
+            await RequireUndeclaredAsync(name, token).ConfigureAwait(false);
         }
 
         bool isDeleted = listed is not null && (id == default || id == listed.Id)

@@ -77,6 +77,9 @@ internal sealed record CatalogContext(
     public bool SpeaksPlacement(NodeId node) =>
         node == Self || Definition.Transport.ProtocolVersionOf(node) >= GroupFormat.ProtocolOf(GroupFormat.Upgraded);
 
+    /// <summary>Tells whether this node's startup definition has a name.</summary>
+    public bool Declares(string name) => DeclaredGroups.List(Definition).Any(group => group.Name == name);
+
     /// <summary>Tells whether the residency rules allow a store on a node.</summary>
     public bool Allows(string store, NodeId node) =>
         Definition.Transport is not IPlacementPolicy policy || policy.AllowsPlacement(store, node);

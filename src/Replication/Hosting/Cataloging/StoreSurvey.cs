@@ -21,10 +21,60 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
 
     /// <summary>Repeats a query until a condition holds, given the reports so far and the time spent.</summary>
     /// <returns>The latest report of each node that replied. All were made during the call.</returns>
-    public async Task<Dictionary<NodeId, StoreReport>> RunAsync(
-        string store, Func<Dictionary<NodeId, StoreReport>, TimeSpan, bool> isDone, CancellationToken token)
+    public Task<Dictionary<NodeId, StoreReport>> RunAsync(
+        string store, Func<Dictionary<NodeId, StoreReport>, TimeSpan, bool> isDone, CancellationToken token) =>
+        RunAsync(new StoreQuery(Random.Shared.NextInt64(), store), isDone, token);
+
+    /// <summary>Asks every node whether it declares a store. All must run release 0.4.</summary>
+    /// <returns>The nodes that do, and those that did not reply in time.</returns>
+    public async Task<(NodeId[] Declaring, NodeId[] Silent)> FindDeclaringAsync(string store, CancellationToken token)
     {
-        StoreQuery query = new(Random.Shared.NextInt64(), store);
+        Dictionary<NodeId, StoreReport> reports = await RunAsync(
+            new StoreQuery(Random.Shared.NextInt64(), store) { AsksDeclared = true },
+            (replies, waited) => waited > Patience || host.Nodes().All(replies.ContainsKey), token)
+            .ConfigureAwait(false);
+        NodeId[] declaring = [.. reports.Where(each => each.Value.IsDeclared).Select(each => each.Key).Order()];
+        return (declaring, [.. host.Nodes().Except(reports.Keys)]);
+    }
+
+    public void Receive(NodeId from, StoreReport report)
+    {
+        if (_rounds.TryGetValue(report.Round, out ConcurrentDictionary<NodeId, StoreReport>? received))
+        {
+            received[from] = report;
+        }
+    }
+
+    public StoreReport Answer(StoreQuery query)
+    {
+        ReplicaHostOptions options = host.Definition.Options;
+        IEnumerable<HostedGroup> groups = host.Groups.Names.Where(name => PartitionName.StoreOf(name) == query.Store)
+            .Select(host.Groups.Find).OfType<HostedGroup>();
+        ReplicaReport[] dormant = runtime.Dormant.Find(query.Store) is { Record: not null, Log.IsEmpty: false } kept
+            ? [ReplicaReport.OfDormant(kept.Id)]
+            : [];
+        return new StoreReport(
+            query.Round,
+            (options.HoldUpgrade && !host.Groups.Level.IsPastRevisions) || !options.StoreDefaults.EnableRevisions,
+            runtime.IsDiskFull,
+            [.. groups.Select(ReportOf), .. dormant])
+        {
+            IsDeclared = query.AsksDeclared && host.Declares(query.Store),
+        };
+    }
+
+    private static ReplicaReport ReportOf(HostedGroup group)
+    {
+        GroupStatus status = group.Client.Status;
+        bool isUpgrading = group.Gate is { Format: < GroupFormat.Upgraded, IsWilling: true };
+        return new ReplicaReport(
+            group.Id, status.Raft.CurrentTerm.Value, CatalogRecovery.HasReplayed(status) && !isUpgrading,
+            group.Duties?.Machine.PublishedHead?.HighestEpoch ?? 0);
+    }
+
+    private async Task<Dictionary<NodeId, StoreReport>> RunAsync(
+        StoreQuery query, Func<Dictionary<NodeId, StoreReport>, TimeSpan, bool> isDone, CancellationToken token)
+    {
         ConcurrentDictionary<NodeId, StoreReport> received = _rounds[query.Round] = [];
         try
         {
@@ -50,37 +100,5 @@ internal sealed class StoreSurvey(CatalogContext host, HostRuntime runtime)
         {
             _rounds.TryRemove(query.Round, out _);
         }
-    }
-
-    public void Receive(NodeId from, StoreReport report)
-    {
-        if (_rounds.TryGetValue(report.Round, out ConcurrentDictionary<NodeId, StoreReport>? received))
-        {
-            received[from] = report;
-        }
-    }
-
-    public StoreReport Answer(StoreQuery query)
-    {
-        ReplicaHostOptions options = host.Definition.Options;
-        IEnumerable<HostedGroup> groups = host.Groups.Names.Where(name => PartitionName.StoreOf(name) == query.Store)
-            .Select(host.Groups.Find).OfType<HostedGroup>();
-        ReplicaReport[] dormant = runtime.Dormant.Find(query.Store) is { Record: not null, Log.IsEmpty: false } kept
-            ? [ReplicaReport.OfDormant(kept.Id)]
-            : [];
-        return new StoreReport(
-            query.Round,
-            (options.HoldUpgrade && !host.Groups.Level.IsPastRevisions) || !options.StoreDefaults.EnableRevisions,
-            runtime.IsDiskFull,
-            [.. groups.Select(ReportOf), .. dormant]);
-    }
-
-    private static ReplicaReport ReportOf(HostedGroup group)
-    {
-        GroupStatus status = group.Client.Status;
-        bool isUpgrading = group.Gate is { Format: < GroupFormat.Upgraded, IsWilling: true };
-        return new ReplicaReport(
-            group.Id, status.Raft.CurrentTerm.Value, CatalogRecovery.HasReplayed(status) && !isUpgrading,
-            group.Duties?.Machine.PublishedHead?.HighestEpoch ?? 0);
     }
 }
