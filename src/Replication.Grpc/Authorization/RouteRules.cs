@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using Google.Protobuf.Collections;
 using Replication.Access;
 using Replication.Geo.State;
 using Replication.Grpc.Api.V1;
@@ -189,13 +190,18 @@ internal sealed class RouteRules
         Change<RebalanceRequest>("Rebalance", r => r.Cancel ? " cancel" : "");
         Add<RecoverRequest>("ClusterRecovery/Recover", (call, r) =>
         {
-            string steps = string.Concat(r.LostNodes.Take(16).Select(node => $" -{node}"));
+            string steps = string.Concat(r.LostNodes.Take(16).Select(node => $" -{node}"))
+                + Listed("fill", r.Fill) + Listed("empty", r.Empty);
             (call with { Operation = call.Operation + steps + (r.AcceptDataLoss.Length > 0 ? "" : " plan") })
                 .Demand(Write | Admin, AccessPolicy.AllStores);
         });
         Add<ChangeNodesRequest>(
             "ClusterNodes/ChangeNodes",
             (call, r) => Describe(call, r.Change ?? new()).Demand(Admin, AccessPolicy.AllStores));
+
+        static string Listed(string action, RepeatedField<string> groups) => groups.Count == 0 ? ""
+            : $" {action} {string.Join(',', groups.Take(16).Select(group => DisplayText.Of(group, 128)))}"
+                + (groups.Count > 16 ? $" and {groups.Count - 16} more" : "");
 
         void Change<T>(string method, Func<T, string> describe) => Add<T>("ClusterNodes/" + method, (call, request) =>
             (call with { Operation = call.Operation + describe(request) }).Demand(Admin, AccessPolicy.AllStores));

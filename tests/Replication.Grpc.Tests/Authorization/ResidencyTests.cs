@@ -74,6 +74,15 @@ public sealed class ResidencyTests : GuardedNodeTest
     }
 
     [Fact]
+    public async Task The_audit_of_a_recovery_names_its_groups()
+    {
+        await Assert.ThrowsAsync<Errors.ClusterException>(
+            () => As("root").Recovery.RecoverAsync(new() { Fill = { "a", "b" }, Empty = { "c" } }, default));
+
+        await AuditedAsync(audited => audited.Operation == "ClusterRecovery/Recover fill a,b empty c plan");
+    }
+
+    [Fact]
     public async Task A_link_copies_only_what_its_region_may_store_and_stops_after_a_reload()
     {
         await using Site eu = await StartAsync("eu", Open + KeptInEurope), us = await StartAsync("us", Open);

@@ -224,9 +224,15 @@ public sealed class LostNodesTests : IDisposable
         await one.Recovery.RecoverAsync(Request(2, 3), default);
         await Assert.ThrowsAsync<QuorumUnavailableException>(
             () => one.OpenStore(stores[0]).GetStringAsync(KeyOf(stores[0]), ReadConsistency.Eventual));
-        await RefusedAsync(one, Request() with { Empty = [one.Groups[0]] }, "is not one");
-        await one.Recovery.RecoverAsync(
-            Request() with { Fill = [stores[0], logs[0]], Empty = [stores[1], logs[1]], Backups = backups }, default);
+        await RefusedAsync(one, Request() with { Empty = [one.Groups[0]] }, "cannot be filled or emptied");
+        CatalogException lost = await Assert.ThrowsAsync<CatalogException>(
+            () => one.CreateStoreAsync("p", GroupKind.KeyValueStore, new StoreLayout { Replicas = 1, Partitions = 3 }));
+        Assert.Contains("--fill", lost.Message, StringComparison.Ordinal);
+        RecoveryRequest replace =
+            Request() with { Fill = [stores[0], logs[0]], Empty = [stores[1], logs[1]], Backups = backups };
+        await one.Recovery.RecoverAsync(replace, default);
+        Assert.Equal(4, (await one.Recovery.RecoverAsync(replace, default)).Repeated.Count);
+        await RefusedAsync(one, Request() with { Empty = [stores[0]] }, "Every group has a survivor");
         InMemoryFileSystem crashed = cluster.DiskOf(1).CrashClone();
         await cluster.StopNodeAsync(one);
         one = await cluster.StartNodeAsync(1, crashed);
@@ -266,7 +272,7 @@ public sealed class LostNodesTests : IDisposable
         await Assert.ThrowsAsync<BackupException>(() => one.Recovery.RecoverAsync(fill, default));
         Assert.Contains("Node 1 is filling", rival?.Message, StringComparison.Ordinal);
 
-        await RefusedAsync(two, Request() with { Empty = lost }, $"'{lost[0]}' is not one");
+        await RefusedAsync(two, Request() with { Empty = lost }, $"'{lost[0]}' cannot be filled");
         await one.Recovery.RecoverAsync(fill with { Backups = backups.Connect() }, default);
         Assert.Equal(lost, await Task.WhenAll(lost.Select(group => ReadAsync(two, group))));
     }

@@ -199,8 +199,9 @@ internal sealed class PlacedStores(
         {
             throw new CatalogException(CatalogError.NameConflict, Placement.Find(gone.Id) is null
                 ? $"'{store.Name}' was deleted during this call."
-                : $"'{store.Name}' exists, but a quorum recovery lost '{gone.Name}'. Export what remains, and delete "
-                    + "it before you create it again.");
+                : $"'{store.Name}' exists, but a quorum recovery lost '{gone.Name}'. " + (Placement.HasRecord
+                    ? "Run 'replication recover' with --fill to restore it from a backup, or with --empty."
+                    : "Export what remains, and delete it before you create it again."));
         }
 
         if (waiting is [var late, ..])

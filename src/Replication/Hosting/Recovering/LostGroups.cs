@@ -62,8 +62,8 @@ internal sealed class LostGroups(CatalogContext host, RecoveryLoop loop)
         string[] lost = [.. plan.Groups.Where(group => group.Source.IsNone).Select(group => group.Name)];
         GroupRecord? record = loop.Known.Catalog.Groups.GetValueOrDefault(name)?.Group;
         string? problem = !lost.Contains(name)
-            ? $"Only a group without a surviving replica can be filled or emptied, and '{name}' is not one. "
-                + (lost is [] ? "There is none." : $"Those are: {string.Join(", ", lost)}.")
+            ? $"'{name}' cannot be filled or emptied: it has a surviving replica, or is not the name of a group. "
+                + (lost is [] ? "Every group has a survivor." : $"These have none: {string.Join(", ", lost)}.")
             : record is null
                 ? $"'{name}' is not a store or log of this node's catalog. Recover without it first. A state machine "
                     + "or per-node group needs a new name, or a restore of the cluster."

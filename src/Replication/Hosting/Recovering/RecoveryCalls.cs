@@ -25,7 +25,9 @@ internal sealed record RecoveryRequest(IReadOnlyList<NodeId> Lost, Guid Consent)
 /// <summary>What a recovery did or would do.</summary>
 /// <param name="Run">Its first run.</param>
 /// <param name="Replacements">The sources of the filled and emptied groups.</param>
-internal sealed record RecoveryResult(RecoveryRun Run, IReadOnlyList<Replacement> Replacements);
+/// <param name="Repeated">The groups that the last recovery had already filled or emptied as requested.</param>
+internal sealed record RecoveryResult(
+    RecoveryRun Run, IReadOnlyList<Replacement> Replacements, IReadOnlyList<string> Repeated);
 
 /// <summary>Runs <c>replication recover</c> on a host. Thread-safe.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
@@ -88,10 +90,16 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
         using var connection = scheduled as IDisposable;
         LostGroups lost = new(host, loop);
         List<Replacement> replacements = [];
+        List<string> repeated = [];
         foreach (string group in request.Fill.Union(request.Empty))
         {
             IBackupStorage? backups = request.Fill.Contains(group) ? request.Backups ?? scheduled : null;
-            if (!LostGroups.IsInstalled(run.Plan!, group, hasBackup: backups is not null))
+            if (run.IsNeedless && run.Plan!.Groups.All(each => each.Name != group) && Progress.Plan is { } last
+                && LostGroups.IsInstalled(last, group, hasBackup: backups is not null))
+            {
+                repeated.Add(group);
+            }
+            else if (!LostGroups.IsInstalled(run.Plan!, group, hasBackup: backups is not null))
             {
                 replacements.Add(await lost.PlanAsync(run.Plan!, group, backups, token).ConfigureAwait(false));
             }
@@ -112,6 +120,6 @@ internal sealed class RecoveryCalls(CatalogContext host, RecoveryLoop loop, Cata
                 each => !second.Plan!.Groups.Any(g => g.Name == each.Group && g.Source == host.Self));
         }
 
-        return new RecoveryResult(run, replacements);
+        return new RecoveryResult(run, replacements, repeated);
     }
 }
