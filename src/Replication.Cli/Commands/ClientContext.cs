@@ -119,6 +119,10 @@ internal sealed class ClientContext
             : " The default endpoints are those of 'replication dev': start it, or give --endpoints."),
         error);
 
+    /// <summary>Tells whether the failure of a first call may mean that no node responded.</summary>
+    public static bool IsConnectionFailure(ReplicationException error) =>
+        error is not (AccessDeniedException or QuorumUnavailableException { IsNodeStarting: true });
+
     public static IEnumerable<Uri> EndpointsOf(NodeSettings settings) => settings.Change.Endpoints.Count > 0
         ? settings.Change.Endpoints
         : DevCluster.Addresses(DevCluster.DefaultPort, DevCluster.DefaultNodes, settings.DefaultScheme);
@@ -168,7 +172,7 @@ internal sealed class ClientContext
         {
             return _groups = await Terminal.WithProgressAsync("Connecting", Client.GetGroupsAsync());
         }
-        catch (ReplicationException e) when (e is not AccessDeniedException)
+        catch (ReplicationException e) when (IsConnectionFailure(e))
         {
             throw new ReplicationException(
                 $"Cannot reach {string.Join(", ", EndpointsOf(Settings))}. {WithTlsHint(e.Message)}", e);

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using Replication.Access;
 using Replication.Cli.Output;
 using Replication.Errors;
 using Replication.Grpc;
@@ -74,7 +73,7 @@ internal static class DoctorCommand
             Examination examination = new(client.CreateSurvey(), options, TimeProvider.System);
             return await Terminal.WithProgressAsync("Checking the cluster", examination.RunAsync());
         }
-        catch (ReplicationException e) when (e is not AccessDeniedException)
+        catch (ReplicationException e) when (ClientContext.IsConnectionFailure(e))
         {
             throw new ReplicationException(context.WithTlsHint(e.Message), e);
         }

@@ -29,10 +29,9 @@ internal static class RecoverCommand
 
     // Consent must be given each time, so it is not read from a configuration file or the environment.
     private static readonly Option<string> Accept = CommandLine.Option(
-        "--accept-data-loss", "UUID", "the cluster that may lose acknowledged data; without it, only the plan is shown",
-        text => Guid.TryParse(text, out Guid id) && id != Guid.Empty
-            ? text
-            : throw new FormatException("the cluster's id is expected"));
+        "--accept-data-loss", "CLUSTER",
+        "the id or name of the cluster that may lose acknowledged data; without it, only the plan is shown",
+        text => $"{ClusterText.IdOf(text)}");
 
     public static Command Create() => ClientContext.Define(
         new Command("recover", "UNSAFE: continue from the running nodes after others are lost for good.")
@@ -61,6 +60,8 @@ internal static class RecoverCommand
         }
 
         bool isAccepted = request.AcceptDataLoss.Length > 0;
+        using IDisposable interrupt = Terminal.OnInterrupt(
+            isAccepted ? "The recovery may be unfinished. Run the command again to continue." : "Nothing was changed.");
         RecoverResponse plan = await CallAsync(context, request, isAccepted ? "Recovering" : "Planning");
         Print(context, plan, isAccepted);
         if (!isAccepted && !plan.Unchanged)

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Runtime.InteropServices;
 using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Errors;
@@ -15,6 +14,8 @@ namespace Replication.Cli.Commands;
 /// <summary>Adds, replaces, drains, removes and lists a cluster's nodes, and balances its replicas.</summary>
 internal static class ScalingCommands
 {
+    private const string Repeat = "The change may be incomplete. Run the command again to continue.";
+
     // The default scheme depends on other options, so these texts are read again later.
     private static readonly Argument<string> Member = CommandLine.Argument(
         "NODE", $"{SettingText.NewNodeForm}; with ID= in front for a node from 'init --join true'", text =>
@@ -41,12 +42,14 @@ internal static class ScalingCommands
 
     public static Command Node() => new("node", "Add, replace, drain, remove and list the nodes of a cluster.")
     {
-        Define(new("add", "Add an empty, waiting node under a new id.") { Member }, AddAsync)
+        Define(new("add", "Add an empty, waiting node under a new id.") { Member }, AddAsync, Repeat)
             .WithSettings("ChangeTimeout", "RegionPriorities"),
-        Define(new("replace", "Replace a dead or live node with an empty, waiting one.") { Id, Empty }, ReplaceAsync)
+        Define(
+            new("replace", "Replace a dead or live node with an empty, waiting one.") { Id, Empty }, ReplaceAsync,
+            Repeat)
             .WithSettings("ChangeTimeout", "RegionPriorities"),
         Define(new("drain", "Move all placed replicas off a live or dead node.") { Id, Cancel, NoWait }, DrainAsync),
-        Define(new("remove", "Remove a drained node.") { Id }, RemoveAsync).WithSettings("ChangeTimeout"),
+        Define(new("remove", "Remove a drained node.") { Id }, RemoveAsync, Repeat).WithSettings("ChangeTimeout"),
         Define(new("list", "List the nodes with their roles and replicas."), ListAsync),
     };
 
@@ -54,9 +57,11 @@ internal static class ScalingCommands
         new("rebalance", "Spread the placed replicas evenly over the nodes.") { DryRun, Status, Cancel, NoWait },
         RebalanceAsync);
 
-    private static Command Define(Command command, Func<ClientContext, Task> action) => ClientContext.Define(
-        command,
-        async context =>
+    private static Command Define(Command command, Func<ClientContext, Task> action, string? ifInterrupted = null)
+    {
+        return ClientContext.Define(command, RunAsync, hasStore: false);
+
+        async Task RunAsync(ClientContext context)
         {
             Option<bool>[] modes = [.. command.Options.OfType<Option<bool>>().Where(context.Arguments.GetValue)];
             if (modes.Length > 1)
@@ -64,10 +69,11 @@ internal static class ScalingCommands
                 throw new FormatException($"{modes[0].Name} and {modes[1].Name} cannot be combined. Give one of them.");
             }
 
+            using IDisposable? interrupt = ifInterrupted is null ? null : Terminal.OnInterrupt(ifInterrupted);
             await context.GetGroupsAsync();
             await action(context);
-        },
-        hasStore: false);
+        }
+    }
 
     private static bool HasId(string text) => text.Split(',')[0].Contains('=', StringComparison.Ordinal);
 
@@ -116,7 +122,12 @@ internal static class ScalingCommands
     {
         ClusterPlacement placement = await context.Client.Cluster.GetPlacementAsync();
         ClusterNode? node = placement.Nodes.FirstOrDefault(each => each.Id == id);
-        string voters = IdsOf(placement.Nodes.Where(each => each.Role != MemberRole.Learner));
+        ClusterNode[] voters = [.. placement.Nodes.Where(each => each.Role != MemberRole.Learner)];
+        string roles = voters.Length > 1 ? $"The voters are nodes {IdsOf(voters)}."
+            : $"The only voter is node {IdsOf(voters)}, so the cluster tolerates no failure."
+                + (placement.Nodes.Count == 2 && node is { Role: MemberRole.Learner }
+                    ? $" Node {id} is a learner until you add a third node."
+                    : "");
         string advice = node is { IsDraining: true }
             ? $" It is draining; 'replication node drain {node.Id} --cancel' lets it hold replicas."
             : placement.Nodes.FirstOrDefault(IsStranded) is { } down && down != node ? $" {AdviceFor(down)}"
@@ -125,7 +136,7 @@ internal static class ScalingCommands
             : "";
         string result = old.IsNone ? "is in the cluster" : $"has replaced node {old}";
         context.Print(
-            $"Node {id} {result}. The voters are {voters}.{advice}",
+            $"Node {id} {result}. {roles}{advice}",
             node is null ? new() { ["node"] = id.Value } : PlacementText.JsonOf(node));
     }
 
@@ -161,19 +172,34 @@ internal static class ScalingCommands
         $"Node {down.Id} is unreachable and holds replicas. Before a rebalance, start it or, if it is lost, run "
         + $"'replication node drain {down.Id}'.";
 
-    // The signal still ends the process.
-    private static PosixSignalRegistration OnInterrupt(string advice) => PosixSignalRegistration.Create(
-        PosixSignal.SIGINT, _ => Console.Error.WriteLine($"{Environment.NewLine}Interrupted. {advice}"));
+    // The change keeps waiting, because the outage may be short.
+    private static async Task WarnWithoutMajorityAsync(ClientContext context, Task change)
+    {
+        if (await Task.WhenAny(change, Task.Delay(TimeSpan.FromSeconds(1))) == change)
+        {
+            return;
+        }
+
+        Task<ClusterPlacement> read = context.Client.Cluster.GetPlacementAsync();
+        if (await Task.WhenAny(change, read) == read && read.IsCompletedSuccessfully
+            && await read is { IsCurrent: false } placement)
+        {
+            string down = string.Join(',', placement.Nodes.Where(node => !node.IsReachable).Select(node => node.Id));
+            await Console.Error.WriteLineAsync(
+                "Warning: the cluster has no majority, and this command waits for one. Start the nodes that are down. "
+                + "If they are lost for good, press Ctrl+C and run 'replication recover --lost-nodes "
+                + $"{(down.Length > 0 ? down : "IDS")}' first.");
+        }
+    }
 
     private static async Task ChangeAsync(ClientContext context, string work, Func<ClusterAdmin, Task> change)
     {
         using ReplicationClient patient =
             new(ClientContext.OptionsOf(context.Settings, context.Settings.Change.Timeout));
-        using PosixSignalRegistration interrupt =
-            OnInterrupt($"{work} may be incomplete. Run the command again to continue.");
         try
         {
-            await Terminal.WithProgressAsync(work, change(patient.Cluster));
+            Task changing = change(patient.Cluster);
+            await Terminal.WithProgressAsync(work, Task.WhenAll(changing, WarnWithoutMajorityAsync(context, changing)));
         }
         catch (QuorumUnavailableException e)
         {
@@ -260,7 +286,7 @@ internal static class ScalingCommands
     private static async Task<(ClusterPlacement End, long Moved)> FollowAsync(
         ClusterAdmin cluster, Func<IProgress<ClusterPlacement>, Task<ClusterPlacement>> run)
     {
-        using PosixSignalRegistration interrupt = OnInterrupt(
+        using IDisposable interrupt = Terminal.OnInterrupt(
             "An accepted request continues. Follow it with 'replication rebalance --status', or repeat this command "
             + "with --cancel.");
         long before = (await cluster.GetPlacementAsync()).CompletedMoves;

@@ -3,7 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using Replication.Access;
 using Replication.Cli.Output;
-using Replication.Errors;
 using Replication.Groups;
 using Replication.Grpc;
 using Replication.Grpc.Doctor;
@@ -131,8 +130,7 @@ internal static class StatusCommand
         // A gateway appears as node 0, without groups.
         return nodes.FirstOrDefault(node => node.GatewayUptimeMs is not null) is { GatewayUptimeMs: { } uptime } gateway
             ? [gateway with { Error = null, Report = new() { UptimeMs = uptime } }]
-            : throw new ReplicationException(
-                $"Cannot reach {string.Join(", ", nodes.Select(node => node.Address))}. {nodes[0].Error}");
+            : throw new Survey(nodes).ToException();
     }
 
     private static string AddressOf(SurveyedNode node) =>

@@ -24,12 +24,14 @@ internal static class StoreUpdateCommand
         context => RunAsync(context, context.Arguments.GetRequiredValue(name)),
         hasStore: false).WithSettings("ChangeTimeout");
 
-    private static Task RunAsync(ClientContext context, string name) => context.Arguments.GetValue(Replicas) switch
+    private static async Task RunAsync(ClientContext context, string name)
     {
-        null => throw new FormatException("--replicas is missing. Give a number, or 'all'."),
-        All => UnpinAsync(context, name),
-        int count => ResizeAsync(context, name, count),
-    };
+        int count = context.Arguments.GetValue(Replicas)
+            ?? throw new FormatException("--replicas is missing. Give a number, or 'all'.");
+        using IDisposable interrupt =
+            Terminal.OnInterrupt("An accepted update continues. Run the command again to wait for it.");
+        await (count == All ? UnpinAsync(context, name) : ResizeAsync(context, name, count));
+    }
 
     private static async Task UnpinAsync(ClientContext context, string name)
     {

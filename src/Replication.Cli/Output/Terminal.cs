@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Spectre.Console;
 
 namespace Replication.Cli.Output;
@@ -62,6 +63,10 @@ internal static class Terminal
         await WithProgressAsync(description, (Task)work);
         return await work;
     }
+
+    /// <summary>Prints advice on Ctrl+C, until the result is disposed. The signal still ends the process.</summary>
+    public static IDisposable OnInterrupt(string advice) => PosixSignalRegistration.Create(
+        PosixSignal.SIGINT, _ => Console.Error.WriteLine($"{Environment.NewLine}Interrupted. {advice}"));
 
     private static IAnsiConsole Open(TextWriter writer)
     {

@@ -15,7 +15,8 @@ internal static class SettingTable
     [
         new("NodeId", "ID", "id of this node, at least 1 (run: by default, the --member with this host name)",
             (s, t) => s.Host.NodeId = Node(t)),
-        new("ClusterId", "UUID", "cluster id, the same on all nodes", (s, t) => s.Host.ClusterId = ClusterId(t)),
+        new("ClusterId", "UUID", "cluster id or ClusterName, the same on all nodes", (s, t) =>
+            s.Host.ClusterId = ClusterText.IdOf(t)),
         new("DataDirectory", "PATH", "where the node keeps its files", (s, t) => s.DataDirectory = Path(t)),
         new("Listen", "IP:PORT", "where to listen; port 0 takes a free one (default: the member's address)", (s, t) =>
             s.Listen = EndPoint(t)),
@@ -69,7 +70,7 @@ internal static class SettingTable
         new("AllowPlaintextBeyondLoopback", "BOOL", "allow unencrypted traffic: anyone on the network can read and "
             + "change it (false)", (s, t) => s.Network.AllowPlaintextBeyondLoopback = Flag(t)),
         new("AcceptDataLoss", "UUID", "recover-quorum only: the cluster that may lose acknowledged data", (s, t) =>
-            s.AcceptDataLoss = ClusterId(t)),
+            s.AcceptDataLoss = ClusterText.IdOf(t)),
         new("ExitWithInput", "BOOL", "exit at once when standard input closes, for programs that start nodes", (s, t) =>
             s.ExitWithInput = Flag(t)),
         new("LogLevel", "LEVEL", "Trace, Debug, Information, Warning, Error, Critical, None", (s, t) => s.LogLevel =

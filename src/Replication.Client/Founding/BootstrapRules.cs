@@ -19,9 +19,9 @@ internal static class BootstrapRules
         {
             throw new ReplicationException(
                 $"The cluster already exists on node {running.Id}, but these nodes have no data: "
-                + $"{string.Join(", ", empty.Select(node => node.Id))}. Check their data directories. Replace a node "
-                + "that lost its data with 'replication node replace ID ADDRESS'. If a majority is lost, first run "
-                + "'replication recover'.");
+                + $"{string.Join(", ", empty.Select(node => node.Id))}. Add a new node with 'replication node add "
+                + "ADDRESS'; listing it in Members is not enough. If a member is empty, check its data directory, or "
+                + "run 'replication node replace ID ADDRESS'. If a majority is lost, first run 'replication recover'.");
         }
 
         foreach (ObservedNode node in waiting)

@@ -97,7 +97,10 @@ internal static class RemoteOutcomes
                 : $"No node could answer for '{group}' in time; last error: {detail}. Check the endpoints, and "
                     + "that a majority of the nodes is running.",
             ReasonOf(result.Error),
-            new NodeId(result.Error?.Leader?.NodeId ?? 0));
+            new NodeId(result.Error?.Leader?.NodeId ?? 0))
+        {
+            IsNodeStarting = result.Error?.Reason == WireReason.Starting,
+        };
     }
 
     private static void ThrowIfMistake(string? detail, ReplicationError? error, string group)

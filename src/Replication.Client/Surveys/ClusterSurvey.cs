@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Calls;
@@ -96,11 +97,11 @@ internal sealed class ClusterSurvey(
         Dictionary<int, SurveyedNode> reached, Dictionary<string, Task<SurveyedNode>> calls) =>
         MembersOf(reached.Values)
             .Select(member => (reached.GetValueOrDefault(member.NodeId)
-                ?? Failure(member, calls.GetValueOrDefault(KeyOf(member))?.Result, reached.Values)) with
+                ?? ResultFor(member, calls.GetValueOrDefault(KeyOf(member))?.Result, reached.Values)) with
             { Region = member.Region })
             .UnionBy(reached.Values, node => node.Id).OrderBy(node => node.Id);
 
-    private SurveyedNode Failure(MemberReport member, SurveyedNode? result, IEnumerable<SurveyedNode> reached)
+    private SurveyedNode ResultFor(MemberReport member, SurveyedNode? result, IEnumerable<SurveyedNode> reached)
     {
         SurveyedNode failed = new(member.NodeId, member.Address, NodeState.Unreachable);
         return result switch
@@ -109,6 +110,9 @@ internal sealed class ClusterSurvey(
             { Report: null } => result with { Id = member.NodeId },
             { Report: var other } when FindOfOtherCluster(other, reached) is not null =>
                 failed with { Error = "Its address leads to another cluster." },
+
+            // The address was first dialed for an earlier owner.
+            { Report: var own } when own.NodeId == member.NodeId => result with { Id = member.NodeId },
             { Report: var other } => failed with
             {
                 WasAsked = DialsPeers || !MayBeBalancer(member, other, reached),
@@ -178,6 +182,7 @@ internal sealed class ClusterSurvey(
             {
                 State = Denials.Find(e) is null ? NodeState.Unreachable : NodeState.Denied,
                 Error = e.Status.Detail,
+                IsStarting = ErrorDetails.Find(e)?.Reason == RejectReason.Starting,
             };
         }
     }

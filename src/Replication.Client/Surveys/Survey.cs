@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Hosting;
@@ -38,6 +39,14 @@ internal sealed record Survey(IReadOnlyList<SurveyedNode> Nodes)
         group.Members.Members.UnionBy(group.Members.Outgoing, member => member.NodeId);
 
     public SurveyedNode? Find(int id) => Nodes.FirstOrDefault(node => node.Id == id);
+
+    /// <summary>Makes the error for a survey in which no node reported.</summary>
+    public ReplicationException ToException() => Nodes.FirstOrDefault(node => node.IsStarting) is { } starting
+        ? new QuorumUnavailableException(
+            $"{starting.Address} does not serve yet. {starting.Error}", Primitives.RejectReason.NoQuorum, default)
+        { IsNodeStarting = true }
+        : new ReplicationException(
+            $"Cannot reach {string.Join(", ", Nodes.Select(node => node.Address))}. {Nodes[0].Error}");
 
     /// <summary>Makes a copy that has only some of the groups.</summary>
     public Survey Where(Func<string, bool> isVisible) => new([.. Nodes.Select(node =>
@@ -91,6 +100,9 @@ internal sealed record SurveyedNode(int Id, string Address, NodeState State)
 
     /// <summary>Gets whether the surveyor had an address for it. Behind a load balancer, it has none.</summary>
     public bool WasAsked { get; init; } = true;
+
+    /// <summary>Gets whether a process responded that has no host yet: it is starting, or is empty and waits.</summary>
+    public bool IsStarting { get; init; }
 
     /// <summary>Gets why there is no report.</summary>
     public string? Error { get; init; }

@@ -34,7 +34,7 @@ internal sealed record Diagnosis(
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => (finding.Evidence, finding.Remedy))
             .Select(same => same.First() with { Groups = [.. same.SelectMany(finding => finding.Groups)] })
-            .OrderBy(finding => finding.Severity).ThenBy(finding => finding.Kind);
+            .OrderBy(finding => finding.Severity).ThenByDescending(BlocksOtherRemedies).ThenBy(finding => finding.Kind);
         IEnumerable<SkippedCheck> omissions = NodeRules.Skipped(after).Concat(groups.SelectMany(GroupRules.Skipped))
             .Concat(skipped)
             .Concat(comparisons.SelectMany(DataRules.Skipped))
@@ -45,4 +45,7 @@ internal sealed record Diagnosis(
             Placed = after.Placement.Groups.Select(group => group.Group).ToHashSet(),
         };
     }
+
+    private static bool BlocksOtherRemedies(Finding finding) =>
+        finding.Kind is FindingKind.NoCatalogQuorum or FindingKind.UnfinishedRecovery;
 }

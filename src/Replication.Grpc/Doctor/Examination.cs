@@ -82,9 +82,7 @@ internal sealed class Examination(ClusterSurvey cluster, DoctorOptions options, 
         return survey.Nodes.Any(node => node.Report is not null) ? survey
             : survey.Nodes.FirstOrDefault(node => node.State == NodeState.Denied) is { } denied
                 ? throw new AccessDeniedException(denied.Error!)
-            : throw new ReplicationException(
-                $"Cannot reach {string.Join(", ", survey.Nodes.Select(node => node.Address))}. "
-                    + survey.Nodes[0].Error);
+            : throw survey.ToException();
     }
 
     // A replica may have moved away between the survey and its turn.

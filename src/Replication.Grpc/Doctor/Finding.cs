@@ -51,6 +51,7 @@ internal enum FindingKind
     PinnedGroup,
     ConcentratedVoters,
     UnfinishedRecovery,
+    DeletedStore,
 }
 
 internal enum Severity

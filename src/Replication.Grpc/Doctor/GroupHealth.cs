@@ -30,6 +30,12 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
     /// <summary>Gets the cluster's record; null if it has none.</summary>
     public ClusterRecord? Record => RecordRules.RecordOf(after);
 
+    /// <inheritdoc cref="RecordRules.RecoveryOf"/>
+    public string? ClusterRecovery => RecordRules.RecoveryOf(after);
+
+    /// <summary>Gets whether the cluster has placed groups, and fewer than three nodes to hold them.</summary>
+    public bool LacksNodes => after.Placement.Nodes.Count(node => !node.Member.IsWitness) is 1 or 2;
+
     /// <summary>Gets whether the group keeps an older format although it has a leader and all its members work.
     /// </summary>
     public bool IsUpgradeHeld => _earlier is { UpgradeWaitsFor.Length: > 0 } && view.UpgradeWaitsFor.Length > 0

@@ -34,7 +34,8 @@ internal static class GroupRules
 
     private static Finding NoLeader(GroupHealth group)
     {
-        string recovery = group.Record is not null ? "run 'replication recover --lost-nodes IDS'."
+        string recovery = group.Record is not null
+            ? group.ClusterRecovery ?? "run 'replication recover --lost-nodes IDS'."
             : group.View.Members.Placed
                 ? "save the store's remaining data and replace it; see 'Recovery' in the manual."
             : "run 'replication recover-quorum'. Add a new node with 'replication members'.";
@@ -70,14 +71,27 @@ internal static class GroupRules
         string ruleText = rule.Equals(CopyRule.Majority) ? "" : $" The commit rule is '{rule}'.";
         yield return new(
             FindingKind.NoFaultTolerance, commits ? Severity.Warning : Severity.Critical,
-            $"{state} {DescribeVoters(group)}{ruleText}",
-            working.Length < group.Members.Count()
-                ? "Repair or replace the members that do not work. Until then, restart no other node."
-                : group.View.Members.Placed
-                    ? "If it is under-replicated, fix that. Otherwise run 'replication store update NAME --replicas 3'."
-                : group.Record is { Voters: >= 3 } record && record.Pinned.Contains(group.Name)
-                    ? "Run 'replication store update NAME --replicas all'."
-                : "Add voters with 'replication node add'. Use at least three, and one more than a commit rule needs.");
+            $"{state} {DescribeVoters(group)}{ruleText}", HowToTolerate(group, working));
+    }
+
+    private static string HowToTolerate(GroupHealth group, int[] working)
+    {
+        // Beside fewer than three voters, a learner that works would not help.
+        Member[] voters = [.. group.Members.Where(member => member.Role != Member.Types.Role.Learner)];
+        if ((voters.Length < 3 ? voters : group.Members).Any(member => !working.Contains(member.NodeId)))
+        {
+            return group.ClusterRecovery is { } recovery
+                ? $"Start the members that are down, and restart no other node. If they are lost for good, {recovery}"
+                : "Repair or replace the members that do not work. Until then, restart no other node.";
+        }
+
+        return group.View.Members.Placed && !group.LacksNodes
+                ? "If it is under-replicated, fix that. Otherwise run 'replication store update NAME --replicas 3'."
+            : group.Record is { Voters: >= 3 } record && record.Pinned.Contains(group.Name)
+                ? "Run 'replication store update NAME --replicas all'."
+            : voters.Length == 1 && group.Members.Count() == 2
+                ? "Add a third node with 'replication node add'. The second is a learner until then."
+            : "Add voters with 'replication node add'. Use at least three, and one more than a commit rule needs.";
     }
 
     private static bool Commits(Membership membership, CopyRule rule, Func<int, bool> works)

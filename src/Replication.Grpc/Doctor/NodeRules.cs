@@ -45,20 +45,25 @@ internal static class NodeRules
             bool isHeard = !survey.IsDown(node.Id);
             yield return new(
                 FindingKind.UnreachableNode, isHeard ? Severity.Warning : Severity.Critical,
-                node.WasAsked
+                node.IsStarting ? $"Node {node.Id} does not serve at {node.Address}: {node.Error}"
+                : node.WasAsked
                     ? $"Node {node.Id} did not respond at {node.Address}"
                         + $"{(isHeard ? ", although its peers hear from it" : "")}: {node.Error}"
                     : $"The nodes that reported do not hear from node {node.Id}.",
                 isHeard
                     ? "Check the node's advertised address, and the network and TLS settings of this machine."
-                    : "Start the node, or check its log, its address and the network. If it is lost for good, replace "
-                        + (RecordRules.RecordOf(survey) is not null
-                            ? $"it with 'replication node replace {node.Id} ADDRESS'."
-                            : survey.Placement.Groups.Count > 0
-                                ? "it with 'replication node add', 'drain' and 'remove'."
-                            : "it with 'replication members'."));
+                : node.IsStarting
+                    ? "If it is starting, wait. If it is empty, check the path of its data directory. If its data is "
+                        + $"lost, {HowToReplace(node, survey)}"
+                : "Start the node, or check its log, its address and the network. If it is lost for good, "
+                    + HowToReplace(node, survey));
         }
     }
+
+    private static string HowToReplace(SurveyedNode node, Survey survey) => RecordRules.RecoveryOf(survey)
+        ?? (RecordRules.RecordOf(survey) is not null ? $"replace it with 'replication node replace {node.Id} ADDRESS'."
+            : survey.Placement.Groups.Count > 0 ? "replace it with 'replication node add', 'drain' and 'remove'."
+            : "replace it with 'replication members'.");
 
     private static IEnumerable<Finding> MixedEncryption(Survey survey)
     {
@@ -81,7 +86,10 @@ internal static class NodeRules
         select new Finding(
             FindingKind.NotAMember, Severity.Warning,
             $"Node {node.Id} is running, but is not a member of any group. It was removed, replaced or never added.",
-            "Add it with 'replication node add', or stop it and remove it from the clients' endpoints.")
+            node.Report!.Groups.Any(view => view.Members.Members.Count > 0)
+                ? "Stop it, and remove it from the clients' endpoints. To use it again, delete its data directory, "
+                    + "start it empty, and run 'replication node add ADDRESS'."
+                : "Add it with 'replication node add', or stop it and remove it from the clients' endpoints.")
         { Nodes = [node.Id] };
 
     private static bool IsOutside(Survey survey, int node) =>

@@ -17,7 +17,8 @@ internal static class PlacementRules
     }
 
     private static IEnumerable<Finding> FindingsOf(Survey survey, HashSet<string> names) =>
-        Quorum(survey).Concat(Copies(survey)).Concat(Moves(survey.Placement)).Concat(Balance(survey.Placement, names))
+        Quorum(survey).Concat(Copies(survey)).Concat(Moves(survey.Placement))
+            .Concat(RecordRules.RecoveryOf(survey) is null ? Balance(survey.Placement, names) : [])
             .Where(finding => finding.Groups.All(names.Contains));
 
     // A node that only the surveyor cannot reach still works.
@@ -34,9 +35,7 @@ internal static class PlacementRules
                 $"Working voters of the catalog: {voters.Length - down.Length} of {voters.Length}. No replica can "
                     + "move, and no store can be created or deleted.",
                 "Bring a majority of the voters back. 'replication node list' shows them. If they are lost for good, "
-                    + (RecordRules.RecordOf(survey) is null
-                        ? "see 'Continue from one node' under 'Recovery' in the manual."
-                        : $"run 'replication recover --lost-nodes {string.Join(',', down)}'."))
+                    + RecordRules.RecoveryOf(survey))
             { Nodes = down };
         }
     }
@@ -57,13 +56,13 @@ internal static class PlacementRules
 
     // Only a group with a majority can replace a replica.
     private static string HowToRepair(Survey survey, bool hasMajority) => "Start the node. If it is lost for good, "
-        + (RecordRules.RecordOf(survey) is not null, hasMajority) switch
+        + (RecordRules.RecoveryOf(survey) ?? (RecordRules.RecordOf(survey) is not null, hasMajority) switch
         {
             (true, true) => "run 'replication node replace ID ADDRESS', or 'node drain' to do without it.",
             (true, false) => "run 'replication recover --lost-nodes IDS'.",
             (false, true) => "replace its replicas with 'replication node drain'.",
             (false, false) => "see 'Recovery' in the manual.",
-        };
+        });
 
     private static string HowToGrow(Survey survey)
     {

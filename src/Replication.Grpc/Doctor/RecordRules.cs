@@ -1,5 +1,6 @@
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Surveys;
+using MemberRole = Replication.Raft.Members.MemberRole;
 
 namespace Replication.Grpc.Doctor;
 
@@ -25,6 +26,28 @@ internal static class RecordRules
     public static ClusterRecord? RecordOf(Survey survey) => survey.Nodes.Select(node => node.Report?.Record)
         .Where(record => record is { Version: > 0 }).MaxBy(record => record!.Version);
 
+    /// <summary>Tells how to continue without the nodes that are down, if they leave the cluster no majority. No node
+    /// can be added, replaced or drained then.</summary>
+    /// <returns>The end of a sentence; null if there is a majority.</returns>
+    public static string? RecoveryOf(Survey survey)
+    {
+        // The catalog's members are reported only with placed groups. The groups on every node have the same.
+        ClusterRecord? record = RecordOf(survey);
+        (int Id, bool Votes)[] nodes = survey.Placement.Nodes.Count > 0
+            ? [.. survey.Placement.Nodes.Select(node => (node.Id.Value, node.Role != MemberRole.Learner))]
+            :
+            [
+                .. survey.Groups.Where(view => record?.Pinned.Contains(view.Status.Group) != true)
+                    .Select(view => view.Members.Members).OrderByDescending(members => members.Count).Take(1)
+                    .SelectMany(members => members)
+                    .Select(member => (member.NodeId, member.Role != Member.Types.Role.Learner)),
+            ];
+        (int Id, bool Votes)[] down = Array.FindAll(nodes, node => survey.IsDown(node.Id));
+        return down.Length == 0 || 2 * down.Count(node => node.Votes) < nodes.Count(node => node.Votes) ? null
+            : record is null ? "see 'Continue from one node' under 'Recovery' in the manual."
+            : $"run 'replication recover --lost-nodes {string.Join(',', down.Select(node => node.Id))}'.";
+    }
+
     /// <summary>Lists the groups that a node keeps without running them, or belongs to but has never had the code of.
     /// </summary>
     private static IEnumerable<string> DormantOn(Survey survey, SurveyedNode node) =>
@@ -36,7 +59,7 @@ internal static class RecordRules
         && view.Members.Members.Any(member => member.NodeId == node.Id);
 
     private static IEnumerable<Finding> FindingsOf(Survey survey) => Dormant(survey).Concat(Conflicts(survey))
-        .Concat(Recovery(survey))
+        .Concat(Recovery(survey)).Concat(Deleted(survey))
         .Concat(RecordOf(survey) is { } record ? Pinned(survey, record).Concat(Regions(record)) : Gate(survey));
 
     private static IEnumerable<IGrouping<T, int>> NodesBy<T>(Survey survey, Func<ClusterRecord, IEnumerable<T>> read) =>
@@ -63,6 +86,15 @@ internal static class RecordRules
             $"'{nodes.Key}' on {Amounts.Nodes(nodes)} is not the group that the catalog has under that name.",
             "Save what you need of its data with 'replication export' from there, and correct any declaration of "
                 + "another kind. Then run 'replication node replace ID ADDRESS' for each such node, with an empty one.")
+        { Nodes = [.. nodes], Groups = [nodes.Key] };
+
+    private static IEnumerable<Finding> Deleted(Survey survey) =>
+        from nodes in NodesBy(survey, record => record.DeclaredButDeleted)
+        select new Finding(
+            FindingKind.DeletedStore, Severity.Critical,
+            $"The application on {Amounts.Nodes(nodes)} declares '{nodes.Key}', which was deleted. Calls to it fail.",
+            $"Deploy a version without the declaration. Or run 'replication store create {nodes.Key}' for an empty "
+                + "one, with '--kind log' for a log.")
         { Nodes = [.. nodes], Groups = [nodes.Key] };
 
     private static IEnumerable<Finding> Recovery(Survey survey)

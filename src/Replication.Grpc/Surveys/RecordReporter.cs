@@ -8,6 +8,7 @@ using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine;
+using CatalogState = Replication.Catalog.CatalogState;
 using CopyRule = Replication.Raft.Quorums.CopyRule;
 
 namespace Replication.Grpc.Surveys;
@@ -18,6 +19,7 @@ internal static class RecordReporter
     public static ClusterRecord Describe(ReplicaHost host, Func<string, bool> isVisible)
     {
         PlacementState state = host.Placement.View.Placement;
+        CatalogState catalog = host.Placement.View.Catalog;
         ReplicaHostDefinition definition = host.Definition;
         IEnumerable<UnplacedGroup> pinned = state.Roster.Groups.Values.Where(group => group.IsPinned);
         return new()
@@ -34,6 +36,11 @@ internal static class RecordReporter
             Conflicts = { host.Record.Conflicts.Where(isVisible) },
             IsRecovering = host.Recovery.Progress.IsUnfinished,
             Dormant = { host.Dormant.All.Select(group => group.Name).Where(isVisible) },
+            DeclaredButDeleted =
+            {
+                definition.KeyValueStores.Concat(definition.ReplicatedLogs).Where(name => catalog.WasDeleted(name)
+                    && catalog.Find(name) is null && host.FindGroup(name) is null && isVisible(name)),
+            },
         };
     }
 

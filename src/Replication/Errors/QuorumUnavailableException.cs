@@ -26,4 +26,7 @@ public sealed class QuorumUnavailableException : ReplicationException
 
     /// <inheritdoc/>
     public override bool IsSafeToRetry => true;
+
+    /// <summary>Gets whether a remote node responded that it is starting, or is empty and waits.</summary>
+    internal bool IsNodeStarting { get; init; }
 }

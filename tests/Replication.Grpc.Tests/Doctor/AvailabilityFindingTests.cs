@@ -33,6 +33,7 @@ public sealed class AvailabilityFindingTests : DoctorTest
         Diagnosis two = await Client.ExpectAsync([NoLeader, UnreachableNode]);
         Assert.Equal([2, 3], two.Findings.SelectMany(finding => finding.Nodes));
         Assert.Contains("Working voters: 1 of 3", two.Only(NoLeader).Evidence, StringComparison.Ordinal);
+        Assert.All(two.Findings, each => Assert.EndsWith("--lost-nodes 2,3'.", each.Remedy, StringComparison.Ordinal));
         Assert.Empty(Assert.Single(two.Comparisons).Equal);
 
         await Cluster[1].DisposeAsync();
@@ -88,6 +89,15 @@ public sealed class AvailabilityFindingTests : DoctorTest
     }
 
     [Fact]
+    public async Task A_node_whose_address_is_also_listed_for_an_earlier_one_is_healthy()
+    {
+        Configure = (_, options) => options.AdvertisedAddresses[new(2)] = Members[2].Address;
+        await StartAsync();
+
+        await Client.ExpectAsync([UnreachableNode], d => d.Has(UnreachableNode, Warning, 2));
+    }
+
+    [Fact]
     public async Task Behind_a_load_balancer_only_proven_faults_are_findings()
     {
         await using TcpRelay balancer = new(Members[1].Address.Port);
@@ -128,7 +138,9 @@ public sealed class AvailabilityFindingTests : DoctorTest
 
         await Cluster.StartAsync(3);
 
-        await Client.ExpectAsync([NoFaultTolerance, NotAMember], d => d.Has(NotAMember, Warning, 3));
+        Diagnosis diagnosis =
+            await Client.ExpectAsync([NoFaultTolerance, NotAMember], d => d.Has(NotAMember, Warning, 3));
+        Assert.Contains("delete its data directory", diagnosis.Only(NotAMember).Remedy, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -52,6 +52,31 @@ public sealed class RecordFindingTests : DoctorTest
     }
 
     [Fact]
+    public async Task A_declaration_of_a_deleted_store_is_a_finding_until_the_store_is_created()
+    {
+        bool declares = false;
+        Define = node =>
+        {
+            if (declares)
+            {
+                node.KeyValueStores.Add("extra");
+            }
+        };
+        await StartAsync();
+        await GrowingCluster.RepeatAsync(() => Client.CreateStoreAsync("extra"));
+        await Cluster[3].DisposeAsync();
+        await GrowingCluster.RepeatAsync(() => Client.DeleteStoreAsync("extra"));
+
+        declares = true;
+        await Cluster.StartAsync(3);
+
+        await Client.ExpectAsync([DeletedStore], d => d.Has(DeletedStore, Severity.Critical, 3));
+        await GrowingCluster.RepeatAsync(() => Cluster[3].CreateStoreAsync("extra"));
+        await Client.ExpectHealthyAsync();
+        await GrowingCluster.RepeatAsync(() => Cluster[3].KeyValueStore("extra").GetStringAsync("k"));
+    }
+
+    [Fact]
     public async Task A_pinned_group_with_fewer_voters_is_a_finding_until_it_is_unpinned()
     {
         Define = node => node.KeyValueStores.Add("small");

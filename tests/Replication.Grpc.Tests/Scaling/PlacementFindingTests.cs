@@ -56,7 +56,7 @@ public sealed class PlacementFindingTests
         Survey survey = SurveyOf(Still, 1, 2, 3);
 
         Assert.Equal(
-            [FindingKind.NoLeader, FindingKind.UnreachableNode, FindingKind.NoCatalogQuorum], KindsOf(survey, survey));
+            [FindingKind.NoCatalogQuorum, FindingKind.NoLeader, FindingKind.UnreachableNode], KindsOf(survey, survey));
         GroupView view = Assert.Single(SurveyView.Of(survey, 4).Groups);
         Assert.False(survey.IsLed(survey.Groups[0]));
         Assert.Equal(("No quorum", null), (view.Status, view.KeyCount));
@@ -149,6 +149,43 @@ public sealed class PlacementFindingTests
     }
 
     [Fact]
+    public void Without_a_majority_every_remedy_is_the_recovery()
+    {
+        // The partition itself has a majority.
+        Survey survey =
+            SurveyOf(Still with { Groups = [new(Partition, [new(1), new(2), new(4)]) { Replicas = 3 }] }, 2, 3);
+        survey.Find(1)!.Report!.Record = new() { Version = 1 };
+        survey.Find(4)!.Report!.Groups.Add(survey.Find(1)!.Report!.Groups[0].Clone());
+
+        IReadOnlyList<Finding> findings = FindingsOf(survey);
+
+        Assert.Equal(FindingKind.NoCatalogQuorum, findings[0].Kind);
+        Assert.Contains(findings, each => each.Kind == FindingKind.UnderReplicated);
+        Assert.All(findings, each => Assert.EndsWith("--lost-nodes 2,3'.", each.Remedy, StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(1, "Add voters")]
+    [InlineData(2, "Add a third node")]
+    public void A_small_cluster_is_told_to_grow(int nodes, string remedy)
+    {
+        ClusterPlacement placement = new() { Nodes = [Still.Nodes[0]], Groups = [new(Partition, [new(1)])] };
+        NodeReport report = ReportOf(placement, 1);
+        if (nodes == 2)
+        {
+            // The learner has not reported yet.
+            report.Groups[0].Members.Placed = false;
+            report.Groups[0].Members.Members.Add(new Member { NodeId = 2, Role = Member.Types.Role.Learner });
+        }
+
+        Finding finding = Assert.Single(
+            FindingsOf(new([new(1, "", NodeState.Reported) { Report = report }])),
+            each => each.Kind == FindingKind.NoFaultTolerance);
+
+        Assert.StartsWith(remedy, finding.Remedy, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void An_unplaced_group_does_not_get_the_remedy_of_a_placed_one()
     {
         NodeReport report = ReportOf(new() { Nodes = Still.Nodes, Groups = [new(Partition, [new(1)])] }, 1);
@@ -168,6 +205,9 @@ public sealed class PlacementFindingTests
     public void Partitions_are_named_by_their_store() => Assert.Equal(
         ["a", "b (partitions 2, 10)", "own#0/1"],
         Amounts.Stores(["a#0/2", "a#1/2", "b#10/12", "b#2/12", "own#0/1"], name => name != "own#0/1"));
+
+    private static IReadOnlyList<Finding> FindingsOf(Survey survey) =>
+        Diagnosis.Of(survey, survey, [new(survey, survey, survey.Groups[0])], [], [], default).Findings;
 
     private static FindingKind[] KindsOf(Survey before, Survey after)
     {

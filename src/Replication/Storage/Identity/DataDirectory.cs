@@ -377,7 +377,7 @@ public sealed class DataDirectory : IDisposable
         {
             throw new DataDirectoryException(
                 $"The data directory belongs to cluster {identity.ClusterId} (node {identity.NodeId}), not to "
-                    + $"cluster {clusterId}. Correct the path or the cluster id.");
+                    + $"cluster {clusterId}. Correct the path, or the ClusterName or cluster id.");
         }
 
         if (identity.NodeId != nodeId)

@@ -71,6 +71,7 @@ public class DataDirectoryTests
         Initialize();
         string message = Assert.Throws<DataDirectoryException>(() => DataDirectory.Open(_disk, OtherCluster,
             One)).Message;
+        Assert.Contains("ClusterName", message, StringComparison.Ordinal);
         Assert.Contains(Cluster.ToString(), message, StringComparison.Ordinal);
         Assert.Contains(OtherCluster.ToString(), message, StringComparison.Ordinal);
         DataDirectory.Open(_disk, Cluster, One).Dispose();

@@ -1,13 +1,14 @@
 using System.Diagnostics;
 using System.Text.Json.Nodes;
 using KvProcesses.Processes;
+using Replication.ProcessTests.Support;
 
 namespace Replication.ProcessTests.Commands;
 
 public sealed class BootstrapCommandTests : ToolTestBase
 {
-    private readonly string _cluster = $"{Guid.NewGuid()}";
     private readonly string[] _addresses = [.. FreePorts.Take(2).Select(port => $"127.0.0.1:{port}")];
+    private string _cluster = $"{Guid.NewGuid()}";
 
     [Fact]
     public async Task Nodes_wait_for_one_bootstrap_and_an_emptied_node_stays_out()
@@ -57,6 +58,47 @@ public sealed class BootstrapCommandTests : ToolTestBase
 
         await StopAsync(second);
         Assert.Contains("\"ready\",\"node\":3,", await NextLineAsync(Start(Run(2))), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_cluster_that_is_known_by_name_is_told_how_to_grow_and_to_recover()
+    {
+        _cluster = "shop";
+        string[] connection = ["--endpoints", _addresses[0]];
+        Process first = Start([.. Run(1)[..^1], $"1={_addresses[0]}"]);
+        Assert.Equal("waiting", await NextEventAsync(first));
+        await FailAsync(9, "does not serve yet. Node 1 is empty", ["doctor", .. connection]);
+        await FailAsync(9, "replication: No node could answer", ["node", "list", "--timeout", "5s", .. connection]);
+        await SucceedAsync(Bootstrap());
+        Process second = Start(Run(2));
+        Assert.Equal("waiting", await NextEventAsync(second));
+
+        await FailAsync(9, "'replication node add ADDRESS'", "bootstrap", "--endpoints", string.Join(',', _addresses));
+        Assert.Contains(
+            "a learner until you add a third", await SucceedAsync(["node", "add", _addresses[1], .. connection]),
+            StringComparison.Ordinal);
+        Assert.Contains(
+            "nothing to change", await SucceedAsync(["recover", "--accept-data-loss", "shop", .. connection]),
+            StringComparison.Ordinal);
+        await FailAsync(2, "a UUID other than zero", "recover", "--accept-data-loss", $"{Guid.NewGuid()}"[1..]);
+    }
+
+    [Fact]
+    public async Task A_replacement_without_a_majority_names_the_recovery_and_can_be_interrupted()
+    {
+        Process[] nodes = [Start(Run(1)), Start(Run(2))];
+        await Task.WhenAll(nodes.Select(NextEventAsync));
+        await SucceedAsync(Bootstrap());
+        await SucceedAsync("store", "create", "s", "--endpoints", _addresses[0], "--timeout", "50s");
+        await StopAsync(nodes[1]);
+
+        Process replace = Start("node", "replace", "2", _addresses[1], "--endpoints", _addresses[0], "--timeout", "5s");
+        string? warning = await replace.StandardError.ReadLineAsync().WaitAsync(TestCluster.Patience);
+        PosixSignals.Send(replace.Id, PosixSignals.Interrupt);
+
+        Assert.Contains("'replication recover --lost-nodes 2'", warning, StringComparison.Ordinal);
+        Assert.Equal(130, await ExitCodeAsync(replace));
+        Assert.Contains("Interrupted.", await replace.StandardError.ReadToEndAsync(), StringComparison.Ordinal);
     }
 
     [Fact]
