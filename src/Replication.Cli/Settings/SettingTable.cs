@@ -70,7 +70,7 @@ internal static class SettingTable
         new("AllowPlaintextBeyondLoopback", "BOOL", "allow unencrypted traffic: anyone on the network can read and "
             + "change it (false)", (s, t) => s.Network.AllowPlaintextBeyondLoopback = Flag(t)),
         new("AcceptDataLoss", "UUID", "recover-quorum only: the cluster that may lose acknowledged data", (s, t) =>
-            s.AcceptDataLoss = ClusterText.IdOf(t)),
+            s.AcceptDataLoss = ClusterId(t)),
         new("ExitWithInput", "BOOL", "exit at once when standard input closes, for programs that start nodes", (s, t) =>
             s.ExitWithInput = Flag(t)),
         new("LogLevel", "LEVEL", "Trace, Debug, Information, Warning, Error, Critical, None", (s, t) => s.LogLevel =

@@ -84,6 +84,7 @@ public sealed class BootstrapCommandTests : ToolTestBase
     }
 
     [Fact]
+    [Trait("Size", "Full")]
     public async Task A_replacement_without_a_majority_names_the_recovery_and_can_be_interrupted()
     {
         Process[] nodes = [Start(Run(1)), Start(Run(2))];
