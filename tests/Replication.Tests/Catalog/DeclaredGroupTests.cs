@@ -12,7 +12,7 @@ using static Replication.Tests.Hosting.HostCluster;
 namespace Replication.Tests.Catalog;
 
 /// <summary>Deploys of a service whose next version declares one more store.</summary>
-public sealed class DeclaredGroupTests : IAsyncLifetime
+public sealed class DeclaredGroupTests : IAsyncLifetime, IDisposable
 {
     private const string Added = "invoices";
 
@@ -25,6 +25,8 @@ public sealed class DeclaredGroupTests : IAsyncLifetime
     public Task InitializeAsync() => Task.CompletedTask;
 
     public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+
+    public void Dispose() => _log.Dispose();
 
     [Fact]
     public async Task A_store_that_is_declared_after_growth_survives_the_founder()
