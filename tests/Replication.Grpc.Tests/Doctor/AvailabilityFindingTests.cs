@@ -19,6 +19,8 @@ public sealed class AvailabilityFindingTests : DoctorTest
         await StartAsync();
         await Client.ExpectHealthyAsync();
 
+        // Until the founders have agreed on the record, the right remedy is recover-quorum.
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[1].Placement.View.Placement.HasRecord));
         await Cluster[3].DisposeAsync();
         Diagnosis one = await Client.ExpectAsync(
             [UnreachableNode, NoFaultTolerance],

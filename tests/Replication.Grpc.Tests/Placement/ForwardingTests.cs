@@ -106,7 +106,7 @@ public sealed class ForwardingTests
         {
             var failure = await Assert.ThrowsAsync<RpcException>(() => entry.KeyValue.GetAsync(get).ResponseAsync);
             Assert.Equal(StatusCode.Unavailable, failure.StatusCode);
-            return failure.Status.Detail.Contains("quorum recovery", StringComparison.Ordinal);
+            return failure.Status.Detail.Contains("A recovery lost", StringComparison.Ordinal);
         });
 
         ReplicationError put = await FailAsync(entry.KeyValue.PutAsync(new() { Group = "a", Key = get.Key }));
