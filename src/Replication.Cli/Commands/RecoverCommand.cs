@@ -29,9 +29,10 @@ internal static class RecoverCommand
 
     // Consent must be given each time, so it is not read from a configuration file or the environment.
     private static readonly Option<string> Accept = CommandLine.Option(
-        "--accept-data-loss", "CLUSTER",
-        "the id or name of the cluster that may lose acknowledged data; without it, only the plan is shown",
-        text => $"{ClusterText.IdOf(text)}");
+        "--accept-data-loss", "UUID", "the cluster that may lose acknowledged data; without it, only the plan is shown",
+        text => Guid.TryParse(text, out Guid id) && id != Guid.Empty
+            ? text
+            : throw new FormatException("the cluster's id is expected"));
 
     public static Command Create() => ClientContext.Define(
         new Command("recover", "UNSAFE: continue from the running nodes after others are lost for good.")

@@ -61,7 +61,7 @@ public sealed class BootstrapCommandTests : ToolTestBase
     }
 
     [Fact]
-    public async Task A_cluster_that_is_known_by_name_is_told_how_to_grow_and_to_recover()
+    public async Task A_cluster_that_is_known_by_name_is_told_how_to_grow()
     {
         _cluster = "shop";
         string[] connection = ["--endpoints", _addresses[0]];
@@ -77,10 +77,7 @@ public sealed class BootstrapCommandTests : ToolTestBase
         Assert.Contains(
             "a learner until you add a third", await SucceedAsync(["node", "add", _addresses[1], .. connection]),
             StringComparison.Ordinal);
-        Assert.Contains(
-            "nothing to change", await SucceedAsync(["recover", "--accept-data-loss", "shop", .. connection]),
-            StringComparison.Ordinal);
-        await FailAsync(2, "a UUID other than zero", "recover", "--accept-data-loss", $"{Guid.NewGuid()}"[1..]);
+        await FailAsync(2, "a UUID other than zero", "status", "--cluster-id", $"{Guid.NewGuid()}"[1..]);
     }
 
     [Fact]
