@@ -17,6 +17,8 @@ public sealed class VoterChoiceTests
     [InlineData("ABCaa", "ABCaa")]
     [InlineData("ABCaab", "ABCAaB")]
     [InlineData("ABWab", "ABWAB")]
+    [InlineData("AWb", "AWB")]
+    [InlineData("AWbbb", "AWBbb")]
     [InlineData("AAAAAAAaa", "AAAAAAAaa")]
     [InlineData("AAAaaa", "AAAaAA", 4)]
     [InlineData("AAAaa", "AAAaa", 4)]

@@ -22,12 +22,17 @@ internal sealed class NodeDrill(SimulatedCluster cluster, Action<Func<string?>> 
 
     private NodeId Lost => cluster.Founders.Ids().FirstOrDefault(node => cluster.Node(node).IsLost);
 
+    // Raft adds no witness to a single voter. The controller then asks for another node, which the next step adds.
+    private bool IsWitnessWaiting => Roster.ActiveMembers().Members is var nodes
+        && nodes.Count(node => node.Role == MemberRole.Voter) == 1
+        && nodes.Any(node => !node.HoldsData && !MembersOf(Catalog).IsVoter(node.Id));
+
     public void Run()
     {
         until(() => State.Count == 0 || Roster.Groups.Count < Groups.Length ? "a group is not listed" : null);
 
         // Nobody repeats the requests that were made during the faults.
-        Ask(Unblock, () => Lost.IsNone ? FindUnfinished() : null);
+        Ask(Unblock, () => Lost.IsNone && !IsWitnessWaiting ? FindUnfinished() : null);
         Ask(plan => Unblock(plan) ?? AddAll(plan), () => FindUnadmitted() ?? FindUnhealed());
         Ask(
             plan => Unblock(plan) ?? AddAll(plan) ?? (PlacementCommand?)UnpinAll()

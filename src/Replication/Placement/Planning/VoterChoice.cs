@@ -25,8 +25,8 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] r
     }
 
     /// <summary>Promotes learners to reach three or five votes, unless that makes the loss of a region worse.</summary>
-    public RaftMember[] Grow(IReadOnlyList<RaftMember> members) =>
-        Promotions([.. members], MaxVoters).FirstOrDefault(next => IsNoWorse(next, members)) ?? [.. members];
+    public RaftMember[] Grow(IReadOnlyList<RaftMember> members) => Promotions([.. members], MaxVoters)
+        .FirstOrDefault(next => IsNoWorse(next, members) || PutsWitnessToUse(next, members)) ?? [.. members];
 
     /// <summary>Removes a node. The result is as tolerant as before if possible, and never less tolerant than without
     /// a change of roles.</summary>
@@ -185,6 +185,13 @@ internal sealed class VoterChoice(IReadOnlyList<NodeId> fit, params CopyRule[] r
     // Fewer than three votes tolerate no failure at all, which is worse than a majority in one region.
     private bool IsNoWorse(RaftMember[] next, IReadOnlyList<RaftMember> before) =>
         Worsened(next, before).All(old => Votes(before) < 3 && old.Outcome == RegionLossOutcome.NoMajority);
+
+    // A witness needs a second voter with data. That it may then stand in for one is what the operator has asked for.
+    private bool PutsWitnessToUse(RaftMember[] next, IReadOnlyList<RaftMember> before) =>
+        before.Count(member => member.Role == MemberRole.Voter) == 1 && before.Any(member => !member.HoldsData)
+        && rules.All(rule => RegionLoss.Evaluate(new(next), rule).Zip(RegionLoss.Evaluate(new(before), rule))
+            .All(loss => loss.First.Outcome <= RegionLossOutcome.SurvivesIfCaughtUp
+                || loss.First.Outcome <= loss.Second.Outcome));
 
     // Lists the earlier outcomes of the region losses that become worse.
     private IEnumerable<RegionLoss> Worsened(RaftMember[] next, IReadOnlyList<RaftMember> before) =>
