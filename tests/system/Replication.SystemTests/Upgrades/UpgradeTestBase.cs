@@ -131,6 +131,9 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
             "--add", $"{added}={Cluster.Nodes.Addresses[added].Authority}",
         ];
 
+        // The full load would overrun this cluster's 1 MiB log during each snapshot transfer. The inserts continue.
+        await Cluster.StopLoadAsync();
+
         // An election interrupts the command, which is idempotent.
         await LoadedCluster.EventuallyAsync($"node {added} replaces node {node}", async () =>
         {
@@ -138,6 +141,7 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
             output.WriteLine($"{result}");
             return result.ExitCode == 0;
         });
+        Cluster.StartLoad();
         await CatchUpAsync(added);
         return added;
     }
