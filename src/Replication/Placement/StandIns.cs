@@ -5,9 +5,9 @@ namespace Replication.Placement;
 
 /// <summary>Presents missing replicas, and those on nodes that have left the catalog, as replicas on dead nodes.
 /// </summary>
-/// <remarks>Their region is unknown. A missing replica stands in its group's fullest region, from where the planner may
-/// move it to any other. A departed one may have been the only one in its region, so it stands in the emptiest region
-/// that has a spare node, even if that node is unavailable now.</remarks>
+/// <remarks>Their region is unknown. A missing replica stands in none, or it would let a real one leave that
+/// region. A departed one may have been the only one in its region, so it stands in the emptiest region that has a
+/// spare node, even if that node is unavailable now.</remarks>
 internal sealed class StandIns(PlannerNode[] real, Func<string, NodeId, bool> allows)
 {
     private readonly Dictionary<NodeId, string> _regions = real.ToDictionary(node => node.Id, node => node.Region);
@@ -38,7 +38,7 @@ internal sealed class StandIns(PlannerNode[] real, Func<string, NodeId, bool> al
         return group with
         {
             Nodes = [.. slots.Select((node, slot) => _regions.ContainsKey(node) ? node
-                : IdOf(node, slot, node.IsNone ? fullest : emptiest))],
+                : IdOf(node, slot, node.IsNone ? PlannerNode.Nowhere : emptiest))],
         };
     }
 

@@ -66,7 +66,7 @@ internal sealed class Draft
     /// <summary>Tells whether a replica may move. Its group must stay spread over regions at least as evenly.</summary>
     /// <remarks>A dead replica counts as if it worked, or an outage would gather the votes in one region.</remarks>
     public bool CanMove(Group group, Node from, Node to) =>
-        (from.Region == to.Region || group.CountIn(to.Region) < group.CountIn(from.Region))
+        (from.IsMissing || from.Region == to.Region || group.CountIn(to.Region) < group.CountIn(from.Region))
         && CanReplace(group, from, to);
 
     /// <summary>Tells whether a move obeys the residency and commit rules, whatever it does to the spread.</summary>
@@ -115,6 +115,8 @@ internal sealed class Draft
         public bool IsRetired => isRetired;
 
         public List<Group> Groups { get; } = [];
+
+        public bool IsMissing => region == PlannerNode.Nowhere;
 
         public bool IsDown => state is PlannerNodeState.Dead or PlannerNodeState.Frozen;
 
@@ -177,9 +179,11 @@ internal sealed class Draft
         }
 
         /// <summary>Tells whether a move keeps the regions that the commit rule needs.</summary>
-        public bool KeepsRule(Node from, Node to) => from.Region == to.Region || CountIn(from.Region) > 1
-            || (!store.Rule.Regions.Contains(from.Region)
-                && (CountIn(to.Region) == 0 || Nodes.DistinctBy(node => node.Region).Count() > store.Rule.RegionsMin));
+        public bool KeepsRule(Node from, Node to) => from.IsMissing || from.Region == to.Region
+            || CountIn(from.Region) > 1
+            || (!store.Rule.Regions.Contains(from.Region) && (CountIn(to.Region) == 0
+                || Nodes.Where(node => !node.IsMissing).DistinctBy(node => node.Region).Count()
+                    > store.Rule.RegionsMin));
 
         public void Add(Node node)
         {

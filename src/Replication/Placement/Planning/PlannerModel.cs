@@ -30,7 +30,11 @@ internal enum PlannerNodeState
 /// <param name="IsRetired">Whether it is dead and an operator has given it up. Its replicas may then go to any region.
 /// </param>
 internal sealed record PlannerNode(
-    NodeId Id, string Region, PlannerNodeState State = PlannerNodeState.Active, bool IsRetired = false);
+    NodeId Id, string Region, PlannerNodeState State = PlannerNodeState.Active, bool IsRetired = false)
+{
+    /// <summary>The region of a node that stands for a missing replica, which may go to any other.</summary>
+    public const string Nowhere = "\0";
+}
 
 /// <summary>A placed group.</summary>
 /// <param name="Id">The group.</param>
