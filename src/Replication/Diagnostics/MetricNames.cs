@@ -107,6 +107,18 @@ public static class MetricNames
     /// <summary>Gauge, bytes: the use at which writes are rejected.</summary>
     public const string QuotaLimit = "replication.quota.limit";
 
+    /// <summary>Gauge, bytes: memory that requests, responses and streams have reserved.</summary>
+    public const string RequestMemoryUsage = "replication.request.memory.usage";
+
+    /// <summary>Gauge, bytes: the budget for requests, responses and streams.</summary>
+    public const string RequestMemoryLimit = "replication.request.memory.limit";
+
+    /// <summary>Gauge: calls that wait for memory.</summary>
+    public const string RequestMemoryWaiting = "replication.request.memory.waiting";
+
+    /// <summary>Gauge: calls that were refused for lack of memory since the node started.</summary>
+    public const string RequestMemoryRefused = "replication.request.memory.refused";
+
     /// <summary>Gauge, bytes: free disk space, less what the next checkpoints need.</summary>
     public const string DiskAvailable = "replication.storage.disk.available";
 

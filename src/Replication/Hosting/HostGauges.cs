@@ -18,6 +18,7 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
     public void Register(ReplicaHostOptions options, WriteAheadLog log, NodeMemory memory, Func<long?> diskBytes)
     {
         RegisterConsensus();
+        RegisterRequests(memory.Requests);
         new EngineGauges(metrics, groups).Register();
         new LogGauges(groups).Register(metrics);
         PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
@@ -52,6 +53,18 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
                 id => id == status.Raft.Leader || status.Peers.Any(peer => peer.Peer == id && peer.IsActive));
             return active - ((voters.Length / 2) + 1);
         }
+    }
+
+    private void RegisterRequests(RequestMemory memory)
+    {
+        PerNode(MetricNames.RequestMemoryUsage, "Memory that requests, responses and streams have reserved.",
+            () => memory.UsedBytes + memory.Calls.UsedBytes);
+        PerNode(MetricNames.RequestMemoryLimit, "The budget for requests, responses and streams.",
+            () => memory.LimitBytes + memory.Calls.LimitBytes);
+        metrics.Observe<long>(MetricNames.RequestMemoryWaiting, "{call}", "Calls that wait for memory.",
+            () => [new(memory.Waiting)]);
+        metrics.Observe<long>(MetricNames.RequestMemoryRefused, "{call}",
+            "Calls that were refused for lack of memory since the start.", () => [new(memory.Refusals)]);
     }
 
     private void RegisterConsensus()

@@ -47,7 +47,7 @@ internal sealed class HostParts
 
     public NodeId NodeId => Options.NodeId;
 
-    public MemoryBudget Memory => field ??= new MemoryBudget(Options);
+    public required MemoryBudget Memory { get; init; }
 
     public IFileSystem Files => Directory.Files;
 

@@ -41,6 +41,7 @@ internal static class HostStartup
                 LinkTransport = definition.LinkTransport,
                 Groups = groups.WithCatalog,
                 Catalog = catalog,
+                Memory = groups.Memory,
                 TimeProvider = definition.TimeProvider,
                 LoggerFactory = definition.LoggerFactory,
                 Metrics = new ReplicationMetrics(

@@ -77,6 +77,8 @@ internal sealed class HostedGroups : IDisposable
         }
     }
 
+    public MemoryBudget Memory => _memory;
+
     public EpochFloors Floors { get; }
 
     public UpgradedNodes Upgraded { get; }
@@ -261,6 +263,7 @@ internal sealed class HostedGroups : IDisposable
             TestClock = options.TestClock?.StartStopwatch(),
             ClockDrift = options.ClockDriftMax,
             DiskReserveBytes = options.DiskReserveBytes,
+            Requests = _memory.Requests,
             MemoryLimitBytes = _memory.LimitBytes,
             HistoryCaches = _memory.HistoryCaches,
             Responses = _responses,

@@ -5,14 +5,25 @@ using Replication.Storage.Files;
 
 namespace Replication.Hosting;
 
-/// <summary>Divides a node's memory limit. Caches and buffers get two thirds, and are rarely all full. The rest is
-/// for the runtime, for garbage and for requests.</summary>
+/// <summary>Divides a node's memory limit.</summary>
+/// <remarks>Calls get a third of the heap. Caches and buffers get about half of the limit, and less of a small one:
+/// the runtime, the write-ahead log and 1,000 groups need about 70 MiB whatever the limit.</remarks>
 internal sealed class MemoryBudget(ReplicaHostOptions options)
 {
+    private const long FullSharesBytes = 1 << 30;
+
     private HistoryCacheBudget? _historyCaches;
+    private RequestMemory? _requests;
 
     public long LimitBytes { get; } =
         options.MemoryLimitBytes > 0 ? options.MemoryLimitBytes : GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+
+    /// <summary>Gets the part of the limit that the managed heap may use.</summary>
+    public long HeapBytes => Math.Min(LimitBytes, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes);
+
+    /// <summary>Gets what caches and buffers take their shares of: half of the limit up to about 680 MiB, and all of
+    /// it from 1 GiB.</summary>
+    public long SharedBytes => LimitBytes - Math.Clamp(FullSharesBytes - LimitBytes, 0, LimitBytes / 2);
 
     /// <summary>Gets the quota for the keys of custom engines, which hold two indexes while they install a snapshot.
     /// </summary>
@@ -23,21 +34,27 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     public long CacheBytes => Math.Min(
         LimitBytes / 4,
         options.Engine.ValueCacheBytesMax > 0 ? options.Engine.ValueCacheBytesMax
-        : options.MemoryLimitBytes > 0 ? long.MaxValue
+        : options.MemoryLimitBytes > 0 || LimitBytes < FullSharesBytes ? SharedBytes / 4
         : Math.Max(KeyValueEngineOptions.StandaloneCacheBytes, LimitBytes / 8));
 
     public long CheckpointLogBytes => Math.Min(options.CheckpointLogBytes, LimitBytes / 32);
 
-    public long PendingBytes => Math.Min(options.PendingBytesMax, LimitBytes / 32);
+    public long PendingBytes => Math.Min(options.PendingBytesMax, SharedBytes / 32);
 
     /// <summary>Gets the limit for writes that wait to enter the log.</summary>
     public long WaitingBytes => LimitBytes / 8;
 
     /// <summary>Gets the budget for rows that wait for a checkpoint.</summary>
-    public long UnwrittenBytes => LimitBytes / 8;
+    public long UnwrittenBytes => SharedBytes / 8;
+
+    public RequestMemory Requests => LazyInitializer.EnsureInitialized(ref _requests, () => RequestsFor(HeapBytes));
 
     public HistoryCacheBudget HistoryCaches =>
         LazyInitializer.EnsureInitialized(ref _historyCaches, () => new(Math.Min(256 << 20, LimitBytes / 32)));
+
+    /// <summary>Makes the budget for the calls of a node or gateway.</summary>
+    public static RequestMemory RequestsFor(long heapBytes) =>
+        new(Math.Max(RequestMemory.MinLimitBytes, heapBytes / 4));
 
     /// <summary>Gets how many tables may be open. Connections take up to half of the descriptors.</summary>
     public static int OpenTablesFor(int? openFileLimit) => Math.Clamp((openFileLimit / 8) ?? 512, 8, 4096);
@@ -46,8 +63,9 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
     public NodeMemory CreateAccount() => new(IndexBytes, UnwrittenBytes)
     {
         Waiting = new(WaitingBytes),
-        Pending = new(LimitBytes / 32),
-        Entries = new(LimitBytes / 32 * 3),
+        Requests = Requests,
+        Pending = new(SharedBytes / 32),
+        Entries = new(SharedBytes / 32 * 3),
         Positions = new(LimitBytes / 32),
     };
 

@@ -7,6 +7,7 @@ using Replication.Errors;
 using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Groups;
+using Replication.Groups.Resources;
 using Replication.Groups.Shell;
 using Replication.Hosting.Cataloging;
 using Replication.Kv;
@@ -383,6 +384,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     internal DormantGroups Dormant => _runtime.Dormant;
 
     internal LeaderPoll Leaders => _runtime.Router.Leaders;
+
+    internal RequestMemory RequestMemory => _groups.Memory.Requests;
 
     internal HostVitals Vitals => _runtime.Vitals;
 

@@ -16,6 +16,8 @@ public sealed class MemoryBudgetTests
     [InlineData(16384, 0, 4096)]
     [InlineData(16384, 256, 256)]
     [InlineData(256, 256, 64)]
+    [InlineData(384, 0, 48)]
+    [InlineData(768, 0, 128)]
     public void The_cache_follows_the_limit_unless_it_is_set_lower(long limit, long configured, long expected)
     {
         MemoryBudget budget =

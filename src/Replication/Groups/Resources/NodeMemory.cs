@@ -24,6 +24,9 @@ internal sealed class NodeMemory(long indexBytesMax = long.MaxValue, long unwrit
     /// <summary>Gets the positions of retained entries in the write-ahead log.</summary>
     public SharedMemory Positions { get; init; } = new();
 
+    /// <summary>Gets the budget for requests, responses and streams.</summary>
+    public RequestMemory Requests { get; init; } = RequestMemory.Unlimited;
+
     public long UnwrittenBytes => Unwritten.Bytes;
 
     public long CheckpointBytes => Checkpoints.Bytes;

@@ -1,3 +1,4 @@
+using Replication.Groups.Resources;
 using Replication.Kv.History;
 using Replication.Raft.Primitives;
 
@@ -29,6 +30,8 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
     public double ClockDrift { get; init; } = 0.1;
 
     public long DiskReserveBytes { get; init; }
+
+    public RequestMemory Requests { get; init; } = RequestMemory.Unlimited;
 
     public long MemoryLimitBytes { get; init; } = long.MaxValue;
 
