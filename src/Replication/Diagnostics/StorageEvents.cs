@@ -69,6 +69,6 @@ internal static partial class StorageEvents
     public static partial void OldMemberIgnored(this ILogger logger, string groupName, int nodeId);
 
     [LoggerMessage(3016, LogLevel.Information, "Group {GroupName}: all members support format {Format}, so it is "
-        + "being upgraded. Release 0.2 can no longer open this group.")]
+        + "being upgraded. Releases without that format can no longer open this group.")]
     public static partial void UpgradingFormat(this ILogger logger, string groupName, int format);
 }

@@ -155,7 +155,7 @@ internal sealed class GroupKindEvidence
             _ when LogUpkeep.TryRead(command) is not null => GroupKind.ReplicatedLog,
             _ when LogBatch.TryRead(command, out _)
                 || (LogControl.IsOne(command) && LogControl.TryRead(command) is not null) => GroupKind.ReplicatedLog,
-            [GroupFormat.Upgraded, ..] when StoreCommand.TryRead(command.ToArray(), out StoreCommand header)
+            [>= GroupFormat.Upgraded, ..] when StoreCommand.TryRead(command.ToArray(), out StoreCommand header)
                 && header is { NeedsUpgrade: true, IsKnown: true } => GroupKind.KeyValueStore,
             [StoreCommand.Format, _, _, _, _, _, ..] => GroupKind.KeyValueStore,
             _ => GroupKind.StateMachine,

@@ -86,7 +86,7 @@ internal sealed class PlacedCluster(LoopbackCluster nodes) : IAsyncDisposable
             await LoopbackCluster.UntilAsync(() => Task.FromResult(
                 Running.All(node => nodes[node].Router.View.FindGroup(group) is not null)
                 && NodesOf(group).All(node =>
-                    nodes[node].FindGroup(group)?.Gate?.Format == Groups.Formats.GroupFormat.Upgraded)));
+                    nodes[node].FindGroup(group)?.Gate?.Format >= Groups.Formats.GroupFormat.Upgraded)));
         }
     }
 

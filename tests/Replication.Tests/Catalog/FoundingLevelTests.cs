@@ -22,7 +22,7 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(1, Prepare(1, ClusterLevel.None));
         await cluster.StartNodeAsync(2, Prepare(2, ClusterLevel.None));
 
-        Assert.Equal(GroupFormat.Upgraded, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Recorded, await WriteAsync(cluster));
         await UntilRecordedAsync(cluster);
 
         ReplicaHost late = await cluster.StartNodeAsync(3, Prepare(3, ClusterLevel.None));
@@ -48,7 +48,7 @@ public sealed class FoundingLevelTests
         await cluster.StartNodeAsync(2, disks[1]);
 
         await UntilRecordedAsync(cluster);
-        Assert.Equal(GroupFormat.Upgraded, await WriteAsync(cluster));
+        Assert.Equal(GroupFormat.Recorded, await WriteAsync(cluster));
     }
 
     [Fact]

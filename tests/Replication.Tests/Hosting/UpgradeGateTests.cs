@@ -50,7 +50,7 @@ public sealed class UpgradeGateTests
             isHeld = holds;
             await cluster.StopNodeAsync(cluster.Hosts.Single(host => host.NodeId.Value == 3));
             await cluster.StartNodeAsync(3);
-            await UntilAsync(() => cluster.Hosts.All(host => FormatsOf(host) == (4, 4)));
+            await UntilAsync(() => cluster.Hosts.All(host => FormatsOf(host) == (5, 5)));
         }
 
         await log.AppendStringAsync("b");

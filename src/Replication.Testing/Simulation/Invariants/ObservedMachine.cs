@@ -135,12 +135,12 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
         // A leader proposes these itself.
         if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Retain or StoreCommandKind.Expire
-            or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.Upgrade)
+            or StoreCommandKind.AdvanceLeaseClock or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
         {
             replica.Of.Oracle.Proposals.Proposed(StateHash.Of(payload.Span));
         }
 
-        if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Upgrade)
+        if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
         {
             replica.Process.Node.Cluster.Upgrade.GateApplied(command.NeedsUpgrade);
         }

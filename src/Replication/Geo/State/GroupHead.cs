@@ -17,6 +17,9 @@ internal abstract record GroupHead : IEngineMetadata
 {
     private const long KnownEpochTag = 1;
 
+    // Release 0.3 refuses an unknown field, but would take an unknown format number for an older format.
+    private const long FormatTag = 2;
+
     /// <summary>Gets or sets the store's revision, or the log's last position.</summary>
     public long Revision { get; set; }
 
@@ -29,8 +32,14 @@ internal abstract record GroupHead : IEngineMetadata
 
     public CopyProgress Progress { get; set; } = CopyProgress.None;
 
-    /// <summary>Gets or sets whether the group has format 4. Until then, entries apply as in release 0.2.</summary>
+    /// <summary>Gets or sets whether the group has format 4 or later. Until then, entries apply as in release 0.2.
+    /// </summary>
     public bool IsUpgraded { get; set; }
+
+    /// <summary>Gets or sets whether an upgraded group has format 5. Until then, entries apply as in release 0.3.
+    /// </summary>
+    /// <remarks>A restore clears it, so the fields of format 5 must be written only while it is set.</remarks>
+    public bool IsRecorded { get; set; }
 
     /// <summary>Gets or sets whether this is a store in etcd mode, which is permanent and needs format 4.</summary>
     public bool IsEtcd { get; set; }
@@ -68,8 +77,8 @@ internal abstract record GroupHead : IEngineMetadata
     /// <summary>Gets whether an import from etcd has the staging key space, which excludes links.</summary>
     public virtual bool IsImporting => false;
 
-    public int Format =>
-        IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
+    public int Format => IsRecorded ? GroupFormat.Recorded
+        : IsUpgraded ? GroupFormat.Upgraded : Geo.Version == 0 ? GroupFormat.Revisions : GroupFormat.Links;
 
     public abstract byte[] Encode();
 
@@ -132,6 +141,11 @@ internal abstract record GroupHead : IEngineMetadata
         if (IsUpgraded)
         {
             writer.Write(GroupFormat.Upgraded);
+            if (IsRecorded)
+            {
+                NumberList.Write(ref writer, FormatTag, GroupFormat.Recorded);
+            }
+
             WriteUpgradedFields(ref writer);
             if (KnownEpoch > 0)
             {
@@ -156,6 +170,10 @@ internal abstract record GroupHead : IEngineMetadata
             {
                 LearnEpoch(epoch);
             }
+            else if (numbers is [FormatTag, GroupFormat.Recorded] && IsUpgraded)
+            {
+                IsRecorded = true;
+            }
             else
             {
                 ReadUpgradedField(numbers);
@@ -163,7 +181,7 @@ internal abstract record GroupHead : IEngineMetadata
         }
     }
 
-    /// <summary>Writes the fields that format 4 adds, each as a <see cref="NumberList"/> that starts with a tag.
+    /// <summary>Writes the fields of formats 4 and 5, each as a <see cref="NumberList"/> that starts with a tag.
     /// </summary>
     protected virtual void WriteUpgradedFields(ref MessagePackWriter writer)
     {

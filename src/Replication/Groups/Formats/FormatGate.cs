@@ -8,8 +8,9 @@ using Replication.Transport;
 
 namespace Replication.Groups.Formats;
 
-/// <summary>Moves a group to a newer format with one log entry, once every member has agreed. The same kind of entry
-/// starts a new epoch after a quorum recovery. Stepped by the group's executor.</summary>
+/// <summary>Moves a group to a newer format with one log entry, once the cluster's level allows it or every member has
+/// agreed. The same kind of entry starts a new epoch after a quorum recovery. Stepped by the group's executor.
+/// </summary>
 internal abstract class FormatGate(NodeId self)
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(250);
@@ -43,7 +44,7 @@ internal abstract class FormatGate(NodeId self)
     /// <summary>Gets whether this node's settings and engine allow the next format.</summary>
     public bool IsWilling => AllowedFormat >= NextFormat;
 
-    /// <summary>Gets the newest format that this node's settings and engine allow.</summary>
+    /// <summary>Gets the newest negotiated format that this node's settings and engine allow.</summary>
     protected abstract int AllowedFormat { get; }
 
     /// <summary>Gets the oldest format that this gate could move the group to.</summary>
@@ -51,6 +52,8 @@ internal abstract class FormatGate(NodeId self)
 
     /// <summary>Gets whether the group has never applied a command.</summary>
     protected abstract bool IsNew { get; }
+
+    private int LevelFormat => FormatLevels.GroupFormatOf(IsNew ? Level.Promised : Level.Recorded);
 
     /// <summary>Tells whether the group was recovered since the current epoch began, or ever if there is none.
     /// </summary>
@@ -101,6 +104,11 @@ internal abstract class FormatGate(NodeId self)
         }
 
         int target = current < GroupFormat.Upgraded ? Negotiate(group, turn, leads) ?? current : current;
+        if (target == GroupFormat.Upgraded && leads)
+        {
+            target = Math.Max(target, LevelFormat);
+        }
+
         Instant deadline = Instant.Never;
         if (leads && (target > current || (current > GroupFormat.First && IsRecovered(group.Raft.CurrentTerm))))
         {
@@ -201,8 +209,7 @@ internal abstract class FormatGate(NodeId self)
         }
 
         // The catalog places groups only after every node has agreed.
-        int decided = FormatLevels.GroupFormatOf(
-            group.Presence is not null ? ClusterLevel.Placement : IsNew ? Level.Promised : Level.Recorded);
+        int decided = group.Presence is not null ? GroupFormat.Upgraded : Math.Min(LevelFormat, GroupFormat.Upgraded);
         if (decided >= NextFormat && OwnFormat(turn) >= decided)
         {
             return decided;
@@ -211,6 +218,12 @@ internal abstract class FormatGate(NodeId self)
         if (turn.Now >= _pollAt)
         {
             Poll(group, turn);
+        }
+
+        if (Level.IsFounding && AwaitsLevel(group, turn))
+        {
+            // The founders are about to allow a newer format than the members can agree to.
+            return null;
         }
 
         int agreed = GroupFormat.Upgraded;
@@ -253,7 +266,7 @@ internal abstract class FormatGate(NodeId self)
                 turn.Logger.EnablingRevisions(group.Name);
             }
 
-            if (format == GroupFormat.Upgraded)
+            if (format >= GroupFormat.Upgraded)
             {
                 turn.Logger.UpgradingFormat(group.Name, format);
             }

@@ -19,7 +19,7 @@ internal static class FormatLevels
         ClusterLevel.None or ClusterLevel.First => (1, GroupFormat.First),
         ClusterLevel.Revisions => (5, GroupFormat.Revisions),
         ClusterLevel.Placement => (6, GroupFormat.Upgraded),
-        ClusterLevel.Record => (7, GroupFormat.Upgraded),
+        ClusterLevel.Record => (7, GroupFormat.Recorded),
         _ => throw new ArgumentOutOfRangeException(nameof(level), level, "The level is unknown."),
     };
 }

@@ -33,6 +33,7 @@ internal sealed class RecordLoop : IRecordNode
 
     // Only the loop uses these.
     private readonly Dictionary<string, Task> _work = new(StringComparer.Ordinal);
+    private (ClusterLevel Promised, ClusterLevel Recorded, bool IsFounding) _announced;
     private bool _hasWarned;
 
     /// <summary>Creates the loop. <paramref name="tryAsync"/> runs named work, and logs its failure.</summary>
@@ -172,6 +173,7 @@ internal sealed class RecordLoop : IRecordNode
         }
 
         Instant next = _agent.Step(now);
+        AnnounceLevel();
         if (!_hasWarned && _runtime.Uptime >= WarnAfter)
         {
             _hasWarned = true;
@@ -179,6 +181,23 @@ internal sealed class RecordLoop : IRecordNode
         }
 
         return next;
+    }
+
+    // An idle group would otherwise see a new level only at its next heartbeat.
+    private void AnnounceLevel()
+    {
+        NodeLevel level = _host.Groups.Level;
+        if (_announced == (level.Promised, level.Recorded, level.IsFounding))
+        {
+            return;
+        }
+
+        _announced = (level.Promised, level.Recorded, level.IsFounding);
+        foreach (HostedGroup group in _host.Groups.All.Where(group => group.Gate?.Format < GroupFormat.Recorded))
+        {
+            GroupPlace? place = _runtime.FindPlace(group.Record.Id);
+            place?.Loop.Inbox.Post(new WakeCommand(place.Group));
+        }
     }
 
     private void WarnOfWaitingGroups()

@@ -29,7 +29,12 @@ internal sealed class RevisionGate(
     {
         long chunkBytes = Math.Min(options.ChunkBytes, machine.RevisionEngine!.MaxRecordBytes / 4);
         long[] limits = retention.LimitsFor(group, turn, historyBytes: 0).ToNumbers();
-        StoreCommandKind kind = format == GroupFormat.Upgraded ? StoreCommandKind.Upgrade : StoreCommandKind.Begin;
+        StoreCommandKind kind = format switch
+        {
+            GroupFormat.Recorded => StoreCommandKind.UpgradeToRecorded,
+            GroupFormat.Upgraded => StoreCommandKind.Upgrade,
+            _ => StoreCommandKind.Begin,
+        };
         long incarnation = environment.IncarnationIn(group.Raft.CurrentTerm);
         return StoreCommand.Of(kind, [environment.Entropy, incarnation, chunkBytes, .. limits]).ToPayload();
     }

@@ -53,7 +53,7 @@ internal sealed class RevisionMachine
     public static RevisionMachine? TryEnable(
         IRevisionEngine engine, in ApplyContext context, in StoreCommand command, LeaseTimers timers)
     {
-        if (command.Kind is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade)
+        if (command.Kind is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
             || command.ReadNumbers() is not [long random, long incarnation, long chunkBytes, .. var rest]
             || chunkBytes is < 16 or > StoreHead.MaxChunkBytes || LimitsOf(rest) is not { } limits)
         {
@@ -70,7 +70,8 @@ internal sealed class RevisionMachine
             ChunkBytes = (int)chunkBytes,
             Epochs = [new HistoryEpoch(HistoryIds.First(random), 0, default)],
             Incarnation = incarnation,
-            IsUpgraded = command.Kind == StoreCommandKind.Upgrade,
+            IsUpgraded = command.Kind != StoreCommandKind.Begin,
+            IsRecorded = command.Kind == StoreCommandKind.UpgradeToRecorded,
             Limits = limits,
             TentativeFloor = context.Id.Index.Value,
         };
@@ -243,8 +244,10 @@ internal sealed class RevisionMachine
                 _history.Trim(
                     context.Timestamp, Head.Geo.Role == GeoRole.Fenced || Head.IsEtcd ? long.MaxValue : maxAge);
                 break;
-            case (StoreCommandKind.Begin or StoreCommandKind.Upgrade, [long random, long incarnation, ..]):
-                Head.IsUpgraded |= kind == StoreCommandKind.Upgrade;
+            case (StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded,
+                [long random, long incarnation, ..]):
+                Head.IsUpgraded |= kind != StoreCommandKind.Begin;
+                Head.IsRecorded |= kind == StoreCommandKind.UpgradeToRecorded;
                 BeginEpoch(context, random, incarnation);
                 break;
             default:

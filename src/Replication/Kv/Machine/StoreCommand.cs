@@ -69,13 +69,16 @@ internal enum StoreCommandKind : byte
     /// <summary>Like <see cref="Begin"/>, and moves the store to format 4.</summary>
     Upgrade = 28,
 
+    /// <summary>Like <see cref="Begin"/>, and moves the store to format 5.</summary>
+    UpgradeToRecorded = 29,
+
     /// <summary>See <see cref="Importing.ImportRequest"/>.</summary>
     Import = 35,
 }
 
 /// <summary>A command of format 2, in MessagePack: format, kind, flags, the position that it follows (timestamp,
-/// history id, revision), then the body. Durations are milliseconds. The kinds that release 0.2 lacks have format 4.
-/// </summary>
+/// history id, revision), then the body. Durations are milliseconds. The kinds that release 0.2 lacks have format 4,
+/// and those that 0.3 lacks have format 5.</summary>
 internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemory<byte> Body)
 {
     public const byte Format = 2;
@@ -113,7 +116,8 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
     public static bool TryRead(ReadOnlyMemory<byte> bytes, out StoreCommand command)
     {
         command = default;
-        return bytes.Span is [Format or GroupFormat.Upgraded, ..] && TryReadFields(bytes[1..], ref command);
+        return bytes.Span is [Format or GroupFormat.Upgraded or GroupFormat.Recorded, ..]
+            && TryReadFields(bytes[1..], ref command);
     }
 
     /// <summary>Reads the body as numbers; null if it is malformed.</summary>
@@ -136,7 +140,8 @@ internal readonly record struct StoreCommand(StoreCommandKind Kind, ReadOnlyMemo
         ArrayBufferWriter<byte> header = new(64);
         MessagePackWriter writer = new(header);
         envelope.Write(ref writer);
-        writer.Write(NeedsUpgrade || SetsExpiry ? GroupFormat.Upgraded : Format);
+        writer.Write(StoreCommandTraits.Of(Kind).NeedsRecord ? GroupFormat.Recorded
+            : NeedsUpgrade || SetsExpiry ? GroupFormat.Upgraded : Format);
         writer.Write((byte)Kind);
         writer.Write((IsTentative ? 1 : 0) | (HasRanges ? 2 : 0));
         writer.Write(After.Timestamp.Value);

@@ -12,6 +12,9 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
             .Select(kind => Enum.IsDefined(kind) ? OfDefined(kind) : OfUndefined(kind)),
     ];
 
+    /// <summary>Gets whether release 0.3 lacks it too, so it is written in format 5.</summary>
+    public bool NeedsRecord { get; init; }
+
     public static StoreCommandTraits Of(StoreCommandKind kind) => ByKind[(byte)kind];
 
     // Kind 0 is malformed. Any other comes from a newer release.
@@ -34,6 +37,8 @@ internal readonly record struct StoreCommandTraits(bool IsWrite, bool MayTakeLon
             or StoreCommandKind.EtcdCompact => new(IsWrite: true, MayTakeLong: false, NeedsUpgrade: true),
         StoreCommandKind.AdoptLeases => new(IsWrite: false, MayTakeLong: true, NeedsUpgrade: true),
         StoreCommandKind.Upgrade => new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true),
+        StoreCommandKind.UpgradeToRecorded =>
+            new(IsWrite: false, MayTakeLong: false, NeedsUpgrade: true) { NeedsRecord = true },
         StoreCommandKind.Import => new(IsWrite: true, MayTakeLong: true, NeedsUpgrade: true),
     };
 #pragma warning restore CS8524

@@ -277,6 +277,7 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
 
             if (_head is { IsUpgraded: true })
             {
+                _head.IsRecorded |= upkeep.IsRecorded;
                 _head.Size = _head.Size.CountMore(LinkEngine, _state);
             }
 
