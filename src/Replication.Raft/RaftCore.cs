@@ -137,6 +137,15 @@ public sealed class RaftCore
         return _state.Outbox.Output;
     }
 
+    internal void LimitSending(ISendLimit limit) => _state.SendLimit = limit;
+
+    /// <summary>Gets the payload bytes that a peer has not acknowledged; 0 if it is silent, because its node may no
+    /// longer have this group.</summary>
+    internal long InflightBytesTo(NodeId node) =>
+        _state.Role == RaftRole.Leader && _state.Peers.Find(node) is { } peer && peer.IsActive(_state.Now)
+            ? peer.Inflight.Bytes
+            : 0;
+
     /// <summary>Lists the last entry of each term after the commit index, in order.</summary>
     internal List<LogId> ListTail()
     {
@@ -171,6 +180,9 @@ public sealed class RaftCore
                 break;
             case EntriesSent sent when _state.Role == RaftRole.Leader:
                 _leader.OnEntriesSent(sent);
+                break;
+            case SendingResumed resumed when _state.Role == RaftRole.Leader:
+                _leader.OnSendingResumed(resumed.Peer);
                 break;
             case PeerDisconnected lost:
                 OnPeerDisconnected(lost);

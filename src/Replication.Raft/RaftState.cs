@@ -45,6 +45,8 @@ internal sealed class RaftState
     /// <inheritdoc cref="RaftRecovery.Placement"/>
     public RaftPlacement? Placement { get; set; }
 
+    public ISendLimit? SendLimit { get; set; }
+
     /// <summary>Gets this node.</summary>
     public NodeId Self => Config.NodeId;
 

@@ -27,6 +27,8 @@ internal sealed class PeerListener(PeerListenerSettings settings)
     // Half of the shortest time after which a dialler asks.
     private static readonly TimeSpan SignInterval = TimeSpan.FromMilliseconds(500);
 
+    private static readonly TimeSpan BacklogPause = TimeSpan.FromMilliseconds(2);
+
     /// <summary>Serves a connection if a peer dialled it; leaves it to the next otherwise, its bytes unread.</summary>
     public async Task RunAsync(ConnectionContext connection, ConnectionDelegate next, CancellationToken stopping)
     {
@@ -102,11 +104,21 @@ internal sealed class PeerListener(PeerListenerSettings settings)
             bool isOpen = true;
             while (isOpen)
             {
-                ReadResult result = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
-                isOpen = !result.IsCompleted;
-                ReadOnlySequence<byte> buffer = result.Buffer;
-                bool isAsked = HandOver(ref buffer, from);
-                input.AdvanceTo(buffer.Start, buffer.End);
+                bool isAsked = false;
+                if (stream == PeerStream.Bulk && settings.Handler is IPacedHandler { IsFull: true })
+                {
+                    // TCP holds the sender back. Heartbeats and votes have their own connection.
+                    await Task.Delay(BacklogPause, cancellationToken).ConfigureAwait(false);
+                    isOpen = !connection.ConnectionClosed.IsCancellationRequested;
+                }
+                else
+                {
+                    ReadResult result = await input.ReadAsync(cancellationToken).ConfigureAwait(false);
+                    isOpen = !result.IsCompleted;
+                    ReadOnlySequence<byte> buffer = result.Buffer;
+                    isAsked = HandOver(ref buffer, from);
+                    input.AdvanceTo(buffer.Start, buffer.End);
+                }
 
                 // On a slow way the question stands behind all that was sent before it: what arrives is answered too.
                 if (isAsked || settings.Time.GetElapsedTime(signedAt) >= SignInterval)

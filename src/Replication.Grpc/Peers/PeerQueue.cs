@@ -111,7 +111,9 @@ internal sealed class PeerQueue(PeerStream stream, int messagesMax, long bytesMa
             }
         }
 
-        message = _taken[_next++];
+        // The array must not keep a sent message in memory.
+        message = _taken[_next];
+        _taken[_next++] = null!;
         Uncount(message);
         return true;
     }

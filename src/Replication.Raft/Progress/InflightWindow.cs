@@ -15,6 +15,8 @@ internal sealed class InflightWindow(RaftConfig config)
     /// <summary>Gets whether nothing is in flight.</summary>
     public bool IsEmpty => _sent.Count == 0;
 
+    public long Bytes => _bytes;
+
     /// <summary>Gets whether no further message may go.</summary>
     public bool IsFull =>
         _sent.Count >= config.InflightMessagesMax

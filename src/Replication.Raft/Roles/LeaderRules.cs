@@ -208,6 +208,14 @@ internal sealed class LeaderRules(RaftState state)
         }
     }
 
+    public void OnSendingResumed(NodeId node)
+    {
+        if (state.Peers.Find(node) is { } peer)
+        {
+            _replicator.Send(peer);
+        }
+    }
+
     /// <summary>Does what is due.</summary>
     public void OnTimePassed()
     {

@@ -54,7 +54,10 @@ internal sealed class Replicator(RaftState state)
         peer.IsEndUnknown = false;
         while (peer.NextIndex <= end && !peer.Inflight.IsFull && !peer.IsEndUnknown && !IsPaced(peer))
         {
-            SendWindow(peer, end);
+            if (!TrySendWindow(peer, end))
+            {
+                return;
+            }
         }
     }
 
@@ -147,22 +150,36 @@ internal sealed class Replicator(RaftState state)
         bool mayShorten = false;
         if (!peer.IsProbeEmpty && peer.NextIndex <= end)
         {
-            (last, _, mayShorten) =
+            (last, long bytes, mayShorten) =
                 Cut(peer.NextIndex, end, state.Config.AppendEntriesMax, state.Config.AppendBytesMax);
+            if (bytes > state.SendLimit?.FreeBytes)
+            {
+                // A probe is outside the window, and all groups probe at once after a reconnection.
+                (last, mayShorten) = (peer.NextIndex + -1, false);
+            }
         }
 
         Append(peer, last, mayShorten);
         peer.ProbeSent(state.Now);
     }
 
-    private void SendWindow(PeerProgress peer, LogIndex end)
+    private bool TrySendWindow(PeerProgress peer, LogIndex end)
     {
         long entriesMax = Math.Min(state.Config.AppendEntriesMax, peer.Inflight.EntriesLeft);
         long bytesMax = Math.Min(state.Config.AppendBytesMax, peer.Inflight.BytesLeft);
         (LogIndex last, long bytes, bool mayShorten) = Cut(peer.NextIndex, end, entriesMax, bytesMax);
+        if (state.SendLimit is { } limit && !peer.IsWitness && peer.Inflight.Bytes + bytes > limit.FreeBytes)
+        {
+            if (!peer.IsActive(state.Now) || !limit.TryAdd(peer.Id, bytes))
+            {
+                return false;
+            }
+        }
+
         Append(peer, last, mayShorten);
         peer.EntriesSent(last, bytes, state.Now);
         peer.IsEndUnknown = mayShorten;
+        return true;
     }
 
     // How far a message that begins at an index may go, at most to an end; one entry always fits.
@@ -172,7 +189,8 @@ internal sealed class Replicator(RaftState state)
         LogIndex bound = LogIndex.Min(end, first + (entriesMax - 1));
         if (first < state.Log.FirstKnownSize)
         {
-            return (LogIndex.Min(bound, state.Log.FirstKnownSize + -1), bytesMax, MayShorten: true);
+            bound = LogIndex.Min(bound, state.Log.FirstKnownSize + -1);
+            return (bound, state.SendLimit?.SizeOf(first, bound) ?? bytesMax, MayShorten: true);
         }
 
         if (first < bound && state.Log.BytesBetween(first + -1, bound) is long all && all <= bytesMax)

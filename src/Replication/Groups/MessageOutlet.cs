@@ -107,7 +107,8 @@ internal sealed class MessageOutlet
     private RaftPeerMessage FillEntries(in OutgoingMessage append)
     {
         int count = append.MayShorten
-            ? CountWithinBudget(append) : checked((int)(append.LastIndex - append.FirstIndex) + 1);
+            ? _log.Measure(append.FirstIndex, append.LastIndex, _bytesMax).Count
+            : checked((int)(append.LastIndex - append.FirstIndex) + 1);
         if (_lastEntries.Length != count || _lastEntries[0].Id.Index != append.FirstIndex
             || _isLastForWitness != append.IsForWitness)
         {
@@ -129,24 +130,6 @@ internal sealed class MessageOutlet
         }
 
         return new RaftPeerMessage(_group, filled, _lastEntries);
-    }
-
-    private int CountWithinBudget(in OutgoingMessage append)
-    {
-        long bytes = 0;
-        int count = 0;
-        for (LogIndex index = append.FirstIndex; index <= append.LastIndex; index = index.Next())
-        {
-            bytes += _log.PayloadBytes(index);
-            if (count > 0 && bytes > _bytesMax)
-            {
-                break;
-            }
-
-            count++;
-        }
-
-        return count;
     }
 
     private readonly record struct Held(RaftPeerMessage Message, NodeId Receiver, long Sequence);

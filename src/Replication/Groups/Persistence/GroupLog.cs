@@ -219,6 +219,18 @@ internal sealed class GroupLog
 
     public int PayloadBytes(LogIndex index) => _places[index].PayloadBytes;
 
+    /// <summary>Measures the first entries of a range whose payloads fit a size. One always fits.</summary>
+    public (int Count, long Bytes) Measure(LogIndex first, LogIndex last, long maxBytes)
+    {
+        (int count, long bytes) = (1, PayloadBytes(first));
+        for (; first + count <= last && bytes + PayloadBytes(first + count) <= maxBytes; count++)
+        {
+            bytes += PayloadBytes(first + count);
+        }
+
+        return (count, bytes);
+    }
+
     /// <summary>Gets the address of an entry's record.</summary>
     /// <param name="index">The entry; durable.</param>
     /// <returns>The address.</returns>

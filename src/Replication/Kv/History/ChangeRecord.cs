@@ -35,7 +35,9 @@ internal readonly struct ChangeRecord
 
     public ReadOnlyMemory<byte> Key => _bytes.Slice(HeaderBytes, _keyBytes);
 
-    public int PreviousAt => HeaderBytes + _keyBytes + Math.Max(_valueBytes, 0);
+    public int KeyEnd => HeaderBytes + _keyBytes;
+
+    public int PreviousAt => KeyEnd + Math.Max(_valueBytes, 0);
 
     public int PreviousBytes { get; }
 
@@ -64,9 +66,14 @@ internal readonly struct ChangeRecord
         key, state[PreviousHeaderBytes..], new LogIndex(LittleEndian.At(state.Span, 4)), KeyRevisions.Read(state.Span),
         LittleEndian.At(state.Span, 5));
 
+    /// <summary>Gets how much of the record <see cref="ToChange"/> reads.</summary>
+    public int NeededBytes(bool includePrevious) =>
+        includePrevious ? Length : Math.Min(Length, PreviousAt + PreviousHeaderBytes);
+
     public KeyValueChange ToChange(in HistoryMark mark, LogIndex index, long origin, bool includePrevious)
     {
-        KeyValueItem? previous = PreviousBytes == 0 ? null : ReadPrevious(Key, _bytes[PreviousAt..Length]);
+        KeyValueItem? previous =
+            PreviousBytes == 0 ? null : ReadPrevious(Key, _bytes[PreviousAt..NeededBytes(includePrevious)]);
         KeyRevisions revisions = new(
             previous?.CreateRevision ?? mark.Revision, mark.Revision, (previous?.ChangeCount ?? 0) + 1,
             BinaryPrimitives.ReadInt64LittleEndian(_bytes.Span[12..]));

@@ -5,13 +5,14 @@ namespace Replication.Kv.History;
 
 /// <summary>What the readers of one store share. Thread-safe. The stream has the same bytes on every replica, so
 /// entries stay valid when a snapshot is installed.</summary>
-internal sealed class HistoryCache(long maxIndexBytes)
+internal sealed class HistoryCache(long maxIndexBytes, ChunkCache? sharedChunks = null)
 {
-    private const int Slots = 64;
+    private const int LargeSlots = 61;
     private const int SweepBytes = 1 << 20;
 
-    private readonly Chunk?[] _chunks = new Chunk?[Slots];
-    private readonly LargeRevision?[] _large = new LargeRevision?[Slots - 3];
+    private readonly ChunkCache _chunks = sharedChunks ?? new(ChunkCache.SlotsPerStore);
+    private readonly long _id = sharedChunks?.Register() ?? 0;
+    private readonly LargeRevision?[] _large = new LargeRevision?[LargeSlots];
     private readonly ConcurrentDictionary<long, ChangeIndex> _indexes = new();
     private long _indexBytes;
     private long _sweptOffset;
@@ -22,11 +23,13 @@ internal sealed class HistoryCache(long maxIndexBytes)
 
     public long IndexBytes => Volatile.Read(ref _indexBytes);
 
-    public ReadOnlyMemory<byte>? FindChunk(long number) =>
-        _chunks[number % Slots] is { } chunk && chunk.Number == number ? chunk.Bytes : default(ReadOnlyMemory<byte>?);
+    public ReadOnlyMemory<byte>? FindChunk(long number) => _chunks.Find(_id, number);
 
-    public ReadOnlyMemory<byte> AddChunk(long number, ReadOnlyMemory<byte> bytes) =>
-        (_chunks[number % Slots] = new Chunk(number, bytes)).Bytes;
+    public ReadOnlyMemory<byte> AddChunk(long number, ReadOnlyMemory<byte> bytes)
+    {
+        _chunks.Add(_id, number, bytes);
+        return bytes;
+    }
 
     /// <summary>Finds a revision that another reader still holds, so that watchers do not each need a copy.</summary>
     public ReadOnlyMemory<byte>? FindLarge(long offset) =>
@@ -80,8 +83,6 @@ internal sealed class HistoryCache(long maxIndexBytes)
             }
         }
     }
-
-    private sealed record Chunk(long Number, ReadOnlyMemory<byte> Bytes);
 
     private sealed record LargeRevision(long Offset, WeakReference<byte[]> Bytes);
 }

@@ -8,6 +8,10 @@ internal sealed class HistoryCacheBudget(long maxBytes)
 
     public long MaxBytes => maxBytes;
 
+    /// <summary>Gets the stores' chunks, which take half as much memory again.</summary>
+    public ChunkCache Chunks { get; } =
+        new((int)Math.Max(ChunkCache.SlotsPerStore, maxBytes / 2 / StoreHead.MaxChunkBytes));
+
     /// <summary>Makes room for a cache that has grown, by emptying those that grew longest ago.</summary>
     public void Grew(HistoryCache cache)
     {

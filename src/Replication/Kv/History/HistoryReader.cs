@@ -39,19 +39,20 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         long end = Math.Min(head.EndOffset, position.Offset + query.MaxBytes);
         while (position.Offset < end)
         {
-            ReadOnlyMemory<byte> rest = ReadRevision(position.Offset, out position, out LogIndex index);
-            bool isHuge = rest.Length > MaxSharedBytes;
-            while (!rest.IsEmpty)
+            long offset = position.Offset + ChangeRecord.RevisionHeaderBytes;
+            position = ReadHeader(position.Offset, out LogIndex index);
+            ReadOnlyMemory<byte> shared = ReadShared(offset, (int)(position.Offset - offset));
+            for (long at = offset; at < position.Offset;)
             {
-                ChangeRecord record = new(rest);
+                ChangeRecord record = shared.IsEmpty ? ReadThroughKey(at) : new(shared[(int)(at - offset)..]);
                 if (query.Range.Contains(record.Key.Span))
                 {
+                    record = shared.IsEmpty ? new(Copy(at, record.NeededBytes(query.IncludePrevious))) : record;
                     long origin = head.OriginOf(position.Revision);
-                    KeyValueChange change = record.ToChange(position, index, origin, query.IncludePrevious);
-                    changes.Add(isHuge ? Copy(change) : change);
+                    changes.Add(record.ToChange(position, index, origin, query.IncludePrevious));
                 }
 
-                rest = rest[record.Length..];
+                at += record.Length;
             }
         }
 
@@ -97,26 +98,30 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
     /// <summary>Adds the keys of the revision at an offset to a list, and returns the offset of the next.</summary>
     public long ReadKeys(long offset, List<PastKey> keys)
     {
-        ReadOnlyMemory<byte> rest = ReadRevision(offset, out HistoryMark mark, out _);
-        while (!rest.IsEmpty)
+        long end = ReadHeader(offset, out _).Offset;
+        bool isLarge = end - offset > StoreHead.MaxChunkBytes;
+        for (offset += ChangeRecord.RevisionHeaderBytes; offset < end;)
         {
-            ChangeRecord record = new(rest);
-            keys.Add(new PastKey(record.Key, mark.Offset - rest.Length + record.PreviousAt, record.PreviousBytes));
-            rest = rest[record.Length..];
+            // A key that is not copied keeps its chunk in memory.
+            ChangeRecord record = ReadThroughKey(offset);
+            ReadOnlyMemory<byte> key = isLarge ? record.Key.ToArray() : record.Key;
+            keys.Add(new PastKey(key, offset + record.PreviousAt, record.PreviousBytes));
+            offset += record.Length;
         }
 
-        return mark.Offset;
+        return end;
     }
 
     /// <summary>Reads bytes of the stream. They never change and stay valid.</summary>
     public ReadOnlyMemory<byte> Read(long offset, int length)
     {
         (long chunk, long at) = Math.DivRem(offset, head.ChunkBytes);
-        if (at + length <= head.ChunkBytes)
-        {
-            return ReadChunk(chunk).Slice((int)at, length);
-        }
+        return at + length <= head.ChunkBytes ? ReadChunk(chunk).Slice((int)at, length) : Copy(offset, length);
+    }
 
+    private byte[] Copy(long offset, int length)
+    {
+        (long chunk, long at) = Math.DivRem(offset, head.ChunkBytes);
         byte[] bytes = GC.AllocateUninitializedArray<byte>(length);
         for (int done = 0; done < length; chunk++, at = 0)
         {
@@ -128,21 +133,14 @@ internal sealed class HistoryReader(EngineSnapshot state, StoreHead head, Histor
         return bytes;
     }
 
-    private static KeyValueChange Copy(KeyValueChange change) =>
-        change with { Item = Copy(change.Item), Previous = change.Previous is { } previous ? Copy(previous) : null };
+    // Reads the changes of a revision; empty if they are so large that they must be read one by one.
+    private ReadOnlyMemory<byte> ReadShared(long offset, int length) =>
+        length > MaxSharedBytes ? default
+        : length <= StoreHead.MaxChunkBytes ? Read(offset, length)
+        : cache.FindLarge(offset) ?? cache.AddLarge(offset, Read(offset, length));
 
-    private static KeyValueItem Copy(KeyValueItem item) =>
-        item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() };
-
-    private ReadOnlyMemory<byte> ReadRevision(long offset, out HistoryMark mark, out LogIndex index)
-    {
-        mark = ReadHeader(offset, out index);
-        offset += ChangeRecord.RevisionHeaderBytes;
-        int length = (int)(mark.Offset - offset);
-        return length <= StoreHead.MaxChunkBytes
-            ? Read(offset, length)
-            : cache.FindLarge(offset) ?? cache.AddLarge(offset, Read(offset, length));
-    }
+    private ChangeRecord ReadThroughKey(long offset) =>
+        new(Read(offset, new ChangeRecord(Read(offset, ChangeRecord.HeaderBytes)).KeyEnd));
 
     private HistoryMark ReadHeader(long offset, out LogIndex index)
     {

@@ -46,7 +46,8 @@ internal sealed class LocalReplica(GroupClient group, IKeyValueEngine engine, No
 
     public bool IsPrimary => Head?.IsPrimary != false;
 
-    public HistoryCache Cache => field ??= new HistoryCache(Environment.HistoryCaches?.MaxBytes ?? long.MaxValue)
+    public HistoryCache Cache => field ??= new HistoryCache(
+        Environment.HistoryCaches?.MaxBytes ?? long.MaxValue, Environment.HistoryCaches?.Chunks)
     {
         Budget = Environment.HistoryCaches,
         Indexer = (engine as LsmEngine)?.Compactor.Indexer as HistoryIndexer,

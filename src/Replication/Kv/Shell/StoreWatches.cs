@@ -44,19 +44,21 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 await StepLoop.LeaveAsync();
-                (ChangeBatch batch, position) = feed.Read(position, query, _recent);
+                (ChangeBatch? batch, position) = feed.Read(position, query, _recent);
                 if (batch.Changes.Count > 0 || replica.Group.Now >= progressAt)
                 {
                     yield return batch;
                     progressAt = After(query.ProgressInterval);
                 }
 
-                if (!batch.HasMore && replica.Group.Now >= checkAt)
+                // An idle watch must not keep its last batch in memory.
+                (bool hasMore, batch) = (batch.HasMore, null);
+                if (!hasMore && replica.Group.Now >= checkAt)
                 {
                     (leaderless, checkAt) = (CheckLeader(leaderless), After(LeaderCheckInterval));
                 }
 
-                if (!batch.HasMore)
+                if (!hasMore)
                 {
                     IdleWatchers.Waiter wait = Idle.BeginWait(keys, position);
                     alarm.Set(wait, Instant.Min(progressAt, checkAt));
