@@ -38,7 +38,6 @@ internal static partial class RunCommand
             InputWatch.Start();
         }
 
-        long availableBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
         HeapLimit.Apply(settings.Host.MemoryLimitBytes);
         BackgroundCollections.Start();
         using StopSignals signals = new();
@@ -49,8 +48,6 @@ internal static partial class RunCommand
             LogSmallLimit(logger, settings.Host.MemoryLimitBytes, HeapLimit.MinProcessBytes);
         }
 
-        await using HeapHeadroom headroom = new(new MemoryBudget(settings.Host).UnwrittenBytes, availableBytes, logger);
-        settings.Host.Engine.MemtablesResized = headroom.MemtablesResized;
         await using OperationsServer operations = await OperationsServer.StartAsync(settings, loggers);
         ReportLine.Http(operations.Address);
         if (settings.WaitForBootstrap && !await BootstrapWait.RunAsync(settings, loggers, signals))

@@ -1,6 +1,8 @@
 using Replication.Groups.Resources;
 using Replication.Kv.History;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Spilling;
+using Replication.Storage.Engine.Spilling.Shell;
 using Replication.Storage.Files;
 
 namespace Replication.Hosting;
@@ -75,6 +77,12 @@ internal sealed class MemoryBudget(ReplicaHostOptions options)
         KeyValueEngineOptions shared = options.Engine.WithSharedCache(CacheBytes, OpenTablesFor(OpenFileLimit.Read()));
         shared.DiskReserveBytes = options.DiskReserveBytes;
         shared.ValueCacheBytesMax = shared.OwnCacheBytes;
+
+        // Checkpoints begin at UnwrittenBytes. Small entries spill only if those fall behind.
+        shared.ApplyBudget = new ApplyBudget(Math.Clamp(SharedBytes / 24, 4 << 20, 32 << 20), UnwrittenBytes / 2 * 3)
+        {
+            Gate = new ApplyGate(hugeEntries: (int)Math.Clamp(LimitBytes >> 29, 1, 64)),
+        };
 
         // Stores and logs never read at a timestamp, and a window would retain flushed memtables.
         shared.VersionWindow = engines is LsmEngineFactory ? TimeSpan.Zero : shared.VersionWindow;

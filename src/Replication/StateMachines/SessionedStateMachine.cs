@@ -18,11 +18,12 @@ namespace Replication.StateMachines;
 internal sealed class SessionedStateMachine : ICheckpointedStateMachine
 {
     private const byte AttachmentFormat = 1;
+    private const int MaxKeptBufferBytes = 16 << 10;
 
     private readonly ICheckpointedStateMachine _machine;
     private readonly SessionLimits _limits;
     private ClientSessionTable _sessions;
-    private readonly ArrayBufferWriter<byte> _result = new();
+    private ArrayBufferWriter<byte> _result = new();
 
     /// <summary>Takes up the machine and the sessions of its newest checkpoint; owns the machine from now on.</summary>
     /// <exception cref="ReplicationException">What the checkpoint holds is not what this type stores.</exception>
@@ -190,6 +191,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 break;
             case CommandKind.SessionCommand:
                 ApplyOnce(context, envelope.Request, body, result);
+                _result = _result.Capacity > MaxKeptBufferBytes ? new() : _result;
                 break;
             case CommandKind.OpenSession or CommandKind.OpenBoundSession:
                 long id = envelope.Request.IsNone ? IdBase + context.Id.Index.Value : envelope.Request.SessionId;

@@ -143,7 +143,15 @@ internal sealed class ApplyScheduler(GroupContext group, GroupLog log, GroupAppl
             return false;
         }
 
-        group.Turn.Logger.StateMachineStuck(group.Name, (long)group.Settings.WriteTimeout.TotalMilliseconds);
+        if (applier.Limiter?.MissingDiskBytes is > 0 and long missing)
+        {
+            group.Turn.Logger.ApplyNeedsSpace(group.Name, missing);
+        }
+        else
+        {
+            group.Turn.Logger.StateMachineStuck(group.Name, (long)group.Settings.WriteTimeout.TotalMilliseconds);
+        }
+
         if (!group.Raft.IsLeader || now < _handOverAt)
         {
             return false;

@@ -10,6 +10,7 @@ using Replication.Raft.Members;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
+using Replication.Storage.Engine.Spilling;
 
 namespace Replication.Groups.Applying;
 
@@ -21,6 +22,7 @@ internal sealed class GroupApplier
     private const int AttachmentHeadBytes = 9;
     private const int DeferredCheckpointsMax = 4;
     private const int EntryOverheadBytes = 32;
+    private const int MaxBatchResultBytes = 1 << 20;
 
     private readonly string _group;
     private readonly ICheckpointedStateMachine _machine;
@@ -30,6 +32,7 @@ internal sealed class GroupApplier
     private readonly ApplyBatch _batch = new();
     private Action? _runBatch;
     private bool _isNextReadingDisk;
+    private long _resultBytes;
     private LogId _capturedId;
     private long _bytesSinceCheckpoint;
     private long _checkpointHeadStart;
@@ -102,7 +105,13 @@ internal sealed class GroupApplier
     /// <summary>Gets whether a checkpoint would let clearly more log go than it writes.</summary>
     public bool IsLogLargerThanCheckpoint => _bytesSinceCheckpoint > Worker.Usage.CheckpointBytes + (1 << 20);
 
+    /// <summary>Gets what bounds the memory of an entry; null without the built-in engine.</summary>
+    public ApplyLimiter? Limiter { get; private set; }
+
     private bool IsTorn => Repairable is { IsTorn: true };
+
+    private bool IsBatchFull =>
+        _resultBytes >= MaxBatchResultBytes || Limiter is { ShouldPublish: true } || _machine.ShouldPublish;
 
     /// <summary>Creates the applier of a group that is starting.</summary>
     /// <param name="origin">What the group starts from.</param>
@@ -115,6 +124,8 @@ internal sealed class GroupApplier
             ? new(origin.Name, machine, origin.Recovered.Base)
             : new(origin.Name, machine, new MachineWorker(machine, origin.MachineQueue, home, origin.IsUserCode));
         applier.Repairable = origin.Repairable;
+        applier.Limiter = origin.Engine?.Limiter;
+        applier.Limiter?.HasExecutor = applier.Worker.CanOffload;
         if (applier.CheckpointId == LogId.Zero)
         {
             applier._checkpointHeadStart =
@@ -148,13 +159,14 @@ internal sealed class GroupApplier
 
         long bytes = 0;
         int count = 0;
+        _resultBytes = 0;
         LogEntry readBack = default;
         while (AppliedId.Index < upTo && count < settings.ApplyEntriesMax && bytes < settings.ApplyBytesMax
-            && !HasPaused && (count == 0 || !_machine.ShouldPublish))
+            && !HasPaused && (count == 0 || !IsBatchFull))
         {
             ref readonly LogEntry entry = ref log.Get(AppliedId.Index.Next(), ref readBack);
-            _isNextReadingDisk =
-                Worker.CanOffload && entry.Kind == EntryKind.Command && _machine.ReadsDisk(entry.Payload);
+            _isNextReadingDisk = Worker.CanOffload && entry.Kind == EntryKind.Command
+                && (_machine.ReadsDisk(entry.Payload) || Limiter?.MustSpillAfter(entry.Payload.Length) == true);
             if (_isNextReadingDisk)
             {
                 break;
@@ -246,6 +258,7 @@ internal sealed class GroupApplier
     public void Fail(Exception error)
     {
         Worker.Fail(error);
+        Limiter?.Cancel();
         Halt();
     }
 
@@ -346,8 +359,23 @@ internal sealed class GroupApplier
     // On the worker.
     private void RunBatch()
     {
-        _batch.Run(Execute, () => IsTorn || _machine.ShouldPublish);
+        _resultBytes = 0;
+        _batch.Run(ExecuteOnWorker, () => IsTorn || IsBatchFull);
         _machine.Publish();
+    }
+
+    private ReadOnlyMemory<byte> ExecuteOnWorker(in LogEntry entry, bool keepsResult)
+    {
+        try
+        {
+            Limiter?.EnterWorker();
+            Limiter?.Use(entry.Payload.Length);
+            return Execute(entry, keepsResult);
+        }
+        finally
+        {
+            Limiter?.ExitWorker();
+        }
     }
 
     private bool CollectBatch(PendingProposals pending)
@@ -396,7 +424,10 @@ internal sealed class GroupApplier
         {
             _results.Begin();
             _machine.Apply(new ApplyContext(entry.Id, entry.Timestamp), entry.Payload, _results);
-            return keepsResult ? _results.Take() : default;
+            Limiter?.EndEntry();
+            ReadOnlyMemory<byte> result = _results.End(keepsResult);
+            _resultBytes += result.Length;
+            return result;
         }
         catch (StorageCorruptedException error) when (error.IsInTable && Repairable is not null)
         {
@@ -405,11 +436,7 @@ internal sealed class GroupApplier
         }
         catch (Exception error) when (error is not ReplicationException)
         {
-            throw new ReplicationException(
-                $"Group {_group}: the state machine threw at entry {entry.Id}. Every replica will fail at this entry "
-                    + $"until the state machine is fixed: {error.Message} Keep the data, and deploy to every node an "
-                    + "Apply that rejects this command without throwing.",
-                error);
+            throw ApplyErrors.Of(_group, entry.Id, error);
         }
     }
 

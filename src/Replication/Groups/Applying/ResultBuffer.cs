@@ -7,19 +7,29 @@ namespace Replication.Groups.Applying;
 internal sealed class ResultBuffer : IBufferWriter<byte>
 {
     private const int BlockBytes = 16 * 1024;
+
+    // Room for the few fields that follow a large value.
+    private const int TrailerBytes = 256;
+
     private byte[] _block = [];
     private int _begin;
     private int _end;
 
-    /// <summary>Begins a result; what was written since the last <see cref="Take"/> is void.</summary>
+    /// <summary>Begins a result; what was written since the last <see cref="End"/> is void.</summary>
     public void Begin() => _end = _begin;
 
     /// <summary>Gets what was written since <see cref="Begin"/>; it is never written again.</summary>
-    /// <returns>The result.</returns>
-    public ReadOnlyMemory<byte> Take()
+    /// <param name="isKept">Whether anybody needs the result. If not, it is empty.</param>
+    public ReadOnlyMemory<byte> End(bool isKept)
     {
-        ReadOnlyMemory<byte> result = _block.AsMemory(_begin, _end - _begin);
-        _begin = _end;
+        ReadOnlyMemory<byte> result = isKept ? _block.AsMemory(_begin, _end - _begin) : default;
+        _begin += result.Length;
+        if (_block.Length > 2 * BlockBytes)
+        {
+            // Each of thousands of groups would otherwise keep its largest result.
+            (_block, _begin, _end) = ([], 0, 0);
+        }
+
         return result;
     }
 
@@ -51,7 +61,7 @@ internal sealed class ResultBuffer : IBufferWriter<byte>
         }
 
         int written = _end - _begin;
-        byte[] larger = new byte[Math.Max(BlockBytes, checked((written + Math.Max(sizeHint, 1)) * 2))];
+        byte[] larger = new byte[Math.Max(BlockBytes, checked((2 * written) + sizeHint + TrailerBytes))];
         _block.AsSpan(_begin, written).CopyTo(larger);
         _block = larger;
         _begin = 0;

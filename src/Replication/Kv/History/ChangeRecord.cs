@@ -49,7 +49,7 @@ internal readonly struct ChangeRecord
     public static void WriteHeader(Span<byte> header, in PendingChange change, long leaseTerm)
     {
         BinaryPrimitives.WriteInt32LittleEndian(header, change.Key.Length);
-        BinaryPrimitives.WriteInt32LittleEndian(header[4..], change.IsDelete ? -1 : change.Value.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(header[4..], change.IsDelete ? -1 : change.ValueBytes);
         BinaryPrimitives.WriteInt32LittleEndian(header[8..], SizeOf(change.Before));
         BinaryPrimitives.WriteInt64LittleEndian(header[12..], change.Lease);
         BinaryPrimitives.WriteInt64LittleEndian(header[20..], leaseTerm);

@@ -194,11 +194,17 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
     private void AppendChange(in PendingChange change)
     {
         Span<byte> header = stackalloc byte[ChangeRecord.PreviousHeaderBytes];
+        ReadOnlySpan<byte> oldValue = change.Before is { } row ? engine.BorrowValue(row).Span : default;
         if (change.HasEffect)
         {
             ChangeRecord.WriteHeader(header, change, change.Ttl > 0 ? -change.Ttl : leases.TermOf(change.Lease));
             Append(header[..ChangeRecord.HeaderBytes]);
             Append(change.Key.Span);
+            if (change.IsAppend)
+            {
+                Append(oldValue);
+            }
+
             Append(change.Value.Span);
         }
 
@@ -206,7 +212,7 @@ internal sealed class HistoryWriter(IRevisionEngine engine, StoreHead head, Leas
         {
             ChangeRecord.WritePreviousHeader(header, previous, leases.TermOf(previous.Revisions.Lease));
             Append(header);
-            Append(engine.BorrowValue(previous).Span);
+            Append(oldValue);
         }
     }
 

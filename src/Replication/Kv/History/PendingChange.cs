@@ -11,6 +11,12 @@ internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, Row? Bef
 
     public bool IsDelete { get; init; }
 
+    /// <summary>Gets whether <see cref="Value"/> follows the value of <see cref="Before"/>, which is not loaded yet.
+    /// </summary>
+    public bool IsAppend { get; init; }
+
+    public int ValueBytes => IsAppend ? Before!.Value.ValueBytes + Value.Length : Value.Length;
+
     public long Lease { get; init; }
 
     /// <summary>Gets the <see cref="Leases.LeaseRow.Ttl"/> if <see cref="Lease"/> is to be created, or 0.</summary>
@@ -18,7 +24,7 @@ internal readonly record struct PendingChange(ReadOnlyMemory<byte> Key, Row? Bef
 
     public bool HasEffect => !IsDelete || Before is not null;
 
-    public int HistoryBytes => HasEffect ? ChangeRecord.SizeOf(Key.Length, Value.Length, Before) : 0;
+    public int HistoryBytes => HasEffect ? ChangeRecord.SizeOf(Key.Length, ValueBytes, Before) : 0;
 
     public KeyRevisions RevisionsAt(long revision) => Before?.Revisions.OrUpgradedFrom(Before.Value.Index) is { } old
         ? new(old.Create, revision, old.Changes + 1, Lease)

@@ -31,20 +31,20 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
     /// <summary>Records a client's changes, which <see cref="MergeRefusals"/> has allowed.</summary>
     public void Record(in ApplyContext context, Mesh mesh, ReadOnlySpan<PendingChange> changes)
     {
-        (Guid cluster, long origin) = (mesh.Self.Address.ClusterId, Progress.Origin);
-        long timestamp = Math.Max(context.Timestamp.Value, Progress.Clock + 1);
+        long timestamp = NextTimestamp(context);
         foreach (ref readonly PendingChange change in changes)
         {
-            if (change.HasEffect && mesh.TypeOf(change.Key.Span) is { } type)
-            {
-                KeyState state = _rows.Find(change.Key.Span).State;
-                state = type == MergeType.Counter && !change.IsDelete
-                    ? state.Add(
-                        cluster, origin, timestamp,
-                        unchecked(long.Parse(change.Value.Span, CultureInfo.InvariantCulture) - state.Sum))
-                    : state.Write(cluster, origin, timestamp, change.IsDelete);
-                Progress = _rows.Put(Progress, change.Key.Span, type, state, origin, origin);
-            }
+            Record(mesh, change, timestamp);
+        }
+    }
+
+    /// <summary>Records any number of changes, one at a time.</summary>
+    public void Record(in ApplyContext context, Mesh mesh, IEnumerable<PendingChange> changes)
+    {
+        long timestamp = NextTimestamp(context);
+        foreach (PendingChange change in changes)
+        {
+            Record(mesh, change, timestamp);
         }
     }
 
@@ -61,6 +61,23 @@ internal sealed class MergeMachine(IRevisionEngine engine, StoreHead head, Revis
 
     private static ConflictingWrite WriteOf(OriginState write, ReadOnlyMemory<byte> value) =>
         new(write.Cluster, new(write.Timestamp), value, !write.IsLive);
+
+    private long NextTimestamp(in ApplyContext context) => Math.Max(context.Timestamp.Value, Progress.Clock + 1);
+
+    private void Record(Mesh mesh, in PendingChange change, long timestamp)
+    {
+        if (change.HasEffect && mesh.TypeOf(change.Key.Span) is { } type)
+        {
+            (Guid cluster, long origin) = (mesh.Self.Address.ClusterId, Progress.Origin);
+            KeyState state = _rows.Find(change.Key.Span).State;
+            state = type == MergeType.Counter && !change.IsDelete
+                ? state.Add(
+                    cluster, origin, timestamp,
+                    unchecked(long.Parse(change.Value.Span, CultureInfo.InvariantCulture) - state.Sum))
+                : state.Write(cluster, origin, timestamp, change.IsDelete);
+            Progress = _rows.Put(Progress, change.Key.Span, type, state, origin, origin);
+        }
+    }
 
     private bool Configure(Mesh? next, long now, bool clearsAlarms)
     {

@@ -11,17 +11,27 @@ internal sealed class BatchChanges
     /// its square.</summary>
     private const int ListSearchMax = 12;
 
+    private const int MaxKeptCapacity = 256;
+
     private readonly List<KeyValueMutation> _changes = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, int> _places = new(KeyBytesComparer.Instance);
     private int _placed;
 
     public ReadOnlySpan<KeyValueMutation> All => CollectionsMarshal.AsSpan(_changes);
 
+    public bool HasAppends { get; private set; }
+
     public void Clear()
     {
         _changes.Clear();
         _places.Clear();
         _placed = 0;
+        HasAppends = false;
+        if (_places.Capacity > MaxKeptCapacity)
+        {
+            _changes.Capacity = 0;
+            _places.TrimExcess();
+        }
     }
 
     public bool TryGet(ReadOnlyMemory<byte> key, out KeyValueMutation change)
@@ -37,6 +47,7 @@ internal sealed class BatchChanges
     /// <summary>Takes a change in the place of the key's last one, whose value may be large and is let go.</summary>
     public void Set(in KeyValueMutation change)
     {
+        HasAppends |= change.IsAppend;
         int place = Find(change.Key);
         if (place >= 0)
         {

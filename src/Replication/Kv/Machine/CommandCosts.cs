@@ -15,6 +15,10 @@ namespace Replication.Kv.Machine;
 /// <summary>Tells which resources a key-value command needs, without executing it.</summary>
 internal static class CommandCosts
 {
+    // An entry on the executor cannot spill, and may copy each value that it replaces three times.
+    private const int MaxInlineBytes = KeyValueFormat.ValueBytesMax;
+    private const int SmallValueBytes = 2 << 10;
+
     public static bool AddsData(ReadOnlyMemory<byte> command) =>
         AddsRows(command) || Any(command, 0, static (operation, _) => IsWrite(operation));
 
@@ -37,8 +41,8 @@ internal static class CommandCosts
             IsWrite(operation) && state.TryFind(KeySpace.User, operation.Key.Span, out _) == Lookup.Absent);
     }
 
-    /// <summary>Tells whether a command may read the disk or take long. If not, the engine holds its rows ready.
-    /// </summary>
+    /// <summary>Tells whether a command may read the disk, spill or take long. If not, the engine holds its rows
+    /// ready.</summary>
     /// <remarks>Only commands on single keys without leases are examined. Any other may read once there are files.
     /// </remarks>
     /// <param name="command">The next command to apply.</param>
@@ -56,7 +60,8 @@ internal static class CommandCosts
             header = new(StoreCommandKind.Batch, command);
         }
 
-        if (header.MayTakeLong || !engine.HasValuesOnDiskOnly)
+        if (header.MayTakeLong || (!engine.HasValuesOnDiskOnly
+            && (engine.LargestValueBytes <= SmallValueBytes || engine.DataBytes <= MaxInlineBytes)))
         {
             return header.MayTakeLong;
         }
@@ -67,7 +72,8 @@ internal static class CommandCosts
             return true;
         }
 
-        return header.Kind switch
+        long probed = engine.ProbedBytes;
+        bool readsDisk = header.Kind switch
         {
             StoreCommandKind.Tick => false,
             StoreCommandKind.EtcdTransaction =>
@@ -80,6 +86,7 @@ internal static class CommandCosts
                         && operation.Kind is KeyValueOperationKind.Put or KeyValueOperationKind.Delete))),
             _ => true,
         };
+        return readsDisk || engine.ProbedBytes - probed > MaxInlineBytes;
     }
 
     public static bool ReadsValue(KeyValueOperationKind kind) =>

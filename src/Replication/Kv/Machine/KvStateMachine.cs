@@ -22,12 +22,13 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 {
     // A few bytes of commands can replace large values, and history copies those.
     private const int MaxUnpublishedHistoryBytes = 4 << 20;
+    private const int MaxKeptAnswerBytes = 16 << 10;
 
     private readonly IKeyValueEngine _engine;
     private readonly KeyValueStateFiles _states;
     private readonly BatchChanges _changes = new();
-    private readonly ArrayBufferWriter<byte> _answers = new();
     private readonly PartitionName _partition;
+    private ArrayBufferWriter<byte> _answers = new();
     private RevisionMachine? _revisions;
     private MergeRefusal _refusal;
 
@@ -167,7 +168,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         KeyValueStatus status = Execute(context, command, out int position);
         if (status == KeyValueStatus.Done)
         {
-            _engine.Apply(context, _changes.All);
+            CommitWithoutRevisions(context);
             KeyValueResultCodec.WriteDone(result, position, _answers.WrittenSpan);
         }
         else
@@ -181,6 +182,9 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public void Publish()
     {
+        // An idle store must not keep its last command or its largest result.
+        _changes.Clear();
+        _answers = _answers.Capacity > MaxKeptAnswerBytes ? new() : _answers;
         ShareHead();
         _engine.Publish();
         if (_revisions is not null)
@@ -219,6 +223,32 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         _revisions = head is null ? null : new RevisionMachine(RevisionEngine!, head with { }, Timers).In(_partition));
 
     private void ShareHead() => RevisionEngine?.Metadata = _revisions is null ? null : _revisions.Head with { };
+
+    private void CommitWithoutRevisions(in ApplyContext context)
+    {
+        if (!_changes.HasAppends)
+        {
+            _engine.Apply(context, _changes.All);
+        }
+        else if (RevisionEngine is null)
+        {
+            // A custom engine takes all changes of an entry at once.
+            _engine.Apply(context, Array.ConvertAll(_changes.All.ToArray(), WithWholeValue));
+        }
+        else
+        {
+            _engine.Apply(context, []);
+            foreach (KeyValueMutation change in _changes.All)
+            {
+                RevisionEngine.Write(KeySpace.User, WithWholeValue(change), default);
+            }
+        }
+    }
+
+    private KeyValueMutation WithWholeValue(KeyValueMutation change) =>
+        change.IsAppend && _engine.TryGetApplied(change.Key.Span, out KeyValueRecord stored)
+            ? PutOf(change.Key, (byte[])[.. stored.Value.Span, .. change.Value.Span])
+            : change with { IsAppend = false };
 
     private void ApplyWithRevisions(
         RevisionMachine revisions, in ApplyContext context, ReadOnlyMemory<byte> command, IBufferWriter<byte> result)
@@ -324,8 +354,13 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
             return KeyValueStatus.Done;
         }
 
+        if (operation.Kind == KeyValueOperationKind.Append)
+        {
+            return Append(operation.Key, operation.Value, valueBytesMax);
+        }
+
         bool found = TryGet(context, operation, out ReadOnlyMemory<byte> value, out LogIndex version);
-        bool holds = true;
+        bool holds;
         switch (operation.Kind)
         {
             case KeyValueOperationKind.Get:
@@ -338,16 +373,6 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
 
                 KeyValueResultCodec.WriteDeleted(_answers, found);
                 return KeyValueStatus.Done;
-            case KeyValueOperationKind.Append:
-                if (value.Length > valueBytesMax - operation.Value.Length)
-                {
-                    return KeyValueStatus.ValueTooLarge;
-                }
-
-                byte[] longer = [.. value.Span, .. operation.Value.Span];
-                bool keepsLease = !_changes.TryGet(operation.Key, out KeyValueMutation earlier) || earlier.KeepsLease;
-                _changes.Set(PutOf(operation.Key, longer) with { KeepsLease = keepsLease });
-                break;
             case KeyValueOperationKind.RequireValue:
                 holds = found && value.Span.SequenceEqual(operation.Value.Span);
                 break;
@@ -362,6 +387,24 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
         KeyValueResultCodec.WriteNothing(_answers);
         return holds ? KeyValueStatus.Done : KeyValueStatus.ConditionFailed;
     }
+
+    // Keeps only the appended bytes, because the stored values of one batch may exceed the node's memory.
+    private KeyValueStatus Append(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> suffix, int valueBytesMax)
+    {
+        bool extendsStored = !_changes.TryGet(key, out KeyValueMutation earlier) || earlier.IsAppend;
+        if ((extendsStored ? StoredBytesOf(key.Span) : 0) + earlier.Value.Length > valueBytesMax - suffix.Length)
+        {
+            return KeyValueStatus.ValueTooLarge;
+        }
+
+        _changes.Set(PutOf(key, (byte[])[.. earlier.Value.Span, .. suffix.Span]) with { IsAppend = extendsStored });
+        KeyValueResultCodec.WriteNothing(_answers);
+        return KeyValueStatus.Done;
+    }
+
+    private int StoredBytesOf(ReadOnlySpan<byte> key) => RevisionEngine is { } own
+        ? own.Find(KeySpace.User, key)?.ValueBytes ?? 0
+        : _engine.TryGetApplied(key, out KeyValueRecord stored) ? stored.Value.Length : 0;
 
     private static KeyValueMutation PutOf(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value) =>
         new(key, value, IsDelete: false) { IsLasting = true };
@@ -392,7 +435,7 @@ internal sealed class KvStateMachine : ICheckpointedStateMachine
                 return false;
             }
 
-            value = change.Value;
+            value = CommandCosts.ReadsValue(operation.Kind) ? WithWholeValue(change).Value : default;
             version = context.Id.Index;
             return true;
         }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Runtime.InteropServices;
 using Replication.Kv.History;
 using Replication.Kv.Leases;
 using Replication.Kv.Links;
@@ -11,8 +10,6 @@ namespace Replication.Kv.Machine;
 /// <summary>Commits the changes of one request as the next revision: history, leases and keys.</summary>
 internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, HistoryWriter history, LeaseTable leases)
 {
-    private readonly List<PendingChange> _batch = [];
-
     public MergeMachine Merges => field ??= new(engine, head, this);
 
     /// <summary>Commits changes to distinct keys. If none has an effect, no revision is taken.</summary>
@@ -52,8 +49,7 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
 
         if (head.Geo.Mesh is { } mesh)
         {
-            // Merged keys cannot have leases, so this collects none of a lease's keys.
-            Merges.Record(context, mesh, [.. sequence.Changes.Where(each => mesh.TypeOf(each.Key.Span) is not null)]);
+            Merges.Record(context, mesh, sequence.Changes);
         }
 
         head.Revision++;
@@ -67,17 +63,31 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
     /// <summary>Commits a batch. Of several changes to a key, the last counts.</summary>
     public void Commit(in ApplyContext context, BatchChanges batch)
     {
-        for (int i = 0; i < batch.All.Length; i++)
+        if (batch.All.Length == 1)
         {
-            PendingChange change = ChangeAt(batch.All, i);
-            if (batch.IsLastOfKey(i))
-            {
-                _batch.Add(change);
-            }
+            Commit(context, [ChangeAt(batch.All, 0)]);
         }
+        else if (batch.All.Length > ChangeSequence.MaxKeptChanges)
+        {
+            Commit(context, ChangeSequence.Of(ChangesOf(batch)));
+        }
+        else
+        {
+            // A list of its own would stay with each of thousands of stores.
+            PendingChange[] changes = ArrayPool<PendingChange>.Shared.Rent(batch.All.Length);
+            int count = 0;
+            for (int i = 0; i < batch.All.Length; i++)
+            {
+                if (batch.IsLastOfKey(i))
+                {
+                    changes[count++] = ChangeAt(batch.All, i);
+                }
+            }
 
-        Commit(context, CollectionsMarshal.AsSpan(_batch));
-        _batch.Clear();
+            Commit(context, changes.AsSpan(0, count));
+            changes.AsSpan(0, count).Clear();
+            ArrayPool<PendingChange>.Shared.Return(changes);
+        }
     }
 
     /// <summary>Commits merged puts one by one, and writes the result of each but for the last trailer.</summary>
@@ -100,10 +110,16 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
     private void Write(in ApplyContext context, in PendingChange change)
     {
         leases.Move(change, context.Id.Index);
+        ReadOnlyMemory<byte> value = change.IsAppend
+            ? (byte[])[.. engine.BorrowValue(change.Before!.Value).Span, .. change.Value.Span]
+            : change.Value;
         engine.Write(
-            KeySpace.User, new KeyValueMutation(change.Key, change.Value, change.IsDelete) { IsLasting = true },
+            KeySpace.User, new KeyValueMutation(change.Key, value, change.IsDelete) { IsLasting = true },
             change.IsDelete ? default : change.RevisionsAt(head.Revision));
     }
+
+    private IEnumerable<PendingChange> ChangesOf(BatchChanges batch) =>
+        Enumerable.Range(0, batch.All.Length).Where(batch.IsLastOfKey).Select(at => ChangeAt(batch.All, at));
 
     private PendingChange ChangeAt(ReadOnlySpan<KeyValueMutation> mutations, int at)
     {
@@ -113,7 +129,8 @@ internal sealed class RevisionWriter(IRevisionEngine engine, StoreHead head, His
         {
             Value = mutation.Value,
             IsDelete = mutation.IsDelete,
-            Lease = mutation.KeepsLease ? before?.Revisions.Lease ?? 0 : 0,
+            IsAppend = mutation.IsAppend && before is not null,
+            Lease = mutation.IsAppend ? before?.Revisions.Lease ?? 0 : 0,
         };
     }
 }

@@ -86,6 +86,9 @@ internal sealed class LogStateMachine : ICheckpointedStateMachine
     public long UnwrittenBytes => Engine.UnwrittenBytes;
 
     /// <inheritdoc/>
+    public long ReplayBytes => Engine is LsmEngine { HasSpilled: true } own ? own.ReplayBytes : 0;
+
+    /// <inheritdoc/>
     public bool HasIndex => true;
 
     /// <inheritdoc/>

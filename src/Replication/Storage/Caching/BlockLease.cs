@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace Replication.Storage.Caching;
 
 /// <summary>The bytes of a block, valid until disposal. It may hold a lock of the cache, so dispose it before reading
@@ -18,7 +16,7 @@ internal readonly ref struct BlockLease(ReadOnlySpan<byte> bytes, Lock? held, by
         held?.Exit();
         if (rented is not null)
         {
-            ArrayPool<byte>.Shared.Return(rented);
+            BlockBuffers.Return(rented);
         }
     }
 }

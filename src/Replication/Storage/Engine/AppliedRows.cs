@@ -1,5 +1,7 @@
 using Replication.Errors;
+using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;
 using Replication.Storage.Memtables;
 using Replication.Storage.Tables;
@@ -10,7 +12,8 @@ namespace Replication.Storage.Engine;
 internal sealed class AppliedRows
 {
     private const int MaxFetchedRows = 4096;
-    private const int ReportStepBytes = 1 << 20;
+    private const int MaxFetchedBytes = 2 << 20;
+    private const int ReportStepBytes = 16 << 10;
 
     // Reading a block that is not cached takes about as long as writing this much to the memtables.
     private const int ReplayBytesPerRead = 512;
@@ -20,8 +23,8 @@ internal sealed class AppliedRows
     // What the tables said since the last publication. A write asks whether it would block, reads the row that it
     // replaces and counts it, all with one search, and an eviction in between cannot make it wait.
     private Dictionary<ulong, byte[]>? _fetched;
+    private long _fetchedBytes;
     private long _frozenBytes;
-    private long _activeBytes;
     private long _reportedBytes;
     private long _replacedTableRows;
 
@@ -41,18 +44,21 @@ internal sealed class AppliedRows
 
     public EngineState State { get; }
 
-    /// <inheritdoc cref="KeyValueEngineOptions.MemtablesResized"/>
-    public Action<long>? Resized { get; init; }
+    /// <summary>Gets where the memtables are counted.</summary>
+    public ApplyBudget? Budget { get; init; }
 
     public int LargestValueBytes { get; private set; }
 
-    public long MemtableBytes => _frozenBytes + _activeBytes;
+    public long MemtableBytes => _frozenBytes + ActiveBytes;
+
+    /// <summary>Gets the size of the memtables that no checkpoint is writing.</summary>
+    public long ActiveBytes { get; private set; }
 
     /// <summary>Gets the work of repeating the writes since the last checkpoint began, in memtable bytes; 0 if they
     /// replaced nothing in a table. A start reads each replaced row again, but soon has a small store cached.</summary>
     public long ReplayBytes => _replacedTableRows == 0
         ? 0
-        : _activeBytes + Math.Min(_replacedTableRows * ReplayBytesPerRead, DataBytes / 3);
+        : ActiveBytes + Math.Min(_replacedTableRows * ReplayBytesPerRead, DataBytes / 3);
 
     /// <summary>Gets the memory that all memtables since the start have taken.</summary>
     public long TotalMemtableBytes { get; private set; }
@@ -143,37 +149,63 @@ internal sealed class AppliedRows
     public (EngineState State, RowCounts[] Counts) Freeze()
     {
         EngineState frozen = State.Frozen = State.Copy();
-        for (int tree = 0; tree < Manifest.TreeCount; tree++)
-        {
-            State[tree] = new SpaceState { Bounds = frozen[tree].Bounds };
-        }
-
-        (_frozenBytes, _activeBytes, DeletedBytes, _fetched) = (_activeBytes, 0, 0, null);
-        _replacedTableRows = 0;
+        (_frozenBytes, DeletedBytes, _replacedTableRows, State.Spilled) = (ActiveBytes, 0, 0, null);
+        StartMemtables();
         return (frozen, [.. _counts]);
+    }
+
+    /// <summary>Moves the memtables to files, even within an entry. Rows and snapshots stay valid.</summary>
+    public void Spill(TableFolder folder)
+    {
+        State.Spilled = new MemtableFlush(folder, State, _counts).Spill();
+        StartMemtables();
+        Pin(State.Tables.Retain());
+        Report(MemtableBytes);
     }
 
     /// <summary>Continues on newer tables, and takes over their pin.</summary>
     public void Adopt(PinnedManifest tables, bool includesFrozen)
     {
-        State.Tables.Dispose();
-        State.Tables = tables;
-        ForgetFetched();
         if (includesFrozen)
         {
             (State.Frozen, _frozenBytes) = (null, 0);
             Report(MemtableBytes);
         }
+
+        Pin(tables);
+        ForgetFetched();
     }
 
-    public void ForgetFetched() => _fetched?.Clear();
+    public void ForgetFetched()
+    {
+        _fetched?.Clear();
+        _fetchedBytes = 0;
+    }
 
     /// <summary>Reports that the memtables are no longer used.</summary>
     public void Abandon() => Report(0);
 
+    private void StartMemtables()
+    {
+        for (int tree = 0; tree < Manifest.TreeCount; tree++)
+        {
+            State[tree] = new SpaceState { Bounds = State[tree].Bounds };
+        }
+
+        (ActiveBytes, _fetched, _fetchedBytes) = (0, null, 0);
+    }
+
+    private void Pin(PinnedManifest tables)
+    {
+        using PinnedManifest before = State.Tables;
+        using PinnedManifest listed = tables;
+        Table[] spilled = [.. State.Spilled?.AllTables ?? [], .. State.Frozen?.Spilled?.AllTables ?? []];
+        State.Tables = spilled is [] ? listed.Retain() : new PinnedManifest(listed, spilled);
+    }
+
     private void Report(long bytes)
     {
-        Resized?.Invoke(bytes - _reportedBytes);
+        Budget?.AddMemtableBytes(bytes - _reportedBytes);
         _reportedBytes = bytes;
     }
 
@@ -195,7 +227,7 @@ internal sealed class AppliedRows
         long before = view.Memtable?.Bytes ?? 0;
         view = (view.Memtable ?? new Memtable()).Write(key, hash, fields, value, isNew);
         long added = view.Memtable!.Bytes - before;
-        _activeBytes += added;
+        ActiveBytes += added;
         TotalMemtableBytes += added;
         if (MemtableBytes - _reportedBytes >= ReportStepBytes)
         {
@@ -220,17 +252,19 @@ internal sealed class AppliedRows
             entry = State.FindStored(space, key, hash, mode);
 
             // Making room would forget rows that were promised not to block.
-            if (entry is null || (mode == ReadMode.MemoryOnly && _fetched.Count == MaxFetchedRows))
+            bool isFull = _fetched.Count == MaxFetchedRows || _fetchedBytes >= MaxFetchedBytes;
+            if (entry is null || (mode == ReadMode.MemoryOnly && isFull))
             {
                 return Lookup.WouldBlock;
             }
 
-            if (_fetched.Count == MaxFetchedRows)
+            if (isFull)
             {
                 ForgetFetched();
             }
 
             _fetched[slot] = entry;
+            _fetchedBytes += entry.Length;
         }
 
         return Row.Read(space, entry, out row);

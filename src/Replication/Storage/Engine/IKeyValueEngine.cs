@@ -159,8 +159,9 @@ public readonly record struct KeyValueMutation(ReadOnlyMemory<byte> Key, ReadOnl
     /// value instead of a copy.</summary>
     public bool IsLasting { get; init; }
 
-    /// <summary>Gets whether the key keeps its lease, as after an append.</summary>
-    internal bool KeepsLease { get; init; }
+    /// <summary>Gets whether the value is appended to the stored one, which keeps its lease. Never set for an engine.
+    /// </summary>
+    internal bool IsAppend { get; init; }
 }
 
 /// <summary>A key with its value.</summary>

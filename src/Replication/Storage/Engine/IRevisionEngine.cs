@@ -1,5 +1,6 @@
 using Replication.Primitives;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine;
@@ -28,6 +29,14 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// <summary>Gets an upper bound of the sizes of all values. Readable from any thread.</summary>
     int LargestValueBytes { get; }
 
+    /// <summary>Gets the size of the user keys and their values.</summary>
+    long DataBytes { get; }
+
+    /// <summary>Gets the total size of the user values that <see cref="TryFind"/> has found in memory.</summary>
+    long ProbedBytes { get; }
+
+    ApplyLimiter Limiter { get; }
+
     /// <summary>Finds a live key in the applied state, on disk if needed. The result is valid for this entry.</summary>
     Row? Find(KeySpace space, ReadOnlySpan<byte> key);
 
@@ -45,7 +54,7 @@ internal interface IRevisionEngine : IKeyValueEngine
     /// the key up, except in <see cref="KeySpace.Local"/>. Of a stream it can only delete the first record.</summary>
     void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions);
 
-    /// <summary>Appends a record to the stream of a key space. It never blocks.</summary>
+    /// <summary>Appends a record to the stream of a key space. It never reads a row.</summary>
     /// <seealso cref="Manifests.StreamBounds"/>
     void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers);
 

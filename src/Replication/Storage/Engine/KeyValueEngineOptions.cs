@@ -1,4 +1,5 @@
 using Replication.Storage.Caching;
+using Replication.Storage.Engine.Spilling;
 
 namespace Replication.Storage.Engine;
 
@@ -33,9 +34,8 @@ public sealed class KeyValueEngineOptions
     /// <summary>Gets or sets the cache of all engines that are opened with these options; null for none.</summary>
     internal BlockCache? SharedCache { get; set; }
 
-    /// <summary>Gets or sets what is told by how many bytes an engine's memtables grew or shrank, in steps of about
-    /// 1 MiB. It runs on the applying thread, even in the middle of an entry.</summary>
-    internal Action<long>? MemtablesResized { get; set; }
+    /// <summary>Gets or sets the budget that these engines share; null gives each a default one.</summary>
+    internal ApplyBudget? ApplyBudget { get; set; }
 
     /// <summary>Gets the cache size of an engine that shares none.</summary>
     internal long OwnCacheBytes => ValueCacheBytesMax > 0 ? ValueCacheBytesMax : StandaloneCacheBytes;

@@ -5,6 +5,7 @@ using Replication.StateMachines;
 using Replication.Storage.Compaction;
 using Replication.Storage.Engine.Checkpoints;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;
 using Replication.Storage.Scrubbing;
 using Replication.Storage.Tables;
@@ -30,7 +31,8 @@ internal sealed class LsmEngine : IRevisionEngine
         Store = store;
         Compactor = new Compactor(store, options.CompactionDeadRatio, options.DiskReserveBytes);
         _freeBytes = store.Folder.Files.GetFreeBytes();
-        _rows = new AppliedRows(store.Pin()) { Resized = options.MemtablesResized };
+        _rows = new AppliedRows(store.Pin()) { Budget = options.ApplyBudget ?? new() };
+        Limiter = new ApplyLimiter(store.Folder, _rows.Budget, options.DiskReserveBytes, () => _rows);
         Published = new StatePublisher(State, options.VersionWindow);
         (Scrubber, IsRepairedByOwner) = (new Scrubber(store), options.IsRepairedByOwner);
         Scrubber.Resume();
@@ -45,6 +47,10 @@ internal sealed class LsmEngine : IRevisionEngine
     public StatePublisher Published { get; }
 
     public Scrubber Scrubber { get; }
+
+    public ApplyLimiter Limiter { get; }
+
+    public long ProbedBytes { get; private set; }
 
     /// <inheritdoc cref="KeyValueEngineOptions.IsRepairedByOwner"/>
     public bool IsRepairedByOwner { get; }
@@ -69,7 +75,11 @@ internal sealed class LsmEngine : IRevisionEngine
     public long UnwrittenBytes => _rows.MemtableBytes;
 
     /// <inheritdoc cref="AppliedRows.ReplayBytes"/>
-    public long ReplayBytes => _rows.ReplayBytes;
+    /// <remarks>A spill makes a checkpoint due, because only listed tables are compacted and scrubbed.</remarks>
+    public long ReplayBytes => HasSpilled ? long.MaxValue : _rows.ReplayBytes;
+
+    /// <summary>Gets whether rows were spilled since the last checkpoint began.</summary>
+    public bool HasSpilled => State.Spilled is not null;
 
     public long IndexBytes => Math.Max(IndexBytesOf(KeySpace.User), IndexBytesOf(KeySpace.Staging));
 
@@ -128,27 +138,46 @@ internal sealed class LsmEngine : IRevisionEngine
         Check(context, mutations);
         Published.Leave(State, context.Timestamp);
         (State.Id, State.Timestamp) = (context.Id, context.Timestamp);
+        Limiter.BeginEntry();
         foreach (ref readonly KeyValueMutation mutation in mutations)
         {
-            _rows.Write(KeySpace.User, mutation, default);
+            Write(KeySpace.User, mutation, default);
         }
     }
 
-    public Row? Find(KeySpace space, ReadOnlySpan<byte> key) =>
-        _rows.Find(space, key, ReadMode.Cached, out Row row) == Lookup.Found ? row : null;
+    public Row? Find(KeySpace space, ReadOnlySpan<byte> key)
+    {
+        Lookup lookup = _rows.Find(space, key, ReadMode.Cached, out Row row);
+        Limiter.Use(key.Length + row.Stored.Length);
+        return lookup == Lookup.Found ? row : null;
+    }
 
-    public Lookup TryFind(KeySpace space, ReadOnlySpan<byte> key, out Row row) =>
-        _rows.Find(space, key, ReadMode.MemoryOnly, out row);
+    public Lookup TryFind(KeySpace space, ReadOnlySpan<byte> key, out Row row)
+    {
+        Lookup lookup = _rows.Find(space, key, ReadMode.MemoryOnly, out row);
+        ProbedBytes += space == KeySpace.User ? row.Stored.Length : 0;
+        return lookup;
+    }
 
     public bool NeedsDisk(in Row row) => State.NeedsDisk(row);
 
-    public ReadOnlyMemory<byte> BorrowValue(in Row row) => State.ValueOf(row, ReadMode.Cached);
+    public ReadOnlyMemory<byte> BorrowValue(in Row row)
+    {
+        Limiter.Use(row.HasAddress ? row.ValueBytes : 0);
+        return State.ValueOf(row, ReadMode.Cached);
+    }
 
-    public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions) =>
+    public void Write(KeySpace space, in KeyValueMutation mutation, in KeyRevisions revisions)
+    {
+        Limiter.BeforeWrite(mutation.Key.Length + mutation.Value.Length);
         _rows.Write(space, mutation, revisions);
+    }
 
-    public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers) =>
+    public void Append(KeySpace space, long position, ReadOnlySpan<byte> value, in KeyRevisions numbers)
+    {
+        Limiter.BeforeWrite(value.Length);
         _rows.Append(space, position, value, numbers);
+    }
 
     public StreamBounds BoundsOf(KeySpace space) => State[State.TreeOf(space)].Bounds;
 
@@ -165,6 +194,7 @@ internal sealed class LsmEngine : IRevisionEngine
     public bool TryGetApplied(ReadOnlySpan<byte> key, out KeyValueRecord record)
     {
         Row? row = Find(KeySpace.User, key);
+        Limiter.Use(row?.ValueBytes ?? 0);
         record = row is null ? default : State.RecordOf(row.Value, ReadMode.Cached);
         return row is not null;
     }
@@ -182,6 +212,7 @@ internal sealed class LsmEngine : IRevisionEngine
     public void Publish()
     {
         _rows.ForgetFetched();
+        Limiter.Published();
 
         // After a return to the checkpoint, readers keep the newer state until the log is applied again.
         if (!IsTorn && State.Id.Index >= Published.Current.Id.Index)
@@ -211,9 +242,10 @@ internal sealed class LsmEngine : IRevisionEngine
         Invariant.Check(!IsTorn, "a checkpoint holds only whole entries");
         (EngineState frozen, RowCounts[] counts) = _rows.Freeze();
         (byte[] kept, int largestValueBytes) = (attachment.ToArray(), LargestValueBytes);
+        MemtableFlush flush = new(Store.Folder, frozen, counts);
         return new StagedWork(
             $"The checkpoint of entry {id}",
-            () => RunCheckpoint(() => new MemtableFlush(Store, frozen, counts).Run(id, kept, largestValueBytes)),
+            () => RunCheckpoint(() => flush.Run(Store, id, kept, largestValueBytes)),
             () =>
             {
                 Adopt(includesFrozen: true);
@@ -235,7 +267,7 @@ internal sealed class LsmEngine : IRevisionEngine
         {
             State.Tables.Dispose();
             _rows.Abandon();
-            (_rows, _isInstalling) = (new AppliedRows(Store.Pin()) { Resized = _rows.Resized }, false);
+            (_rows, _isInstalling) = (new AppliedRows(Store.Pin()) { Budget = _rows.Budget }, false);
             Metadata = installed.Metadata;
             (IsTorn, _checkpointFailure) = (false, null);
             Checkpointed(installed.Attachment);
@@ -256,6 +288,7 @@ internal sealed class LsmEngine : IRevisionEngine
     public void Dispose()
     {
         _rows.Abandon();
+        Limiter.Cancel();
         Compactor.Stop();
         Scrubber.Stop();
         Store.Folder.Close();

@@ -8,6 +8,8 @@ internal sealed class PinnedManifest : IDisposable
 {
     private readonly ManifestStore _store;
     private readonly Dictionary<long, Table>? _valueFiles;
+    private readonly PinnedManifest? _extended;
+    private readonly Table[]? _unlisted;
     private int _users = 1;
 
     public PinnedManifest(ManifestStore store, Manifest manifest)
@@ -27,6 +29,20 @@ internal sealed class PinnedManifest : IDisposable
         TopRuns = manifest.Trees.Max(tree => tree.TopRuns);
     }
 
+    /// <summary>Pins the same manifest as another pin, and tables that it does not list yet.</summary>
+    public PinnedManifest(PinnedManifest other, Table[] unlisted)
+    {
+        _extended = (other._extended ?? other).Retain();
+        (_store, Manifest, TopRuns, FileBytes) = (other._store, other.Manifest, other.TopRuns, _extended.FileBytes);
+        (_unlisted, _valueFiles) = (unlisted, []);
+        foreach (Table table in unlisted)
+        {
+            table.Retain();
+            FileBytes += table.Info.IsInline ? 0 : table.Info.Length;
+            _valueFiles[table.Info.Number] = table;
+        }
+    }
+
     public Manifest Manifest { get; }
 
     /// <summary>Gets the size of its files; 0 if all its tables are inline.</summary>
@@ -35,7 +51,9 @@ internal sealed class PinnedManifest : IDisposable
     /// <summary>Gets the most runs that any tree has at level 0.</summary>
     public int TopRuns { get; }
 
-    public Table FileOf(in ValueAddress value) => _valueFiles![value.File];
+    public Table FileOf(in ValueAddress value) => _extended is null
+        ? _valueFiles![value.File]
+        : _valueFiles!.GetValueOrDefault(value.File) ?? _extended.FileOf(value);
 
     /// <summary>Adds a user, unless the last one has left.</summary>
     public bool TryRetain()
@@ -62,12 +80,19 @@ internal sealed class PinnedManifest : IDisposable
     {
         if (Interlocked.Decrement(ref _users) == 0)
         {
-            foreach (Table table in Manifest.AllTables)
+            foreach (Table table in _unlisted ?? Manifest.AllTables)
             {
                 table.Release();
             }
 
-            _store.Unpinned();
+            if (_extended is null)
+            {
+                _store.Unpinned();
+            }
+            else
+            {
+                _extended.Dispose();
+            }
         }
     }
 }

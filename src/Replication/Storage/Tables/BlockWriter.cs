@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.IO.Hashing;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
@@ -21,7 +20,7 @@ internal sealed class BlockWriter : IDisposable
     private readonly Action<int>? _beforeWrite;
     private readonly CachedFile _cached;
     private readonly XxHash3 _hash = new();
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferBytes);
+    private byte[] _buffer = BlockBuffers.Rent(BufferBytes);
     private IFile? _file;
     private int _buffered = TableFormat.HeaderBytes;
     private int _written;
@@ -49,8 +48,8 @@ internal sealed class BlockWriter : IDisposable
 
         if (plainBytes > _buffer.Length)
         {
-            ArrayPool<byte>.Shared.Return(_buffer);
-            _buffer = ArrayPool<byte>.Shared.Rent(plainBytes);
+            BlockBuffers.Return(_buffer);
+            _buffer = BlockBuffers.Rent(plainBytes);
         }
 
         compress = compress && _folder.Sizes.Compresses && _pause-- <= 0;
@@ -101,7 +100,7 @@ internal sealed class BlockWriter : IDisposable
             _folder.Discard(_cached, _file is null ? null : _folder.PathOf(_generation, Number));
         }
 
-        ArrayPool<byte>.Shared.Return(_buffer);
+        BlockBuffers.Return(_buffer);
         (_buffer, _file, _isFinished) = ([], null, true);
     }
 

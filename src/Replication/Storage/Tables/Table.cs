@@ -1,4 +1,3 @@
-using System.Buffers;
 using Replication.Errors;
 using Replication.Storage.Caching;
 using Replication.Storage.Files;
@@ -81,7 +80,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
             return block;
         }
 
-        byte[] rented = ArrayPool<byte>.Shared.Rent(handle.Length);
+        byte[] rented = BlockBuffers.Rent(handle.Length);
         ReadUnverified(handle.Offset, rented.AsSpan(0, handle.Length));
         block = TableFormat.Decode(rented, info.Number, handle);
         if (block.IsMissing)

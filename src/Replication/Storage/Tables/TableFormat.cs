@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Hashing;
 using K4os.Compression.LZ4;
@@ -72,9 +71,9 @@ internal static class TableFormat
             return default;
         }
 
-        byte[] plain = ArrayPool<byte>.Shared.Rent(plainBytes);
+        byte[] plain = BlockBuffers.Rent(plainBytes);
         int decoded = LZ4Codec.Decode(rented.AsSpan(sizeof(int)..length), plain.AsSpan(0, plainBytes));
-        ArrayPool<byte>.Shared.Return(rented);
+        BlockBuffers.Return(rented);
         return decoded == plainBytes ? BlockLease.OfRented(plain, plainBytes) : default;
     }
 

@@ -10,6 +10,7 @@ using Replication.Kv.Transactions;
 using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Tests.Hosting;
@@ -75,20 +76,19 @@ public sealed class LargeEntryTests
     }
 
     [Fact]
-    public void The_engine_reports_its_memtables_within_an_entry_and_until_it_is_closed()
+    public void The_engine_reports_its_memtables_until_it_is_closed()
     {
-        List<long> reports = [];
-        using (LeasedStore store = new(keys: 40, valueBytes: 50_000, resized: reports.Add))
+        ApplyBudget budget = new();
+        using (LeasedStore store = new(keys: 40, valueBytes: 50_000, budget: budget))
         {
-            Assert.InRange(store.Engine.UnwrittenBytes - reports.Sum(), 0, 1 << 20);
-            Assert.All(reports, bytes => Assert.InRange(bytes, 1 << 20, 2 << 20));
+            Assert.InRange(store.Engine.UnwrittenBytes - budget.MemtableBytes, 0, 16 << 10);
             store.Replica.Checkpoint();
-            Assert.Equal(0, reports.Sum());
+            Assert.Equal(0, budget.MemtableBytes);
             store.Revoke();
-            Assert.NotEqual(0, reports.Sum());
+            Assert.NotEqual(0, budget.MemtableBytes);
         }
 
-        Assert.Equal(0, reports.Sum());
+        Assert.Equal(0, budget.MemtableBytes);
     }
 
     [Theory]
@@ -141,11 +141,11 @@ public sealed class LargeEntryTests
     /// <summary>A store whose keys all belong to one lease.</summary>
     private sealed class LeasedStore : IDisposable
     {
-        public LeasedStore(int keys, int valueBytes = 10, int historyBytes = 64 << 20, Action<long>? resized = null)
+        public LeasedStore(int keys, int valueBytes = 10, int historyBytes = 64 << 20, ApplyBudget? budget = null)
         {
             InMemoryFileSystem files = new();
             Engine = (LsmEngine)new LsmEngineFactory()
-                .Open(files, new SegmentRecordLogFactory(), "store", new() { MemtablesResized = resized });
+                .Open(files, new SegmentRecordLogFactory(), "store", new() { ApplyBudget = budget });
             Replica = new TestReplica(new KvStateMachine(Engine, files));
             Apply(StoreCommand.Of(StoreCommandKind.Upgrade, 7, 0, 4096, historyBytes, 0, 8 << 20, 10));
             Apply(StoreCommand.Of(StoreCommandKind.Grant, 5000));

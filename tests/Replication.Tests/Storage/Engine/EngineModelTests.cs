@@ -28,15 +28,18 @@ public sealed class EngineModelTests
             .. Enumerable.Range(0, 7).Select(level => $"level {level}"),
             "flush during compaction", "install during compaction", "failed flush", "failed install",
             "failed compaction", "WouldBlock", "NoSpace", "SyncErrorKeepsPages", "SyncErrorReverts", "PowerLoss",
+            "spill", "failed spill", "spill over Captured flush", "spill over Running flush",
+            "spill over Durable flush",
         ];
         Assert.Empty(wanted.Except(reached));
     }
 
     [Fact]
-    public async Task Readers_on_other_threads_see_exact_states_during_flushes_and_compactions()
+    public async Task Readers_on_other_threads_see_exact_states_during_flushes_spills_and_compactions()
     {
         const int Keys = 300;
-        using ModelledEngine pair = new(new InMemoryFileSystem(), TableSizes.Tiny, new BlockCache(16 << 10, 4));
+        using ModelledEngine pair = new(
+            new InMemoryFileSystem(), TableSizes.Tiny, new BlockCache(16 << 10, 4), budget: new(spillBytes: 8 << 10));
         ConcurrentDictionary<long, ModelState> states = new() { [0] = pair.Model };
         RandomEntries entries = new(new Random(1), Keys);
         for (int round = 0; round < 40; round++)
@@ -48,6 +51,8 @@ public sealed class EngineModelTests
             flush.Completed();
         }
 
+        Assert.NotEqual(0, pair.Engine.Limiter.Spills);
+        pair.Flush();
         pair.Compact();
         pair.CheckAll();
         pair.CheckFiles();

@@ -1,26 +1,29 @@
 using Replication.Raft.Primitives;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;
 using Replication.Storage.Memtables;
 using Replication.Storage.Tables;
 
 namespace Replication.Storage.Engine.Checkpoints;
 
-/// <summary>Writes frozen memtables as tables and segments, and commits them as a checkpoint.</summary>
-/// <param name="store">The durable state.</param>
-/// <param name="frozen">The state at the checkpoint's entry.</param>
+/// <summary>Writes frozen memtables as tables and segments, for a checkpoint or a spill.</summary>
+/// <param name="folder">Where to.</param>
+/// <param name="frozen">The state, which does not change meanwhile.</param>
 /// <param name="counts">Its rows, by tree.</param>
-internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, RowCounts[] counts)
+internal sealed class MemtableFlush(TableFolder folder, EngineState frozen, RowCounts[] counts)
 {
-    private readonly TableFolder _folder = store.Folder;
+    private readonly SpilledTables _spilled = frozen.Spilled ?? SpilledTables.None;
 
-    public void Run(LogId id, ReadOnlyMemory<byte> attachment, int largestValueBytes)
+    /// <summary>Adds the memtables to what the state has spilled, and commits nothing.</summary>
+    public SpilledTables Spill() => Write(tree => WriteRecords(_spilled.Trees[tree].Segments, tree));
+
+    /// <summary>Commits the memtables and the spilled tables as the checkpoint of a whole entry.</summary>
+    public void Run(ManifestStore store, LogId id, ReadOnlyMemory<byte> attachment, int largestValueBytes)
     {
         using PinnedManifest pinned = store.Pin();
-        IEnumerable<int> trees = Enumerable.Range(0, Manifest.TreeCount);
-        Table[][] segments = [.. trees.Select(tree => WriteRecords(pinned.Manifest.Trees[tree].Segments, tree))];
-        (Table[] Tables, Table[] ValueFiles)[] rows = [.. trees.Select(WriteRows)];
-        Table[] attached = AttachmentTables.Write(_folder, _folder.Generation, attachment.Span);
+        SpilledTables written = Write(tree => WriteStream(pinned.Manifest.Trees[tree].Segments, tree));
+        Table[] attached = AttachmentTables.Write(folder, folder.Generation, attachment.Span);
 
         // Compaction may have changed the runs meanwhile, but never the segments.
         store.Commit(current => current with
@@ -32,18 +35,29 @@ internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, Row
             Attachment = attached,
             IsSwapped = frozen.IsSwapped,
             LargestValueBytes = largestValueBytes,
-            ValueFiles = [.. current.ValueFiles, .. rows.SelectMany(written => written.ValueFiles)],
+            ValueFiles = [.. current.ValueFiles, .. written.ValueFiles],
             Trees =
             [
                 .. current.Trees.Select((tree, index) => tree with
                 {
-                    Runs = rows[index].Tables is [] ? tree.Runs : [new SortedRun(0, rows[index].Tables), .. tree.Runs],
-                    Segments = segments[index],
+                    Runs = [.. written.Trees[index].Runs, .. tree.Runs],
+                    Segments = written.Trees[index].Segments,
                     Bounds = frozen[index].Bounds,
                     Counts = counts[index],
                 }),
             ],
         });
+    }
+
+    private SpilledTables Write(Func<int, Table[]> writeSegments)
+    {
+        IEnumerable<int> trees = Enumerable.Range(0, Manifest.TreeCount);
+        Table[][] segments = [.. trees.Select(writeSegments)];
+        (Table[] Tables, Table[] ValueFiles)[] rows = [.. trees.Select(WriteRows)];
+        return new([.. trees.Select(TreeOf)], [.. _spilled.ValueFiles, .. rows.SelectMany(run => run.ValueFiles)]);
+
+        TableTree TreeOf(int tree) =>
+            new() { Runs = _spilled.RunsWith(tree, rows[tree].Tables), Segments = segments[tree] };
     }
 
     private (Table[] Tables, Table[] ValueFiles) WriteRows(int tree)
@@ -53,9 +67,9 @@ internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, Row
             return ([], []);
         }
 
-        using RunWriter writer = new(_folder, _folder.Generation)
+        using RunWriter writer = new(folder, folder.Generation)
         {
-            CachesData = tree < Manifest.UncountedTree && _folder.Cache.CanHold(counts[tree].RowBytes),
+            CachesData = tree < Manifest.UncountedTree && folder.Cache.CanHold(counts[tree].RowBytes),
         };
         using MemtableCursor rows = new(memtable, writes, reverse: false);
         for (bool hasRow = rows.Seek(default); hasRow; hasRow = rows.MoveNext())
@@ -69,6 +83,27 @@ internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, Row
         return writer.Finish();
     }
 
+    private Table[] WriteStream(Table[] durable, int tree)
+    {
+        StreamBounds bounds = frozen[tree].Bounds;
+        if (Within(_spilled.Trees[tree].Segments, bounds) is not [_, ..] spilled)
+        {
+            return WriteRecords(durable, tree);
+        }
+
+        Table[] newer = WriteRecords(spilled, tree);
+        StreamBounds kept = bounds with { Next = StreamBounds.PositionOf(newer[0].Info.FirstKey) };
+        durable = Within(durable, kept);
+        if (durable is [.., var truncated] && !kept.Contains(truncated.Info.LastKey))
+        {
+            using RunWriter writer = new(folder, folder.Generation) { IsStream = true };
+            Copy(truncated, kept, writer);
+            durable = [.. durable[..^1], .. writer.Finish().Tables];
+        }
+
+        return [.. durable, .. newer];
+    }
+
     private Table[] WriteRecords(Table[] segments, int tree)
     {
         StreamBounds bounds = frozen[tree].Bounds;
@@ -76,22 +111,20 @@ internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, Row
             frozen[tree].Records is ({ } memtable, int writes) ? new(memtable, writes, reverse: false) : null;
         bool hasRecord = records?.Seek(StreamBounds.KeyOf(bounds.First)) == true && bounds.Contains(records.Key);
         StreamBounds older = hasRecord ? bounds with { Next = StreamBounds.PositionOf(records!.Key) } : bounds;
-        segments = Array.FindAll(segments, segment => older.Count > 0
-            && StreamBounds.PositionOf(segment.Info.LastKey) >= older.First
-            && StreamBounds.PositionOf(segment.Info.FirstKey) < older.Next);
+        segments = Within(segments, older);
         if (!hasRecord)
         {
             return segments;
         }
 
         // The rows of history chunks are small, and each trim needs one.
-        using RunWriter writer = new(_folder, _folder.Generation)
+        using RunWriter writer = new(folder, folder.Generation)
         {
             IsStream = true,
             CachesData = tree == (int)KeySpace.System,
         };
         if (segments is [.., var last]
-            && (last.Info.Length < _folder.Sizes.SmallBytes || !older.Contains(last.Info.LastKey)))
+            && (last.Info.Length < folder.Sizes.SmallBytes || !older.Contains(last.Info.LastKey)))
         {
             Copy(last, older, writer);
             segments = segments[..^1];
@@ -104,6 +137,11 @@ internal sealed class MemtableFlush(ManifestStore store, EngineState frozen, Row
 
         return [.. segments, .. writer.Finish().Tables];
     }
+
+    private static Table[] Within(Table[] segments, StreamBounds older) =>
+        Array.FindAll(segments, segment => older.Count > 0
+            && StreamBounds.PositionOf(segment.Info.LastKey) >= older.First
+            && StreamBounds.PositionOf(segment.Info.FirstKey) < older.Next);
 
     // Continues a small or truncated segment in a new file.
     private static void Copy(Table segment, StreamBounds kept, RunWriter writer)

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Caching;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Manifests;
 using Replication.Storage.Memtables;
 using Replication.Storage.Tables;
@@ -24,6 +25,10 @@ internal sealed class EngineState(PinnedManifest tables)
     /// <summary>Gets or sets the state whose memtables a checkpoint is writing.</summary>
     public EngineState? Frozen { get; set; }
 
+    /// <summary>Gets or sets the rows that are older than the memtables and newer than <see cref="Frozen"/>.
+    /// <see cref="Tables"/> pins their files.</summary>
+    public SpilledTables? Spilled { get; set; }
+
     public LogId Id { get; set; }
 
     public HybridTimestamp Timestamp { get; set; }
@@ -38,6 +43,7 @@ internal sealed class EngineState(PinnedManifest tables)
     {
         _spaces = _spaces,
         Frozen = Frozen,
+        Spilled = Spilled,
         Id = Id,
         Timestamp = Timestamp,
         Metadata = Metadata,
@@ -67,6 +73,11 @@ internal sealed class EngineState(PinnedManifest tables)
                 row = new Row(space, memtable.Keys.KeyMemoryOf(node), payload, isBorrowed: true);
                 return Lookup.Found;
             }
+
+            if (state.Spilled is not null)
+            {
+                return null;
+            }
         }
 
         return isRecord || Tables.Manifest.Trees[tree].Runs.Length > 0 ? null : Lookup.Absent;
@@ -79,6 +90,11 @@ internal sealed class EngineState(PinnedManifest tables)
         int index = TreeOf(space);
         TableTree tree = Tables.Manifest.Trees[index];
         byte[]? entry;
+        if ((Spilled ?? Frozen?.Spilled) is not null && FindSpilled(index, key, hash, mode, out entry) != Lookup.Absent)
+        {
+            return entry;
+        }
+
         if (_spaces[index].Bounds.Contains(key))
         {
             return Table.Find(tree.Segments, key, hash, mode, out entry) != Lookup.Absent
@@ -139,7 +155,7 @@ internal sealed class EngineState(PinnedManifest tables)
     {
         int index = TreeOf(space);
         TableTree tree = Tables.Manifest.Trees[index];
-        List<Cursor> sources = RecentCursors(index, ofRecords: false, reverse);
+        List<Cursor> sources = RecentCursors(index, ofRecords: false, reverse, mode);
         foreach (SortedRun run in tree.Runs)
         {
             sources.Add(new TableCursor(run.Tables, reverse, mode));
@@ -159,12 +175,34 @@ internal sealed class EngineState(PinnedManifest tables)
             return rows;
         }
 
-        sources = [.. RecentCursors(index, ofRecords: true, reverse), new TableCursor(tree.Segments, reverse, mode)];
+        sources = RecentCursors(index, ofRecords: true, reverse, mode);
+        sources.Add(new TableCursor(tree.Segments, reverse, mode));
         LiveCursor records = new(MergeCursor.Of(sources, reverse), from, before, reverse, newest: default);
         return new MergeCursor([records, rows], reverse);
     }
 
-    private List<Cursor> RecentCursors(int tree, bool ofRecords, bool reverse)
+    // Continues where FindRecent stopped, which may be above the frozen memtables.
+    private Lookup FindSpilled(int tree, ReadOnlySpan<byte> key, ulong hash, ReadMode mode, out byte[]? entry)
+    {
+        entry = null;
+        bool isRecord = _spaces[tree].Bounds.Contains(key);
+        Lookup lookup = Spilled?.Find(tree, isRecord, key, hash, mode, out entry) ?? Lookup.Absent;
+        if (lookup != Lookup.Absent || Frozen is null)
+        {
+            return lookup;
+        }
+
+        (Memtable? memtable, int writes) = isRecord ? Frozen[tree].Records : Frozen[tree].Rows;
+        if (memtable?.Keys.Find(key, hash) is > 0 and uint node)
+        {
+            entry = Block.NewEntry(key, memtable.PayloadOf(node, writes).Span);
+            return Lookup.Found;
+        }
+
+        return Frozen.Spilled?.Find(tree, isRecord, key, hash, mode, out entry) ?? Lookup.Absent;
+    }
+
+    private List<Cursor> RecentCursors(int tree, bool ofRecords, bool reverse, ReadMode mode)
     {
         List<Cursor> cursors = [];
         for (EngineState? state = this; state is not null; state = state.Frozen)
@@ -172,6 +210,11 @@ internal sealed class EngineState(PinnedManifest tables)
             if ((ofRecords ? state[tree].Records : state[tree].Rows) is ({ } memtable, int writes))
             {
                 cursors.Add(new MemtableCursor(memtable, writes, reverse));
+            }
+
+            if (state.Spilled is { } spilled)
+            {
+                cursors.AddRange(spilled.Cursors(tree, ofRecords, reverse, mode));
             }
         }
 

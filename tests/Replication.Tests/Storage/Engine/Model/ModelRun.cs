@@ -31,6 +31,7 @@ internal sealed class ModelRun : IDisposable
     private ModelState _durable = ModelState.Empty;
     private Work? _work;
     private bool _isCompacting;
+    private bool _isApplying;
     private bool _mayFail;
     private int _changesUntilFault;
     private long _reads;
@@ -63,7 +64,8 @@ internal sealed class ModelRun : IDisposable
             }
             catch (StorageFailedException) when (_mayFail)
             {
-                _reached.Add($"failed {(_work?.Stage == Stage.Running ? _work.Name : "compaction")}");
+                string work = _isApplying ? "spill" : _work?.Stage == Stage.Running ? _work.Name : "compaction";
+                _reached.Add($"failed {work}");
                 Restart();
             }
         }
@@ -90,7 +92,8 @@ internal sealed class ModelRun : IDisposable
             TopRuns = _random.Next(2, 6),
             Compresses = _random.Next(2) == 0,
         },
-        new BlockCache(1L << _random.Next(10, 19), _random.Next(1, 20)));
+        new BlockCache(1L << _random.Next(10, 19), _random.Next(1, 20)),
+        budget: _random.Next(2) == 0 ? new(spillBytes: 64 << _random.Next(6)) : null);
 
     private void Act()
     {
@@ -98,7 +101,7 @@ internal sealed class ModelRun : IDisposable
         switch (_random.Next(100))
         {
             case < 30 when !isInstalling:
-                _entries.Apply(_pair);
+                Apply();
                 break;
             case < 35 when !isInstalling:
                 Engine.Publish();
@@ -132,6 +135,17 @@ internal sealed class ModelRun : IDisposable
         }
     }
 
+    private void Apply()
+    {
+        (long spills, _isApplying) = (Engine.Limiter.Spills, true);
+        _entries.Apply(_pair);
+        _isApplying = false;
+        if (Engine.Limiter.Spills > spills)
+        {
+            _reached.Add(_work is null ? "spill" : $"spill over {_work.Stage} flush");
+        }
+    }
+
     private void Disturb()
     {
         switch (_random.Next(400))
@@ -161,6 +175,18 @@ internal sealed class ModelRun : IDisposable
         {
             DiskFault fault = Faults[_random.Next(Faults.Length)];
             _disk.Faults.Arm(fault != DiskFault.PowerLoss ? fault : throw new StorageFailedException("Killed."));
+        }
+
+        if (_isApplying)
+        {
+            // The owner is spilling within an entry, of which readers must see nothing.
+            if (_random.Next(20) == 0)
+            {
+                using var snapshot = (EngineSnapshot)Engine.CaptureSnapshot();
+                Read(snapshot, _published);
+            }
+
+            return;
         }
 
         // A commit holds a lock while it writes the manifest, so nothing else can commit then.
@@ -286,7 +312,7 @@ internal sealed class ModelRun : IDisposable
 
     private void Settle()
     {
-        while (_work is not null)
+        while (_work is not null || Engine.HasSpilled)
         {
             AdvanceWork();
         }
@@ -302,7 +328,7 @@ internal sealed class ModelRun : IDisposable
     private void Restart()
     {
         ModelState? unconfirmed = _work?.Stage == Stage.Running ? _work.State : null;
-        (_work, _isCompacting) = (null, false);
+        (_work, _isCompacting, _isApplying) = (null, false, false);
         Heal();
 
         // Even after a failed commit, no file that either manifest lists may count as unused.

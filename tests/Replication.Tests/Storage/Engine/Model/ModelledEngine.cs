@@ -2,6 +2,7 @@ using Replication.StateMachines;
 using Replication.Storage.Caching;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
@@ -13,9 +14,11 @@ internal sealed class ModelledEngine : IDisposable
 {
     private const int MaxSteps = 5_000;
 
-    public ModelledEngine(IFileSystem files, TableSizes sizes, BlockCache? cache = null, string directory = "engine")
+    public ModelledEngine(
+        IFileSystem files, TableSizes sizes, BlockCache? cache = null, string directory = "engine",
+        ApplyBudget? budget = null)
     {
-        KeyValueEngineOptions options = new() { SharedCache = cache ?? new BlockCache(64 << 10) };
+        KeyValueEngineOptions options = new() { SharedCache = cache ?? new BlockCache(64 << 10), ApplyBudget = budget };
         Engine = (LsmEngine)new LsmEngineFactory(sizes).Open(files, new SegmentRecordLogFactory(), directory, options);
         Engine.IsCompactedByOwner = true;
     }
