@@ -45,7 +45,7 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
 
     /// <summary>Applies changes and advances to a position. Returns false, without effect, if they are invalid.
     /// </summary>
-    protected abstract bool Apply(in ApplyContext context, List<ShippedChange> changes, LinkPosition through);
+    protected abstract bool Apply(in ApplyContext context, IEnumerable<ShippedChange> changes, LinkPosition through);
 
     /// <summary>Writes a page to the staging key space. Returns false, without effect, if it is invalid.</summary>
     protected abstract bool Stage(in ApplyContext context, List<ShippedChange> page);
@@ -130,7 +130,8 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
         switch (command)
         {
             case { Step: LinkStep.Apply, Position: { } through } when through.Revision >= head.Revision
-                && ShippedChange.Decode(TakePayload(command)) is { } changes && Apply(context, changes, through):
+                && ShippedChange.DecodeLazily(TakePayload(command)) is { } changes
+                && Apply(context, changes, through):
                 (head.Revision, head.Epochs) = (through.Revision, through.Epochs);
                 return true;
             case { Step: LinkStep.Stage }:
@@ -157,7 +158,9 @@ internal abstract class LinkMachine(IRevisionEngine engine, GroupHead head)
         }
 
         Row[] parts = Select(state => state.Rows(SystemTable.Parts, 0, command.Parts));
-        ArrayBufferWriter<byte> whole = new(parts.Sum(part => part.ValueBytes) + command.Payload.Length + 1);
+        int bytes = parts.Sum(part => part.ValueBytes) + command.Payload.Length;
+        engine.Limiter.Use(bytes);
+        ArrayBufferWriter<byte> whole = new(bytes + 1);
         Array.ForEach(parts, part => whole.Write(engine.BorrowValue(part).Span));
         whole.Write(command.Payload.Span);
         DeleteRows(SystemTable.Parts);

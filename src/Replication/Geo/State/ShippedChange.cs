@@ -10,6 +10,8 @@ namespace Replication.Geo.State;
 internal readonly record struct ShippedChange(
     long Revision, HybridTimestamp Timestamp, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool IsDelete)
 {
+    private const int MaxListedBytes = 2 << 20;
+
     public long CreateRevision { get; init; }
 
     public long ChangeCount { get; init; }
@@ -59,15 +61,7 @@ internal readonly record struct ShippedChange(
             List<ShippedChange> changes = [];
             for (StrictReader reader = new(bytes); !reader.End;)
             {
-                changes.Add(new ShippedChange(
-                    reader.ReadInt64(), new(reader.ReadInt64()), reader.ReadBytesMemory(), reader.ReadBytesMemory(),
-                    reader.ReadBoolean())
-                {
-                    CreateRevision = reader.ReadInt64(),
-                    ChangeCount = reader.ReadInt64(),
-                    Lease = reader.ReadInRange(0, long.MaxValue - 1),
-                    LeaseTerm = reader.ReadInRange(-LeaseRow.MaxDeadline, LeaseRow.MaxTtl),
-                });
+                changes.Add(Read(ref reader));
             }
 
             return changes;
@@ -77,4 +71,49 @@ internal readonly record struct ShippedChange(
             return null;
         }
     }
+
+    /// <summary>As <see cref="Decode"/>, but many changes are read again for each pass. A list of deletes takes
+    /// several times their encoded size.</summary>
+    public static IEnumerable<ShippedChange>? DecodeLazily(ReadOnlyMemory<byte> bytes)
+    {
+        if (bytes.Length <= MaxListedBytes)
+        {
+            return Decode(bytes);
+        }
+
+        try
+        {
+            for (StrictReader reader = new(bytes); !reader.End;)
+            {
+                _ = Read(ref reader);
+            }
+
+            return ReadEach(bytes);
+        }
+        catch (MessagePackSerializationException)
+        {
+            return null;
+        }
+    }
+
+    private static IEnumerable<ShippedChange> ReadEach(ReadOnlyMemory<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            StrictReader reader = new(bytes);
+            ShippedChange change = Read(ref reader);
+            bytes = bytes[(int)reader.Consumed..];
+            yield return change;
+        }
+    }
+
+    private static ShippedChange Read(ref StrictReader reader) => new(
+        reader.ReadInt64(), new(reader.ReadInt64()), reader.ReadBytesMemory(), reader.ReadBytesMemory(),
+        reader.ReadBoolean())
+    {
+        CreateRevision = reader.ReadInt64(),
+        ChangeCount = reader.ReadInt64(),
+        Lease = reader.ReadInRange(0, long.MaxValue - 1),
+        LeaseTerm = reader.ReadInRange(-LeaseRow.MaxDeadline, LeaseRow.MaxTtl),
+    };
 }

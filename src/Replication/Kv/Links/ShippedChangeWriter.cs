@@ -16,18 +16,53 @@ internal sealed class ShippedChangeWriter(
     // Most revisions have one change.
     private readonly PendingChange[] _single = new PendingChange[1];
 
-    /// <summary>Commits all changes of one revision, which must be later than the store's.</summary>
-    public void Commit(in ApplyContext context, ReadOnlySpan<ShippedChange> revision)
+    /// <summary>Commits several revisions, whose changes are in order and can be enumerated repeatedly.</summary>
+    public void CommitAll(ApplyContext context, IEnumerable<ShippedChange> changes)
     {
-        if (revision.Length > ChangeSequence.MaxKeptChanges && SortedDeletesOf(revision) is { } keys)
+        List<ShippedChange> kept = [];
+        (int start, int count) = (0, 0);
+        foreach (ShippedChange change in changes)
         {
-            head.Revision = revision[^1].Revision - 1;
-            Delete(context with { Timestamp = revision[^1].Timestamp }, keys);
+            if (count > 0 && change.Revision != kept[0].Revision)
+            {
+                EndRevision();
+            }
+
+            if (count++ < ChangeSequence.MaxKeptChanges)
+            {
+                kept.Add(change);
+            }
+        }
+
+        EndRevision();
+
+        void EndRevision()
+        {
+            if (count > kept.Count)
+            {
+                CommitMany(context, changes.Skip(start).Take(count));
+            }
+            else if (count > 0)
+            {
+                Commit(context, kept);
+            }
+
+            (start, count) = (start + count, 0);
+            kept.Clear();
+        }
+    }
+
+    /// <summary>Commits all changes of one revision, which must be later than the store's.</summary>
+    public void Commit(in ApplyContext context, IReadOnlyList<ShippedChange> revision)
+    {
+        if (revision.Count > ChangeSequence.MaxKeptChanges)
+        {
+            CommitMany(context, revision);
             return;
         }
 
-        Span<PendingChange> pending = revision.Length == 1 ? _single : new PendingChange[revision.Length];
-        for (int at = 0; at < revision.Length; at++)
+        Span<PendingChange> pending = revision.Count == 1 ? _single : new PendingChange[revision.Count];
+        for (int at = 0; at < revision.Count; at++)
         {
             pending[at] = Prepare(revision[at], engine.Find(KeySpace.User, revision[at].Key.Span), context.Id.Index);
         }
@@ -59,7 +94,7 @@ internal sealed class ShippedChangeWriter(
             leases.Grant(change.Lease, Math.Abs(change.LeaseTerm), isKeyTtl: change.LeaseTerm < 0, index);
         }
 
-        return new(change.Key, before) { Value = change.Value, IsDelete = change.IsDelete, Lease = change.Lease };
+        return PendingOf(change, before);
     }
 
     /// <summary>Removes a lease without keys. <see cref="LeaseTable.Move"/> removes a key's own lease.</summary>
@@ -74,30 +109,29 @@ internal sealed class ShippedChangeWriter(
         return isUnused;
     }
 
-    // The end of a lease and a range delete have this form. The order proves that the keys are distinct.
-    private static ReadOnlyMemory<byte>[]? SortedDeletesOf(ReadOnlySpan<ShippedChange> revision)
+    private static PendingChange PendingOf(in ShippedChange change, Row? before) =>
+        new(change.Key, before) { Value = change.Value, IsDelete = change.IsDelete, Lease = change.Lease };
+
+    // A revision changes each key once, so every pass finds the same old rows.
+    private void CommitMany(in ApplyContext context, IEnumerable<ShippedChange> revision)
     {
-        var keys = new ReadOnlyMemory<byte>[revision.Length];
-        for (int at = 0; at < keys.Length; at++)
+        ShippedChange last = default;
+        foreach (ShippedChange change in revision)
         {
-            keys[at] = revision[at].Key;
-            if (revision[at] is not { IsDelete: true, Value.IsEmpty: true, Lease: 0 }
-                || (at > 0 && keys[at - 1].Span.SequenceCompareTo(keys[at].Span) >= 0))
-            {
-                return null;
-            }
+            Prepare(change, before: null, context.Id.Index);
+            last = change;
         }
 
-        return keys;
-    }
+        IEnumerable<PendingChange> Pending() =>
+            revision.Select(change => PendingOf(change, engine.Find(KeySpace.User, change.Key.Span)));
 
-    private void Delete(in ApplyContext context, ReadOnlyMemory<byte>[] keys)
-    {
-        IEnumerable<PendingChange> Deletes() =>
-            keys.Select(key => new PendingChange(key, engine.Find(KeySpace.User, key.Span)) { IsDelete = true });
-
-        long[] used = [.. Deletes().Select(delete => delete.Before?.Revisions.Lease ?? 0).Distinct()];
-        writer.Commit(context, ChangeSequence.Of(Deletes()));
+        long[] used =
+        [
+            .. Pending().Select(change => change.Before?.Revisions.Lease ?? 0)
+                .Where(lease => lease != 0 && leases.Find(lease) is { IsKeyTtl: false }).Distinct(),
+        ];
+        head.Revision = last.Revision - 1;
+        writer.Commit(context with { Timestamp = last.Timestamp }, ChangeSequence.Of(Pending()));
         foreach (long lease in used)
         {
             RemoveIfUnused(lease);

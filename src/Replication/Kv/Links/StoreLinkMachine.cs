@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Replication.Codecs;
 using Replication.Geo.State;
 using Replication.Kv.EtcdMode;
@@ -22,7 +21,7 @@ internal sealed class StoreLinkMachine(
 
     protected override bool IsEmpty => Select(state => state.Rows(KeySpace.User, default, default).Take(1)) is [];
 
-    protected override bool Apply(in ApplyContext context, List<ShippedChange> changes, LinkPosition through)
+    protected override bool Apply(in ApplyContext context, IEnumerable<ShippedChange> changes, LinkPosition through)
     {
         long earliest = _head.Revision + 1;
         foreach (ShippedChange change in changes)
@@ -35,15 +34,7 @@ internal sealed class StoreLinkMachine(
             earliest = change.Revision;
         }
 
-        for (int start = 0, end = 1; end <= changes.Count; end++)
-        {
-            if (end == changes.Count || changes[end].Revision != changes[start].Revision)
-            {
-                _shipped.Commit(context, CollectionsMarshal.AsSpan(changes)[start..end]);
-                start = end;
-            }
-        }
-
+        _shipped.CommitAll(context, changes);
         if (_head.Revision < through.Revision)
         {
             long timestamp = Math.Max(through.Closed, changes.LastOrDefault().Timestamp.Value);

@@ -13,21 +13,22 @@ internal sealed class LogLinkMachine(IRevisionEngine engine, LogHead head) : Lin
 
     protected override bool IsEmpty => LogHead.IsReplaceable(_head.Bounds, _head);
 
-    protected override bool Apply(in ApplyContext context, List<ShippedChange> changes, LinkPosition through)
+    protected override bool Apply(in ApplyContext context, IEnumerable<ShippedChange> changes, LinkPosition through)
     {
         LogBounds bounds = _head.Bounds;
-        long next = bounds.Next + changes.Count;
+        List<ShippedChange> records = changes as List<ShippedChange> ?? [.. changes];
+        long next = bounds.Next + records.Count;
         if (through.Revision != next - 1 || through.FirstKept is not long first || first > next
             || SettingsOf(through, _head.Settings) is not { } settings
-            || !TryWrite(KeySpace.User, changes, bounds.Next, _head.Size.NextOffset))
+            || !TryWrite(KeySpace.User, records, bounds.Next, _head.Size.NextOffset))
         {
             return false;
         }
 
-        _head.TakeOffset(changes.Sum(change => (long)change.Value.Length));
+        _head.TakeOffset(records.Sum(change => (long)change.Value.Length));
         _head.Settings = settings;
         _head.Bounds = bounds with { First = Math.Max(bounds.First, first), Next = next };
-        _head.WrittenThrough = Math.Max(_head.WrittenThrough, changes.LastOrDefault().Timestamp.Value);
+        _head.WrittenThrough = Math.Max(_head.WrittenThrough, records.LastOrDefault().Timestamp.Value);
         return true;
     }
 

@@ -1,7 +1,7 @@
-using System.Buffers;
 using System.Text;
 using Replication.Encryption;
 using Replication.Errors;
+using Replication.Storage.Caching;
 using Replication.Storage.Files;
 
 namespace Replication.Storage.Encrypting;
@@ -98,7 +98,7 @@ internal sealed class EncryptedFile(IFile stored, string path, KeyRing keys) : I
     private int ReadPages(long offset, Span<byte> destination)
     {
         (long page, int skip, int count) = PagesOf(offset, destination.Length);
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(count * StoredPageBytes);
+        byte[] buffer = BlockBuffers.Rent(count * StoredPageBytes);
         Span<byte> rest = buffer.AsSpan(0, stored.Read(OffsetOf(page), buffer.AsSpan(0, count * StoredPageBytes)));
         Span<byte> scratch = stackalloc byte[PageBytes];
         int done = 0;
@@ -118,14 +118,14 @@ internal sealed class EncryptedFile(IFile stored, string path, KeyRing keys) : I
             rest = rest[block.Length..];
         }
 
-        ArrayPool<byte>.Shared.Return(buffer);
+        BlockBuffers.Return(buffer);
         return done;
     }
 
     private int WritePages(long offset, ReadOnlySpan<byte> source, long length)
     {
         (long first, int skip, int count) = PagesOf(offset, source.Length);
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(count * StoredPageBytes);
+        byte[] buffer = BlockBuffers.Rent(count * StoredPageBytes);
         Span<byte> merged = stackalloc byte[PageBytes];
         (int done, int filled) = (0, 0);
         for (long page = first; page < first + count; page++, skip = 0)
@@ -145,7 +145,7 @@ internal sealed class EncryptedFile(IFile stored, string path, KeyRing keys) : I
         }
 
         stored.Write(OffsetOf(first), buffer.AsSpan(0, filled));
-        ArrayPool<byte>.Shared.Return(buffer);
+        BlockBuffers.Return(buffer);
         return done;
     }
 
