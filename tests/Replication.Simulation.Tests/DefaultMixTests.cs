@@ -201,6 +201,7 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         Probe.ConditionOnLongKey => config.KeyPaddingBytes > 4_000,
         Probe.EmptyValueRead or Probe.NearMissRefused or Probe.StaleVersionRefused => config.HasSizedValues,
         Probe.MessageDropped => faults.Contains(FaultKind.Bandwidth),
+        Probe.EntrySpilled => config.Spills,
         Probe.LeaderMachineStuck => config.HasSlowMachine,
         Probe.MachineCommandCommitted => config.Subject == SubjectKind.Machine,
         Probe.TrimmedPositionRefused or Probe.TrimContinuedByLeader => config.Subject == SubjectKind.Log,

@@ -83,6 +83,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (Regions, 3), (Restless, 2), (Mixed, 1),
         (new("sizes", FeatureProfiles.Sizes), 4),
         (new("logs", FeatureProfiles.Logs), 1),
+        (new("spills", SpillProfile.Draw), 2),
         (new("machines", FeatureProfiles.Machines), 3),
         (new("limits", FeatureProfiles.Limits), 2),
         (new("elections", FeatureProfiles.Elections), 2),

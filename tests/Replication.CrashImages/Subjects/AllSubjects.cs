@@ -13,6 +13,7 @@ internal static class AllSubjects
         new WalSubject("wal", new SegmentRecordLogFactory()),
         new SnapshotSubject(),
         new EngineSubject(),
+        new EngineSubject(spills: true),
         new IdentitySubject(),
         new CatalogSubject(),
         new PlacedSubject(),

@@ -16,14 +16,17 @@ namespace Replication.CrashImages.Subjects;
 /// <summary>The engine: put small (p) and large (P), delete the newest key (D), append to the stream (A), trim both
 /// its ends (T), checkpoint (C), one compaction step (S), install a logical state (I). The next of the last three can
 /// meet a full disk (N), or a failure of its first (X) or its manifest's (Y) flush. The engine then restarts.</summary>
-internal sealed class EngineSubject(Func<IFileSystem, IFileSystem>? wrap = null) : ISubject
+/// <remarks>With spills, one entry can also rewrite every key and extend the stream (L), and meet those faults.
+/// </remarks>
+internal sealed class EngineSubject(Func<IFileSystem, IFileSystem>? wrap = null, bool spills = false) : ISubject
 {
-    public string Name => "engine";
+    public string Name => spills ? "spills" : "engine";
 
-    public string Operations => "pPDATCSINXY";
+    public string Operations => spills ? "LDTCINXY" : "pPDATCSINXY";
 
     // Nothing; every kind of file; a compaction that is due, with tombstones and overwritten large values.
-    public IReadOnlyList<string> Starts => ["", "pPAAAC", "PPPCpPCSSPDCPAC"];
+    // With spills: nothing; spilled tables over a checkpoint.
+    public IReadOnlyList<string> Starts => spills ? ["", "pAACL"] : ["", "pPAAAC", "PPPCpPCSSPDCPAC"];
 
     public string Sequel => "pCS";
 
@@ -71,6 +74,9 @@ internal sealed class EngineSubject(Func<IFileSystem, IFileSystem>? wrap = null)
                 case 'S':
                     Attempt(Compact);
                     break;
+                case 'L':
+                    Attempt(ApplyLarge);
+                    break;
                 case 'I':
                     Attempt(Install);
                     break;
@@ -87,6 +93,7 @@ internal sealed class EngineSubject(Func<IFileSystem, IFileSystem>? wrap = null)
         private LsmEngine Recover()
         {
             KeyValueEngineOptions options = new() { CompactionDeadRatio = 0.3, ValueCacheBytesMax = 1 };
+            options.ApplyBudget = new(spillBytes: 2 * LargeBytes);
             var engine = (LsmEngine)new LsmEngineFactory(TableSizes.Tiny with { Compresses = false })
                 .Open(_files, new SegmentRecordLogFactory(), "groups/1/engine", options);
             engine.IsCompactedByOwner = true;
@@ -116,6 +123,24 @@ internal sealed class EngineSubject(Func<IFileSystem, IFileSystem>? wrap = null)
                 _engine.Trim(KeySpace.System, stream.First + 1, stream.Next - 1);
             }
 
+            _engine.Publish();
+        }
+
+        // It spills once, and leaves its last key and record in memory.
+        private void ApplyLarge()
+        {
+            _applied++;
+            _engine.Apply(new ApplyContext(Applied, Now), []);
+            for (int key = 0; key < Keys; key++)
+            {
+                _engine.Write(KeySpace.User, new(KeyOf(key), Value(key == 1 ? LargeBytes : 30), false), default);
+                if (key != 1)
+                {
+                    _engine.Append(KeySpace.System, _engine.BoundsOf(KeySpace.System).Next, Value(200), default);
+                }
+            }
+
+            Invariant.Check(_engine.HasSpilled, "a large entry spills");
             _engine.Publish();
         }
 

@@ -4,6 +4,7 @@ using Replication.Log.Links;
 using Replication.Log.Machine;
 using Replication.Raft.Primitives;
 using Replication.StateMachines;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Shipping;
 using Replication.Testing.Simulation.Nodes;
@@ -18,6 +19,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
     : ICheckpointedStateMachine
 {
     private readonly ArrayBufferWriter<byte> _result = new();
+    private readonly LsmEngine? _engine = (machine.Compaction as EngineCompaction)?.Engine;
 
     public LogId CheckpointId => machine.CheckpointId;
 
@@ -81,7 +83,13 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         NoteStoreCommand(command);
         NoteLogCommand(command);
         _result.ResetWrittenCount();
+        (long? spills, LogId? published) = (_engine?.Limiter.Spills, _engine?.Published.Current.Id);
         machine.Apply(context, command, _result);
+        if (_engine?.Limiter.Spills != spills)
+        {
+            CheckSpill(context.Id, published);
+        }
+
         oracle.Applied(node.Number, context.Id, context.Timestamp, command.Span, _result.WrittenSpan);
         (node.Cluster.Workload as StoreClients)?.ReferenceOf(replica.Of)
             ?.Apply(context, command.Span, _result.WrittenSpan);
@@ -112,6 +120,22 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
     }
 
     public void Dispose() => machine.Dispose();
+
+    // Simulated readers never run within an entry, so they would not notice an early publication.
+    private void CheckSpill(LogId entry, LogId? publishedBefore)
+    {
+        SimulatedNode node = replica.Process.Node;
+        node.Cluster.Probes.Reached(Probe.EntrySpilled);
+        if (!replica.Worker.IsRunning)
+        {
+            replica.Of.Oracle.Violate("executor-blocked", $"node {node.Number} spills {entry} on its executor");
+        }
+
+        if (_engine!.Published.Current.Id != publishedBefore)
+        {
+            replica.Of.Oracle.Violate("half-entry", $"node {node.Number} has published a part of entry {entry}");
+        }
+    }
 
     private void NoteLogCommand(ReadOnlyMemory<byte> payload)
     {

@@ -204,6 +204,9 @@ internal enum Probe
     /// <summary>The built-in store applied a command off the executor, because a batch had to read the disk.</summary>
     DiskReadOffloaded,
 
+    /// <summary>An engine wrote its memtables to files in the middle of an entry.</summary>
+    EntrySpilled,
+
     /// <summary>A call into a leader's state machine took longer than the write timeout.</summary>
     LeaderMachineStuck,
 

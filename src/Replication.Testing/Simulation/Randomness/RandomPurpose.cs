@@ -67,6 +67,9 @@ internal enum RandomPurpose
     /// <summary>A node's limit of open tables.</summary>
     OpenFiles = 26,
 
+    /// <summary>The settings of runs whose entries spill.</summary>
+    Spills = 63,
+
     /// <summary>Keys, salts and nonces, and when nodes turn encryption on.</summary>
     Encryption = 28,
 

@@ -1,4 +1,5 @@
 using Replication.Storage.Caching;
+using Replication.Storage.Engine.Spilling;
 using Replication.Storage.Tables;
 using Replication.Testing.Simulation.Randomness;
 
@@ -28,6 +29,15 @@ internal static class EngineSizes
         // Each commit writes the bounds of every table, so a table for each long row would make a run slow.
         int least = (32 * config.KeyPaddingBytes) + (4 * config.PaddingBytes);
         return sizes with { TableBytes = Math.Max(sizes.TableBytes, least) };
+    }
+
+    /// <summary>Draws when an engine spills. Some starts keep the default, and never do.</summary>
+    public static ApplyBudget? BudgetOf(SimulationConfig config, int node, int boots)
+    {
+        RandomStream random = new(config.Seed, RandomPurpose.Spills, ((long)boots << 32) + node);
+        long spillBytes = random.LogBetween(64, 1024);
+        long memtableBytes = random.Chance(0.5) ? random.LogBetween(256, 16 << 10) : long.MaxValue;
+        return config.Spills && random.Chance(0.8) ? new ApplyBudget(spillBytes, memtableBytes) : null;
     }
 
     /// <summary>Creates the cache that all groups of a process share.</summary>

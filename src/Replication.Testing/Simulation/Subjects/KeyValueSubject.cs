@@ -55,6 +55,7 @@ internal sealed class KeyValueSubject : SimulationSubject
         SimulatedNode node = replica.Process.Node;
         KeyValueEngineOptions options = OptionsOf(config);
         options.SharedCache = replica.Process.Cache;
+        options.ApplyBudget = EngineSizes.BudgetOf(config, node.Number, node.Boots);
         LsmEngineFactory factory = new(EngineSizes.TablesOf(config, node.Number, node.Boots))
         {
             MaxRecordBytes = NodeProcess.Options(config, "log").RecordBytesMax,

@@ -14,6 +14,9 @@ internal sealed class InterceptingFileSystem(IFileSystem inner, Action<string> b
     /// <summary>Gets or sets what is told the path of each existing file that is opened.</summary>
     public Action<string>? OpeningExisting { get; set; }
 
+    /// <summary>Gets what reports another amount of free space, or null for the real one.</summary>
+    public Func<long?>? FreeBytes { get; init; }
+
     public IFile Open(string path, FileOpenMode mode)
     {
         if (mode != FileOpenMode.Existing)
@@ -62,7 +65,7 @@ internal sealed class InterceptingFileSystem(IFileSystem inner, Action<string> b
 
     public IDisposable Lock(string path) => inner.Lock(path);
 
-    public long GetFreeBytes() => inner.GetFreeBytes();
+    public long GetFreeBytes() => FreeBytes?.Invoke() ?? inner.GetFreeBytes();
 
     private sealed class InterceptingFile(IFile inner, string path, Action<string> before, InterceptingFileSystem files)
         : IFile

@@ -17,6 +17,7 @@ public class CrashImageTests
     [InlineData("wal", 2)]
     [InlineData("snapshots", 2)]
     [InlineData("engine", 2)]
+    [InlineData("spills", 1)]
     [InlineData("identity", 2)]
     [InlineData("catalog", 2)]
     [InlineData("placed", 1)]

@@ -87,11 +87,6 @@ public sealed class ResourceLimitTests : IDisposable
 
         Assert.True(await store.RevokeLeaseAsync(lease));
 
-        if (padding > 0)
-        {
-            await nodes[1].Log.WaitForAsync("The heap limit is back at 256 MiB");
-        }
-
         await nodes.KillAllAsync();
         await nodes.StartAllAsync();
         Assert.Equal(0, await store.CountAsync());

@@ -1,0 +1,30 @@
+using Replication.Testing.Simulation.Encrypting;
+using Replication.Testing.Simulation.Randomness;
+using Replication.Testing.Simulation.Repair;
+using Replication.Testing.Simulation.Revisions;
+
+namespace Replication.Testing.Simulation;
+
+/// <summary>Draws clusters whose entries spill to files, at another size on each node and after each start.</summary>
+internal static class SpillProfile
+{
+    public static SimulationConfig Draw(ulong seed)
+    {
+        RandomStream random = new(seed, RandomPurpose.Spills);
+        SimulationConfig config = random.Below(8) switch
+        {
+            0 or 1 => RevisionProfiles.History(seed),
+            2 => RevisionProfiles.WithRevisions(TableFaults.Draw(seed)),
+            3 => SimulatedEncryption.Draw(seed),
+            4 => FeatureProfiles.Logs(seed),
+            5 => SimulationProfiles.Sparse(seed),
+            _ => RevisionProfiles.WithRevisions(SimulationProfiles.Sparse(seed)),
+        };
+        return config with
+        {
+            Spills = true,
+            Faults = config.Faults | FaultClasses.Kills | FaultClasses.PowerLosses,
+            IsDeep = false,
+        };
+    }
+}
