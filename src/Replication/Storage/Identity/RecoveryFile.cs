@@ -5,7 +5,7 @@ namespace Replication.Storage.Identity;
 /// <summary>The file with the refused nodes and the last plan of a recovery from lost nodes.</summary>
 internal static class RecoveryFile
 {
-    private const string Name = "lost-nodes";
+    public const string Name = "lost-nodes";
     private const int FormatVersion = 1;
 
     /// <summary>Reads the content; null if the file does not exist.</summary>
