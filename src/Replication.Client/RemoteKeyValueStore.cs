@@ -332,9 +332,9 @@ public sealed class RemoteKeyValueStore : IKeyValueStore
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo> GrantLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken = default) =>
-        _calls.WriteAsync(
-            StoreMethods.GrantLease, new GrantLeaseRequest { Group = Name, TtlMs = Durations.ToMs(ttl) },
-            CallKind.SessionWrite, response => LeaseOf(response)!.Value, cancellationToken);
+        _calls.GrantAsync(
+            new GrantLeaseRequest { Group = Name, TtlMs = Durations.ToMs(ttl) },
+            response => LeaseOf(response)!.Value, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<LeaseInfo?> KeepAliveAsync(long leaseId, CancellationToken cancellationToken = default) =>

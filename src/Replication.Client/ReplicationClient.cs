@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Backup;
@@ -21,6 +22,9 @@ namespace Replication.Grpc;
 /// policy's admin right replaces the operator's certificate.</remarks>
 public sealed class ReplicationClient : IDisposable
 {
+    private const int MaxSharedStores = 4096;
+
+    private readonly ConcurrentDictionary<string, RemoteKeyValueStore> _stores = [];
     private readonly EndpointSet _endpoints;
     private readonly EndpointSelector _selector;
     private readonly RemoteCaller _caller;
@@ -73,7 +77,11 @@ public sealed class ReplicationClient : IDisposable
     public RemoteKeyValueStore KeyValueStore(string group)
     {
         ArgumentException.ThrowIfNullOrEmpty(group);
-        return new RemoteKeyValueStore(group, _caller);
+
+        // Callers of one store object share its limits on lease grants and on lock contenders.
+        return _stores.TryGetValue(group, out RemoteKeyValueStore? known) ? known
+            : _stores.Count < MaxSharedStores ? _stores.GetOrAdd(group, new RemoteKeyValueStore(group, _caller))
+            : new RemoteKeyValueStore(group, _caller);
     }
 
     /// <summary>Gets the store of a gateway, for reads with coverage. <see cref="KeyValueStore"/> works too.</summary>

@@ -16,7 +16,7 @@ internal sealed class KeepAliveLoop(IKeyValueStore store, long id, Action<LeaseI
         if (await StartAsync(stop) is { } renewer)
         {
             Renewed(renewer.Lease);
-            await renewer.RunAsync(TimeSpan.MaxValue, () => Renewed(renewer.Lease), ShouldRetry, stop);
+            await renewer.RunAsync(TimeSpan.MaxValue, () => Renewed(renewer.Lease), ShouldRetry, permits: null, stop);
         }
     }
 

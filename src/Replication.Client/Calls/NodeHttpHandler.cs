@@ -68,9 +68,12 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
         base.Dispose(disposing);
     }
 
-    private HttpMessageInvoker CreateInvoker(NodeChannelOptions options)
-    {
-        SocketsHttpHandler handler = new()
+    private HttpMessageInvoker CreateInvoker(NodeChannelOptions options) => new(options.AllowsManyConnections
+        ? new UrgentLane(CreateHandler(options), CreateHandler(options), options.Time)
+        : CreateHandler(options));
+
+    private SocketsHttpHandler CreateHandler(NodeChannelOptions options) =>
+        new()
         {
             UseProxy = false,
             UseCookies = false,
@@ -87,8 +90,6 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             ConnectCallback = ConnectAsync,
             PlaintextStreamFilter = static (context, _) => new(new GreetingStream(context.PlaintextStream)),
         };
-        return new HttpMessageInvoker(handler, disposeHandler: true);
-    }
 
     private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context,
         CancellationToken cancellationToken)

@@ -31,6 +31,8 @@ internal sealed class CallPipeline : IDisposable
     private PipelineStream? _stream;
     private long _alarmAt = long.MaxValue;
     private ulong _sent;
+    private ulong _dropped;
+    private volatile bool _hasAbandoned;
 
     // How many calls the node has begun, once it has said so at its end.
     private ulong? _begun;
@@ -42,7 +44,7 @@ internal sealed class CallPipeline : IDisposable
         _createdAt = time.GetTimestamp();
         _alarm = time.CreateTimer(
             static state => ((CallPipeline)state!).EndLate(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        _writer = new BatchWriter<PipelinedCall>(calls => _stream!.Items.WriteAsync(calls), Retire);
+        _writer = new BatchWriter<PipelinedCall>(WriteAsync, Retire);
     }
 
     /// <summary>Gets <see cref="BatchWriter{T}.HasRoomInNextWrite"/>.</summary>
@@ -158,6 +160,34 @@ internal sealed class CallPipeline : IDisposable
         await closed.ConfigureAwait(false);
     }
 
+    // A backlog of calls that nobody waits for would make the calls behind it time out too.
+    private Task WriteAsync(List<PipelinedCall> calls)
+    {
+        if (_hasAbandoned)
+        {
+            lock (_lock)
+            {
+                int kept = 0;
+                for (int i = 0; i < calls.Count; i++)
+                {
+                    if (_calls.TryGetValue(calls[i].Id, out PendingCall? pending))
+                    {
+                        pending.DroppedBefore = _dropped;
+                        calls[kept++] = calls[i];
+                    }
+                    else
+                    {
+                        _dropped++;
+                    }
+                }
+
+                calls.RemoveRange(kept, calls.Count - kept);
+            }
+        }
+
+        return calls.Count == 0 ? Task.CompletedTask : _stream!.Items.WriteAsync(calls);
+    }
+
     /// <returns>The last call that has its answer; its caller is still to be told.</returns>
     private PendingCall? EndAllButLast(List<PipelinedAnswer> answers)
     {
@@ -225,12 +255,12 @@ internal sealed class CallPipeline : IDisposable
             SignalIfDrained();
         }
 
-        ulong seen = Math.Min(_writer.Close(), _begun ?? ulong.MaxValue);
+        ulong taken = _writer.Close();
         foreach (PendingCall call in calls)
         {
             call.Fail(new CallException(end.Status, end.Trailers)
             {
-                WasNeverSent = call.Id > seen,
+                WasNeverSent = call.Id > taken || call.Id - call.DroppedBefore > _begun,
                 IsFromServer = end.IsFromServer && end.WasNeverSent,
             });
         }
@@ -240,6 +270,7 @@ internal sealed class CallPipeline : IDisposable
     {
         if (Take(call.Id) is not null)
         {
+            _hasAbandoned = true;
             call.Cancel();
         }
     }
@@ -264,9 +295,16 @@ internal sealed class CallPipeline : IDisposable
             }
 
             late.ForEach(call => _calls.Remove(call.Id));
+            if (late.Count > 0)
+            {
+                _hasAbandoned = true;
+            }
+
             SignalIfDrained();
             _alarmAt = long.MaxValue;
-            SetAlarm(next);
+
+            // This search visits every call, so it pauses for a microsecond per call.
+            SetAlarm(Math.Max(next, now + (_calls.Count * _time.TimestampFrequency / 1_000_000)));
         }
 
         // A node that doesn't even accept the stream gets no more time from the others: they may go elsewhere.
@@ -306,6 +344,9 @@ internal sealed class CallPipeline : IDisposable
         private Exception? _error;
 
         public ulong Id { get; set; }
+
+        /// <summary>Gets or sets how many earlier calls were never sent, and so are not counted by the node.</summary>
+        public ulong DroppedBefore { get; set; }
 
         public long Due { get; init; }
 

@@ -15,6 +15,8 @@ internal sealed class RemoteCaller(
     EndpointSet endpoints, EndpointSelector selector, TimeSpan callTimeout, TimeSpan attemptTimeout, TimeProvider time)
 {
     private static readonly RetrySchedule Retries = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMilliseconds(200));
+    private static readonly RetrySchedule OverloadRetries = Retries with { Max = TimeSpan.FromSeconds(1) };
+    private static readonly ReplicationError Overloaded = new() { Reason = RejectReason.Overloaded };
 
     // Readiness covers all groups of a node. A call that fails for this long follows a hint to an unready leader too.
     private static readonly TimeSpan TrustHintsAfter = TimeSpan.FromSeconds(1);
@@ -58,6 +60,32 @@ internal sealed class RemoteCaller(
             ? TraceAsync(method, request, kind, cancellationToken)
             : AttemptAsync(method, request, kind, span: null, cancellationToken);
 
+    /// <summary>Makes a call once it has a permit. The wait is part of the call's time.</summary>
+    public async Task<RemoteResult<TResponse>> CallInTurnAsync<TRequest, TResponse>(
+        SemaphoreSlim permits, IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind,
+        CancellationToken cancellationToken)
+        where TResponse : class
+    {
+        long start = time.GetTimestamp();
+
+        // A call that is sent with almost no time left only adds load.
+        if (!await permits.WaitAsync(callTimeout * 0.8, cancellationToken).ConfigureAwait(false))
+        {
+            const string Detail = "Earlier calls of this client still wait for the store. Retry with backoff.";
+            return new() { Failure = new(StatusCode.ResourceExhausted, Detail), Error = Overloaded };
+        }
+
+        try
+        {
+            return await new RemoteCaller(endpoints, selector, TimeLeft(start), attemptTimeout, time)
+                .CallAsync(method, request, kind, cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            permits.Release();
+        }
+    }
+
     private async Task<RemoteResult<TResponse>> TraceAsync<TRequest, TResponse>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, CancellationToken cancellationToken)
         where TResponse : class
@@ -81,6 +109,7 @@ internal sealed class RemoteCaller(
         RemoteResult<TResponse> result = default;
         bool isPipelined = method.IsPipelined(request);
         Route route = new(start, Leader: null, Excluded: [], Tried: []);
+        TimeSpan patience = attemptTimeout;
         for (int attempt = 0; MayAttempt(start, cancellationToken); attempt++)
         {
             bool isLocal = kind == CallKind.LocalRead && result.Failure is null;
@@ -105,7 +134,7 @@ internal sealed class RemoteCaller(
                 continue;
             }
 
-            TimeSpan limit = kind == CallKind.Write || left < attemptTimeout ? left : attemptTimeout;
+            TimeSpan limit = kind == CallKind.Write || left < patience ? left : patience;
             try
             {
                 endpoint.Used.Record();
@@ -127,11 +156,35 @@ internal sealed class RemoteCaller(
                 ReplicationError? error = ErrorDetails.Find(e);
                 FailureVerdict verdict = FailureVerdict.Of(e, error, kind);
                 result = Record(result, e, error, verdict);
+                if (IsOnlyBusy(endpoint, e, error, limit))
+                {
+                    // New connections and equally short attempts would add load, and fail again.
+                    verdict = verdict with { IsUnreachable = false };
+                    patience = error is null ? limit * 2 : patience;
+                }
+
+                if (error?.Reason == RejectReason.Overloaded && verdict is { MayRetry: true, IsUnreachable: false })
+                {
+                    endpoints.Routes.Learn(error.Route);
+                    route = route with
+                    {
+                        Leader = null,
+                        Tried = kind == CallKind.LocalRead ? [.. route.Tried.Union([endpoint])] : [],
+                    };
+                    if (!await BackOffAsync(start, attempt, cancellationToken).ConfigureAwait(false))
+                    {
+                        break;
+                    }
+
+                    continue;
+                }
+
                 if (RouteAfter(request, error) is { } placed)
                 {
+                    ReplicationError? cause = error ?? (verdict.IsUnreachable ? null : Overloaded);
                     if (!verdict.MayRetry)
                     {
-                        Leave(verdict.IsUnreachable || verdict.MayHaveEntered ? placed : null, endpoint, error);
+                        Leave(verdict.IsUnreachable || verdict.MayHaveEntered ? placed : null, endpoint, cause);
                         return result with { Endpoint = endpoint };
                     }
 
@@ -139,7 +192,7 @@ internal sealed class RemoteCaller(
                     bool isBusy = error?.Reason is RejectReason.Overloaded or RejectReason.CredentialsExpired;
                     bool isRepeat = isBusy || route.Tried.Contains(endpoint)
                         || route.Tried.Length > placed.Hint.Replicas.Count;
-                    Leave(isBusy && !verdict.IsUnreachable ? null : placed, endpoint, error);
+                    Leave(isBusy && !verdict.IsUnreachable ? null : placed, endpoint, cause);
                     route = route with { Tried = isRepeat ? [] : [.. route.Tried, endpoint] };
                     if (isRepeat)
                     {
@@ -181,7 +234,7 @@ internal sealed class RemoteCaller(
         {
             placed.Failed(endpoint, error);
         }
-        else if (!endpoint.IsAvoided)
+        else if (!endpoint.IsAvoided && error is not { Reason: RejectReason.Overloaded, Leader: not null })
         {
             endpoint.Avoid();
             selector.Failed(endpoint);
@@ -190,6 +243,22 @@ internal sealed class RemoteCaller(
 
     private static bool HasTooManyWatchers(ReplicationError? error) =>
         error is { StoreError: StoreErrorCode.TooManyWatchers };
+
+    // A node that has just served other calls is neither frozen nor cut off.
+    private static bool IsOnlyBusy(Endpoint node, CallException failure, ReplicationError? error, TimeSpan waited) =>
+        node.IsServing && (error is null
+            ? failure is { StatusCode: StatusCode.DeadlineExceeded, WasNeverSent: false }
+                && node.Served.IsWithin(waited / 2)
+            : error.Reason == RejectReason.Overloaded);
+
+    // Returns false near the end of the call, where an attempt would turn a refusal into an unknown outcome.
+    private async Task<bool> BackOffAsync(long start, int attempt, CancellationToken cancellationToken)
+    {
+        long ticks = Math.Clamp(TimeLeft(start).Ticks, 0, OverloadRetries.DelayOf(attempt).Ticks);
+        await Task.Delay(TimeSpan.FromTicks(ticks), time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return TimeLeft(start) >= callTimeout / 10;
+    }
 
     // A store's refusal says more than a later attempt that only ran out of time or reached no node. So does the
     // reason for which a node has given up a long wait.

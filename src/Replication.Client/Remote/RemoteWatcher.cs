@@ -16,7 +16,8 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
 {
     // Progress keeps the resume position of a quiet range within the retained history.
     private const long MaxProgressMs = 2000;
-    private static readonly TimeSpan ResumePause = TimeSpan.FromMilliseconds(50);
+    private const int SlowRetry = 4;
+    private static readonly RetrySchedule Resumes = new(TimeSpan.FromMilliseconds(50), TimeSpan.FromSeconds(1));
 
     // During an outage only this many watches look for a node.
     private readonly SemaphoreSlim _resuming = new(128);
@@ -126,7 +127,8 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
             caller.StreamFailed(node, ended.Error);
         }
 
-        await Task.Delay(ResumePause, caller.Time, token).ConfigureAwait(false);
+        int retry = ended.Error?.Reason == RejectReason.Overloaded ? SlowRetry : 0;
+        await Task.Delay(Resumes.DelayOf(retry), caller.Time, token).ConfigureAwait(false);
         if (needsLeader)
         {
             await ProbeAsync(request.Keys, token).ConfigureAwait(false);
@@ -158,7 +160,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
         await _resuming.WaitAsync(token).ConfigureAwait(false);
         try
         {
-            while (true)
+            for (long retry = SlowRetry; ; retry++)
             {
                 RemoteResult<Subscription> result =
                     await caller.CallAsync(this, request, CallKind.LocalRead, token).ConfigureAwait(false);
@@ -168,7 +170,7 @@ internal sealed class RemoteWatcher(string name, RemoteCaller caller, StoreCalls
                 }
 
                 // Includes TooManyWatchers: a node may still count this watch on a broken connection.
-                await Task.Delay(ResumePause * 10, caller.Time, token).ConfigureAwait(false);
+                await Task.Delay(Resumes.DelayOf(retry), caller.Time, token).ConfigureAwait(false);
             }
         }
         finally

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
@@ -7,10 +8,14 @@ namespace Replication.Grpc.Remote;
 
 /// <summary>Makes the calls of one store that older nodes may not support, and turns failures into the outcomes and
 /// exceptions of the embedded store.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
 internal sealed class StoreCalls(string name, RemoteCaller caller)
 {
     // Other calls on the shared stream would wait behind a larger response.
     private const int MaxPipelinedKeys = 256;
+
+    // Thousands of concurrent grants would all time out, and with them the renewals of the leases that exist.
+    private readonly SemaphoreSlim _grants = new(128);
 
     public async ValueTask<TResult> ReadAsync<TRequest, TResponse, TResult>(
         IRemoteMethod<TRequest, TResponse> method, TRequest request, CallKind kind, Func<TResponse, TResult> convert,
@@ -28,13 +33,16 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         where TResponse : class
     {
         RemoteResult<TResponse> result = await caller.CallAsync(method, request, kind, token).ConfigureAwait(false);
-        if (result.Response is { } response)
-        {
-            return convert(response);
-        }
+        return convert(Written(result, token));
+    }
 
-        KeyValueWriteResult failed = WriteFailure(result, token);
-        throw new WriteFailedException(failed.Outcome, failed.Reason, failed.Detail);
+    public async ValueTask<LeaseInfo> GrantAsync(
+        GrantLeaseRequest request, Func<LeaseResponse, LeaseInfo> convert, CancellationToken token)
+    {
+        RemoteResult<LeaseResponse> result = await caller
+            .CallInTurnAsync(_grants, StoreMethods.GrantLease, request, CallKind.SessionWrite, token)
+            .ConfigureAwait(false);
+        return convert(Written(result, token));
     }
 
     public ValueTask<KeyValuePage> ReadRangeAsync(
@@ -112,6 +120,18 @@ internal sealed class StoreCalls(string name, RemoteCaller caller)
         where TResponse : class => Unsupported(result) ?? RemoteOutcomes.OfFailedRead(result, name, token);
 
     private static bool IsLarge(RangeRead? query) => query is { Limit: > MaxPipelinedKeys, CountOnly: false };
+
+    private TResponse Written<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
+        where TResponse : class
+    {
+        if (result.Response is { } response)
+        {
+            return response;
+        }
+
+        KeyValueWriteResult failed = WriteFailure(result, token);
+        throw new WriteFailedException(failed.Outcome, failed.Reason, failed.Detail);
+    }
 
     private KeyValueWriteResult WriteFailure<TResponse>(in RemoteResult<TResponse> result, CancellationToken token)
         where TResponse : class =>

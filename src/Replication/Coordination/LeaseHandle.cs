@@ -66,7 +66,8 @@ public sealed class LeaseHandle : IAsyncDisposable
     private async Task RenewAsync(CancellationToken lost)
     {
         // An error that lasts is reported through Lost.
-        await _renewer.RunAsync(_validity, () => _lost.CancelAfter(_renewer.Until(_validity)), _ => true, lost)
+        await _renewer
+            .RunAsync(_validity, () => _lost.CancelAfter(_renewer.Until(_validity)), _ => true, permits: null, lost)
             .ConfigureAwait(false);
         MarkLost();
     }

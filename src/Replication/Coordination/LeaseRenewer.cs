@@ -37,7 +37,12 @@ internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, Leas
             LeaseRenewer renewer =
                 new(store, time, await store.GrantLeaseAsync(ttl, cancellationToken).ConfigureAwait(false), now);
 
-            // A grant may have waited for an election.
+            // A grant may have waited for an election or behind other writes. Another grant would wait there again.
+            if (!renewer.IsFresh)
+            {
+                await renewer.RenewAsync(TimeSpan.MaxValue, cancellationToken).ConfigureAwait(false);
+            }
+
             if (renewer.IsFresh || attempt == MaxSlowGrants)
             {
                 return renewer;
@@ -52,34 +57,28 @@ internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, Leas
     /// <param name="maxAge">Also returns at this age, after which it neither sends nor accepts a renewal.</param>
     /// <param name="renewed">Runs after each renewal.</param>
     /// <param name="shouldRetry">Tells whether to go on after an error, which is otherwise thrown.</param>
+    /// <param name="permits">Limits concurrent renewals, with their retries; null for no limit.</param>
     /// <param name="cancellationToken">Stops the renewals.</param>
     public async Task RunAsync(
-        TimeSpan maxAge, Action? renewed, Func<Exception, bool> shouldRetry, CancellationToken cancellationToken)
+        TimeSpan maxAge, Action? renewed, Func<Exception, bool> shouldRetry, SemaphoreSlim? permits,
+        CancellationToken cancellationToken)
     {
-        Backoff? backoff = null;
         while (true)
         {
-            await (backoff?.DelayAsync(cancellationToken) ?? Task.Delay(Until(Period / 4), time, cancellationToken))
-                .ConfigureAwait(false);
-
-            // A call to a failed leader must not use up the whole time to live.
-            using CancellationTokenSource timeout =
-                new(Period / 4 > MinAttemptTimeout ? Period / 4 : MinAttemptTimeout, time);
-            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+            await Task.Delay(Until(Period / 4), time, cancellationToken).ConfigureAwait(false);
+            await (permits?.WaitAsync(cancellationToken) ?? Task.CompletedTask).ConfigureAwait(false);
             try
             {
-                if (!await RenewAsync(maxAge, attempt.Token).ConfigureAwait(false))
+                if (!await RenewWithRetryAsync(maxAge, shouldRetry, cancellationToken).ConfigureAwait(false))
                 {
                     return;
                 }
             }
-            catch (Exception error) when (cancellationToken.IsCancellationRequested || shouldRetry(error))
+            finally
             {
-                backoff ??= new(time: time);
-                continue;
+                permits?.Release();
             }
 
-            backoff = null;
             renewed?.Invoke();
         }
     }
@@ -107,5 +106,25 @@ internal sealed class LeaseRenewer(IKeyValueStore store, TimeProvider time, Leas
             Backoff.RetryAsync(() => store.RevokeLeaseAsync(lease.Id, timeout.Token).AsTask(), default, timeout.Token);
         await revoke.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return revoke.IsCompletedSuccessfully;
+    }
+
+    private async Task<bool> RenewWithRetryAsync(
+        TimeSpan maxAge, Func<Exception, bool> shouldRetry, CancellationToken cancellationToken)
+    {
+        for (Backoff backoff = new(time: time); ; await backoff.DelayAsync(cancellationToken).ConfigureAwait(false))
+        {
+            // A call to a failed leader must not use up the whole time to live.
+            using CancellationTokenSource timeout =
+                new(Period / 4 > MinAttemptTimeout ? Period / 4 : MinAttemptTimeout, time);
+            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+            try
+            {
+                return await RenewAsync(maxAge, attempt.Token).ConfigureAwait(false);
+            }
+            catch (Exception error) when (cancellationToken.IsCancellationRequested || shouldRetry(error))
+            {
+                continue;
+            }
+        }
     }
 }

@@ -34,16 +34,20 @@ internal sealed class LockQueue
 
     public static LockQueue OfElection(IKeyValueStore store, string name) => new(store, LibraryKeys.Elections, name);
 
-    /// <summary>Adds a key to the end of the queue, and returns it. Not idempotent.</summary>
-    public async Task<byte[]> JoinAsync(byte[] value, long leaseId, CancellationToken cancellationToken)
+    /// <inheritdoc cref="LocalContenders.Enter"/>
+    public LocalContenders Enter() => LocalContenders.Enter(Store, _prefix);
+
+    /// <summary>Adds a key to the end of the queue. Not idempotent.</summary>
+    public async Task<Place> JoinAsync(byte[] value, long leaseId, CancellationToken cancellationToken)
     {
         byte[] key = ValueFormats.Encode($"{_prefix}{Guid.NewGuid():N}");
         KeyValueTransaction join =
             new KeyValueTransaction().Then(TxnOperation.Put(key, value, leaseId: leaseId).StampedAt(StampOffset));
         TransactionResult result = await Store.CommitAsync(join, default, cancellationToken).ConfigureAwait(false);
-        return result.EnsureCommitted().Results is [{ Number: > 0 and long revision }]
+        key = result.EnsureCommitted().Results is [{ Number: > 0 and long revision }]
             ? KeyStamp.Apply(key, StampOffset, revision)
             : key;
+        return new(key, new FencingToken(result.Position.Epoch, result.Position.Revision));
     }
 
     /// <summary>Reads a part of the queue that includes the holder.</summary>
@@ -134,6 +138,9 @@ internal sealed class LockQueue
 
         return State.Of(pages);
     }
+
+    /// <summary>A contender's key, and when it was created.</summary>
+    public sealed record Place(byte[] Key, FencingToken JoinedAt);
 
     /// <summary>Some contenders at one position, oldest first.</summary>
     public sealed record State(List<KeyValueItem> Entries, StorePosition Position)

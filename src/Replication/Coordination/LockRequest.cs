@@ -7,9 +7,10 @@ namespace Replication.Coordination;
 
 /// <summary>One caller's wait for a lock.</summary>
 /// <param name="queue">The lock.</param>
+/// <param name="local">The callers that want it through the same store object.</param>
 /// <param name="value">The value of the caller's key.</param>
 /// <param name="timeout">How long the caller waits; null for no limit.</param>
-internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeout)
+internal sealed class LockRequest(LockQueue queue, LocalContenders local, byte[] value, TimeSpan? timeout)
 {
     private static readonly TimeSpan DefaultTtl = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MaxTimer = TimeSpan.FromDays(49);
@@ -29,7 +30,8 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
     {
         TimeSpan? limit = timeout == Timeout.InfiniteTimeSpan || timeout > MaxTimer ? null : timeout;
         ArgumentOutOfRangeException.ThrowIfLessThan(limit ?? default, TimeSpan.Zero, nameof(timeout));
-        LockRequest request = new(queue, value, limit);
+        LocalContenders local = queue.Enter();
+        LockRequest request = new(queue, local, value, limit);
         try
         {
             return await request.AcquireAsync(ttl ?? DefaultTtl, cancellationToken).ConfigureAwait(false);
@@ -38,12 +40,16 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
         {
             return null;
         }
+        finally
+        {
+            local.Exit();
+        }
     }
 
     // A waiter excludes nobody, so it keeps its place through an outage for as long as the store keeps its lease.
-    private static async Task KeepPlaceAsync(LeaseRenewer lease, CancellationTokenSource waiting)
+    private async Task KeepPlaceAsync(LeaseRenewer lease, CancellationTokenSource waiting)
     {
-        await lease.RunAsync(TimeSpan.MaxValue, renewed: null, ShouldRetry, waiting.Token)
+        await lease.RunAsync(TimeSpan.MaxValue, renewed: null, ShouldRetry, local.Renewals, waiting.Token)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await waiting.CancelAsync().ConfigureAwait(false);
 
@@ -78,13 +84,20 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
     /// <summary>Returns null after the timeout, or if the caller lost its lease or key while it waited.</summary>
     private async Task<LockHandle?> TryWithNewLeaseAsync(TimeSpan ttl, CancellationToken cancellationToken)
     {
+        using IDisposable joining = await BeginJoinAsync(cancellationToken).ConfigureAwait(false);
+        if (Elapsed >= timeout && local.Queued >= LocalContenders.MaxWatches)
+        {
+            _hasTimedOut = true;
+            return null;
+        }
+
         LeaseRenewer lease = await CallAsync(
             token => LeaseRenewer.GrantAsync(queue.Store, ttl, TimeProvider.System, token), cancellationToken)
             .ConfigureAwait(false);
         LockHandle? handle = null;
         try
         {
-            LockQueue.State? turn = await QueueAsync(lease, cancellationToken).ConfigureAwait(false);
+            LockQueue.State? turn = await QueueAsync(lease, joining, cancellationToken).ConfigureAwait(false);
             if (turn is not null && await RefreshAsync(lease, cancellationToken).ConfigureAwait(false))
             {
                 handle = new LockHandle(queue, turn, new LeaseHandle(lease));
@@ -104,6 +117,21 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
         }
     }
 
+    private async Task<IDisposable> BeginJoinAsync(CancellationToken cancellationToken)
+    {
+        long joined = local.Joined;
+        try
+        {
+            return await CallAsync(local.BeginJoinAsync, cancellationToken).ConfigureAwait(false);
+        }
+        catch (QuorumUnavailableException) when (local.Joined > joined)
+        {
+            // The store works, and others were ahead of this caller.
+            _hasWaited = true;
+            throw;
+        }
+    }
+
     // A holder needs a recent renewal. The first one may have waited for the end of an outage.
     private async Task<bool> RefreshAsync(LeaseRenewer lease, CancellationToken cancellationToken)
     {
@@ -116,16 +144,19 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
         return lease.IsFresh;
     }
 
-    private async Task<LockQueue.State?> QueueAsync(LeaseRenewer lease, CancellationToken cancellationToken)
+    private async Task<LockQueue.State?> QueueAsync(
+        LeaseRenewer lease, IDisposable joining, CancellationToken cancellationToken)
     {
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task renewing = KeepPlaceAsync(lease, waiting);
         try
         {
             long id = lease.Lease.Id;
-            if (await CallAsync(token => JoinAsync(id, token), waiting.Token).ConfigureAwait(false) is { } key)
+            if (await CallAsync(token => JoinAsync(id, token), waiting.Token).ConfigureAwait(false) is { } place)
             {
-                return await WaitForTurnAsync(key, waiting.Token).ConfigureAwait(false);
+                Task<LockQueue.State?> turn = WaitForTurnAsync(place, id, waiting.Token);
+                joining.Dispose();
+                return await turn.ConfigureAwait(false);
             }
 
             // The key may exist under a name that the caller never learns, and would block the queue.
@@ -147,7 +178,7 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
     }
 
     // Returns null if the outcome is unknown.
-    private async Task<byte[]?> JoinAsync(long leaseId, CancellationToken token)
+    private async Task<LockQueue.Place?> JoinAsync(long leaseId, CancellationToken token)
     {
         try
         {
@@ -160,32 +191,41 @@ internal sealed class LockRequest(LockQueue queue, byte[] value, TimeSpan? timeo
         }
     }
 
-    private async Task<LockQueue.State?> WaitForTurnAsync(byte[] key, CancellationToken cancellationToken)
+    private async Task<LockQueue.State?> WaitForTurnAsync(
+        LockQueue.Place own, long leaseId, CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         limit.CancelAfter(TimeLeft(TimeSpan.Zero));
-        while (true)
+        Task nearFront = local.AddAsync(own.JoinedAt, leaseId);
+        try
         {
-            LockQueue.State state =
-                await CallAsync(token => queue.ReadAheadAsync(key, token), cancellationToken).ConfigureAwait(false);
-            int place = state.Entries.FindIndex(entry => entry.Key.Span.SequenceEqual(key));
-            if (place <= 0)
+            _hasWaited |= !nearFront.IsCompleted;
+            await nearFront.WaitAsync(limit.Token).ConfigureAwait(false);
+            while (true)
             {
-                return place == 0 ? state : null;
-            }
+                LockQueue.State state =
+                    await CallAsync(token => queue.ReadAheadAsync(own.Key, token), cancellationToken)
+                        .ConfigureAwait(false);
+                int place = state.Entries.FindIndex(entry => entry.Key.Span.SequenceEqual(own.Key));
+                if (place <= 0)
+                {
+                    return place == 0 ? state : null;
+                }
 
-            try
-            {
                 // Each waiter watches only its predecessor, so a release wakes one waiter.
                 _hasWaited = true;
                 await queue.WaitForChangeAsync(KeyRange.Key(state.Entries[place - 1].Key), state.Position, limit.Token)
                     .ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-            {
-                _hasTimedOut = limit.IsCancellationRequested;
-                return null;
-            }
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            _hasTimedOut = limit.IsCancellationRequested;
+            return null;
+        }
+        finally
+        {
+            local.Remove(own.JoinedAt, leaseId);
         }
     }
 

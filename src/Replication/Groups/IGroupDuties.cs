@@ -18,6 +18,10 @@ internal interface IGroupDuties
     /// <summary>Tells whether this node must keep linearizable reads waiting.</summary>
     bool HoldsReads(ReplicaGroup group, TurnContext turn) => false;
 
+    /// <summary>Tells whether a payload renews or ends a lease or a claim. Delaying it would add to an overload, so it
+    /// may pass writes that wait. Called for every small proposal.</summary>
+    bool IsUrgent(ReadOnlySpan<byte> payload);
+
     /// <summary>Sees each peer message first. Returns true if the group must ignore it.</summary>
     bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message);
 

@@ -91,7 +91,7 @@ internal sealed class ReplicaGroup : IDisposable
             IsDamaged: () => IsDamaged,
             IsLogFull: () => _compactor.CheckFull(CheckpointId.Index),
             IsBehind: () => Applying.IsBehind || LogWriter.WritingBytes >= GroupSettings.WritingBytesMax
-                || _compactions?.CheckStall() == true,
+                || HasApplyBacklog || _compactions?.CheckStall() == true,
             HoldsWrites: () => _duties?.HoldsWrites(this, _turn) == true || Presence is { HoldsWrites: true }));
         Snapshots = new GroupSnapshots(
             _context, origin, _applier, Checkpoints, follower => Step(new SnapshotEnded(follower)), SnapshotApplied);
@@ -183,6 +183,10 @@ internal sealed class ReplicaGroup : IDisposable
     public bool IsOutOfSpace => _turn.IsDiskFull || Resources.IsQuorumOutOfSpace(Raft.Membership, Peers);
 
     private bool IsDamaged => Repair is { IsActive: true };
+
+    // Urgent commands cannot pass anything in the log, so a backlog must build up in the queue instead.
+    private bool HasApplyBacklog =>
+        _duties is not null && Raft.CommitIndex - AppliedId.Index > GroupSettings.ProposeEntriesMax;
 
     /// <summary>The first half of a turn: steps the core with completed flushes, the time, proposals and
     /// reads.</summary>

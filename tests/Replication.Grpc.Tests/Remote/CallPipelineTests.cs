@@ -57,6 +57,37 @@ public sealed class CallPipelineTests
         Assert.Equal(Enumerable.Range(0, 100), received.Order());
     }
 
+    [Fact]
+    public async Task An_abandoned_call_is_not_sent_and_later_calls_still_know_whether_they_began()
+    {
+        List<ulong> received = [];
+        await using GrpcListener node = await OlderNode.StartAsync(async (calls, answers, _) =>
+        {
+            while (received.Count < 2 && await calls.MoveNext())
+            {
+                received.Add(calls.Current.Id);
+            }
+
+            await answers.WriteAsync(new PipelinedAnswer { Begun = 1 });
+            await Record.ExceptionAsync(() => calls.MoveNext());
+        });
+        using ManualResetEventSlim mayConnect = new();
+        NodeChannelOptions options =
+            new() { Resolver = new(_ => mayConnect.Wait(Patience) ? [IPAddress.Loopback] : []) };
+        using NodeChannel channel = new(new DnsEndPoint("node", node.Address.Port), options);
+        using CallPipeline pipeline = new(channel, TimeProvider.System);
+
+        Task abandoned = pipeline.TryCall(new(), new(Patience, new CancellationToken(canceled: true)))!;
+        Task begun = pipeline.TryCall(new(), new(Patience))!;
+        Task unseen = pipeline.TryCall(new(), new(Patience))!;
+        mayConnect.Set();
+
+        await Assert.ThrowsAsync<OperationCanceledException>(() => abandoned);
+        Assert.False((await Assert.ThrowsAsync<CallException>(() => begun)).WasNeverSent);
+        Assert.True((await Assert.ThrowsAsync<CallException>(() => unseen)).WasNeverSent);
+        Assert.Equal([2ul, 3ul], received);
+    }
+
     // It never ends the stream itself.
     private async Task AnswerOneOfTwoAsync(
         IAsyncStreamReader<PipelinedCall> calls, IServerStreamWriter<PipelinedAnswer> answers, ServerCallContext _)

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
+using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using Replication.Grpc.Api;
@@ -32,9 +33,9 @@ public sealed class PlacedRouteTests
     });
 
     [Theory]
-    [InlineData(true, 16)]
-    [InlineData(false, 90)]
-    public Task The_backoff_reaches_its_limit_however_many_nodes_are_known(bool isOverloaded, int count) =>
+    [InlineData(true, 10, 1000)]
+    [InlineData(false, 90, 200)]
+    public Task The_backoff_reaches_its_limit_however_many_nodes_are_known(bool isOverloaded, int count, int max) =>
         RunAsync(async (endpoints, caller) =>
         {
             ReplicaRoute route = endpoints.Routes.Of("s#20/64")!;
@@ -49,9 +50,37 @@ public sealed class PlacedRouteTests
             Assert.NotNull(result.Response);
             double[] pauses = [.. method.Attempts.Zip(method.Attempts.Skip(1), (a, b) => (b - a).TotalMilliseconds)];
             Assert.InRange(pauses.First(pause => pause > 0), 1, 5);
-            Assert.InRange(pauses.Last(pause => pause > 0), 100, 200);
+            Assert.InRange(pauses.Last(pause => pause > 0), max / 2, max);
             Assert.InRange(method.Attempts.CountBy(time => time).Max(round => round.Value), 1, 5);
         });
+
+    [Theory, InlineData("s#0/64", true), InlineData("unplaced", true), InlineData("unplaced", false)]
+    public Task A_timeout_at_a_node_that_serves_other_calls_gets_more_time_and_no_reconnect(string name, bool serves) =>
+        RunAsync(async (endpoints, caller) =>
+        {
+            await Task.WhenAll(endpoints.All.Take(4).Select(node => node.Health.CheckAsync()));
+            Array.ForEach(serves ? endpoints.All : [], node => node.Served.Record());
+            TwoTimeouts method = new();
+
+            await caller.CallAsync(method, new() { Group = name }, CallKind.Read, default);
+
+            Assert.Equal(serves ? "1 2 4" : "1 1 1", string.Join(' ', method.Seconds));
+            Assert.Equal(!serves, endpoints.All.Any(node => node.IsAvoided));
+        });
+
+    [Fact]
+    public Task A_call_is_sent_only_with_a_permit_and_returns_it() => RunAsync(async (_, caller) =>
+    {
+        using SemaphoreSlim permits = new(0);
+        Refusals method = new(0, new(), _clock);
+        Task call = caller.CallInTurnAsync(permits, method, new() { Group = "a" }, CallKind.Read, default);
+        await caller.CallAsync(method, new() { Group = "a" }, CallKind.Read, default);
+        Assert.Single(method.Attempts);
+
+        permits.Release();
+        await call;
+        Assert.Equal((2, 1), (method.Attempts.Count, permits.CurrentCount));
+    });
 
     private async Task RunAsync(Func<EndpointSet, RemoteCaller, Task> test)
     {
@@ -79,7 +108,7 @@ public sealed class PlacedRouteTests
         }
 
         Assert.Equal(Nodes, endpoints.All.Length);
-        await test(endpoints, new(endpoints, selector, patience, patience, _clock)).WaitAsync(patience);
+        await test(endpoints, new(endpoints, selector, patience, TimeSpan.FromSeconds(1), _clock)).WaitAsync(patience);
 
         NodeHint Node(int id) => new() { NodeId = id, Address = $"http://node{id}:{server.Address.Port}" };
     }
@@ -88,6 +117,20 @@ public sealed class PlacedRouteTests
     {
         _dialed[host] = true;
         return [IPAddress.Loopback];
+    }
+
+    private sealed class TwoTimeouts : IRemoteMethod<GetRequest, GetResponse>
+    {
+        public List<int> Seconds { get; } = [];
+
+        public ValueTask<GetResponse> CallAsync(
+            NodeConnection node, GetRequest request, bool isPipelined, CallLimits options)
+        {
+            Seconds.Add(options.Timeout!.Value.Seconds);
+            return Seconds.Count > 2
+                ? new(new GetResponse())
+                : throw new CallException(StatusCode.DeadlineExceeded, "Too slow.");
+        }
     }
 
     private sealed class Refusals(int count, ReplicationError error, TimeProvider time)

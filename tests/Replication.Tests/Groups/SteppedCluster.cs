@@ -45,6 +45,12 @@ internal sealed class SteppedCluster
     /// <summary>Gets or sets the memory for log positions of the nodes that start from now on.</summary>
     public long MaxPositionBytes { get; set; } = long.MaxValue;
 
+    /// <summary>Gets or sets the memory for proposals of the nodes that start from now on.</summary>
+    public long MaxWaitingBytes { get; set; } = long.MaxValue;
+
+    /// <summary>Gets or sets the duties of the nodes that start from now on.</summary>
+    public IGroupDuties? Duties { get; set; }
+
     public Membership Founders { get; }
 
     public IReadOnlyList<SteppedNode> Nodes { get; }

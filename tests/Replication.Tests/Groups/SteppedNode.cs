@@ -194,7 +194,7 @@ internal sealed class SteppedNode : ITransport
             Home = _inbox,
             Metrics = _metrics,
             Logger = Logger,
-            Memory = new() { Positions = new(_cluster.MaxPositionBytes) },
+            Memory = new() { Positions = new(_cluster.MaxPositionBytes), Waiting = new(_cluster.MaxWaitingBytes) },
         };
         Executor = new GroupExecutor(turn, _logInbox, _log, Files, SteppedCluster.DiskReserveBytes);
         GroupOrigin origin = Origin();
@@ -251,6 +251,7 @@ internal sealed class SteppedNode : ITransport
         Name = "test",
         Record = Record,
         Machine = Machine,
+        Duties = _cluster.Duties,
         IsWitness = _cluster.Witnesses.Contains(Id.Value) || _cluster.Founders.Find(Id) is { HoldsData: false },
         Files = Files,
         Recovered = _log.Recovered.GetValueOrDefault(GroupId.FromName("test")) ?? new RecoveredGroup(),

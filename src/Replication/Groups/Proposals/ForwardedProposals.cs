@@ -26,6 +26,12 @@ internal sealed class ForwardedProposals
     /// <summary>Gets the payload bytes of what is under way.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets the part of <see cref="Bytes"/> that is urgent.</summary>
+    public long UrgentBytes { get; private set; }
+
+    /// <summary>Gets how many proposals wait for a response.</summary>
+    public int Count { get; private set; }
+
     public bool IsEmpty => _count == 0;
 
     /// <summary>Gets the oldest proposal that waits; null if there is none.</summary>
@@ -40,6 +46,8 @@ internal sealed class ForwardedProposals
 
         _slots[At(_count)] = new Slot(proposal, leader, proposal.Payload.Length);
         Bytes += proposal.Payload.Length;
+        UrgentBytes += proposal.IsUrgent ? proposal.Payload.Length : 0;
+        Count++;
         return _firstId + _count++;
     }
 
@@ -70,10 +78,7 @@ internal sealed class ForwardedProposals
             return null;
         }
 
-        ref Slot slot = ref _slots[At((int)offset)];
-        Proposal? proposal = slot.Proposal;
-        Bytes -= slot.Bytes;
-        slot = default;
+        Proposal? proposal = Take((int)offset);
         RemoveAnswered();
         return proposal;
     }
@@ -144,13 +149,17 @@ internal sealed class ForwardedProposals
 
     private int At(int offset) => (_head + offset) & (_slots.Length - 1);
 
-    private void Complete(int offset, in ProposalCompletion completion)
+    private void Complete(int offset, in ProposalCompletion completion) => Take(offset)?.Complete(completion);
+
+    private Proposal? Take(int offset)
     {
         ref Slot slot = ref _slots[At(offset)];
         Proposal? proposal = slot.Proposal;
         Bytes -= slot.Bytes;
+        UrgentBytes -= proposal is { IsUrgent: true } ? slot.Bytes : 0;
+        Count -= proposal is null ? 0 : 1;
         slot = default;
-        proposal?.Complete(completion);
+        return proposal;
     }
 
     private void RemoveAnswered()

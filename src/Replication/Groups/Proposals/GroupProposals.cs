@@ -24,7 +24,8 @@ internal sealed class GroupProposals
         Forwarder = new ProposalForwarder(group, origin.Machine, origin.BootIdOf(group.Settings));
         WriteAdmission admission = new(group.Name, origin.Machine, resources, group.Turn) { Guard = guard };
         ProposalGate gate = new(group, admission, Acknowledgements, backpressure);
-        Queue = new ProposalQueue(group, gate, new BatchPacing(group, writer), Batch, Forwarder, pending);
+        QueueAdmission entrance = new(group, origin.Duties, resources, Forwarder, pending);
+        Queue = new ProposalQueue(group, entrance, gate, new BatchPacing(group, writer), Batch, Forwarder, pending);
     }
 
     /// <summary>Gets the proposals that wait for a leader or for room.</summary>

@@ -28,6 +28,8 @@ internal sealed class LeaderProposer
 
         public override bool GoesFirst => owner.GoesFirst;
 
+        public override bool IsDuty => true;
+
         public override bool TryTake() => true;
 
         public override void Complete(in ProposalCompletion completion) => owner.ReadyAt =

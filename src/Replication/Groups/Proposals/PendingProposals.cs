@@ -20,6 +20,9 @@ internal sealed class PendingProposals
     /// <summary>Gets the payload bytes of what is pending.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>Gets the part of <see cref="Bytes"/> that is urgent.</summary>
+    public long UrgentBytes { get; private set; }
+
     /// <summary>Gets how many callers it stands for.</summary>
     public int Callers { get; private set; }
 
@@ -41,6 +44,7 @@ internal sealed class PendingProposals
         _slots[At(_count++)] = new Slot(id, proposal, proposal.Payload.Length, proposal.Callers);
         Callers += proposal.Callers;
         Bytes += proposal.Payload.Length;
+        UrgentBytes += proposal.IsUrgent ? proposal.Payload.Length : 0;
     }
 
     /// <summary>Tells whether a proposal waits for an entry up to this index.</summary>
@@ -76,6 +80,7 @@ internal sealed class PendingProposals
             Slot slot = _slots[at];
             _slots[at] = default;
             Bytes -= slot.Bytes;
+            UrgentBytes -= slot.UrgentBytes;
             Callers -= slot.Callers;
             _expired = Math.Min(_expired, _count);
             slot.Proposal.Complete(Unknown(slot.Id, leader));
@@ -133,6 +138,7 @@ internal sealed class PendingProposals
     private void RemoveHead()
     {
         Bytes -= _slots[_head].Bytes;
+        UrgentBytes -= _slots[_head].UrgentBytes;
         Callers -= _slots[_head].Callers;
         _slots[_head] = default;
         _head = At(1);
@@ -152,5 +158,8 @@ internal sealed class PendingProposals
         _head = 0;
     }
 
-    private readonly record struct Slot(LogId Id, Proposal Proposal, int Bytes, int Callers);
+    private readonly record struct Slot(LogId Id, Proposal Proposal, int Bytes, int Callers)
+    {
+        public int UrgentBytes => Proposal.IsUrgent ? Bytes : 0;
+    }
 }

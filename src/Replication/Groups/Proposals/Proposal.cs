@@ -47,6 +47,15 @@ internal abstract class Proposal : ExecutorItem
     /// <summary>Gets whether it goes ahead of the waiting proposals.</summary>
     public virtual bool GoesFirst => false;
 
+    /// <summary>Gets whether it is the leader's own. Those come one at a time, so a full queue takes them.</summary>
+    public virtual bool IsDuty => false;
+
+    /// <summary>Gets or sets whether it may pass a backlog; see <see cref="IGroupDuties.IsUrgent"/>.</summary>
+    public bool IsUrgent { get; set; }
+
+    /// <summary>Gets or sets a number that orders the waiting proposals.</summary>
+    public long Place { get; set; }
+
     public override void Deliver(GroupExecutor executor)
     {
         ArrivedAt = executor.Turn.Now;

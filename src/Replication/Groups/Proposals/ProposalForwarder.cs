@@ -17,6 +17,10 @@ internal sealed class ProposalForwarder(GroupContext group, ICheckpointedStateMa
     /// <summary>Gets the payload bytes that wait for the leader's response.</summary>
     public long Bytes => _sent.Bytes;
 
+    public long UrgentBytes => _sent.UrgentBytes;
+
+    public int Count => _sent.Count;
+
     public bool IsEmpty => _sent.IsEmpty;
 
     /// <summary>Gets whether a leader is known and messages to it can leave.</summary>

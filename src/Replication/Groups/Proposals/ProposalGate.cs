@@ -8,6 +8,9 @@ namespace Replication.Groups.Proposals;
 internal sealed class ProposalGate(
     GroupContext group, WriteAdmission admission, Acknowledgements acknowledgements, ProposalBackpressure backpressure)
 {
+    // About 20,000 renewals.
+    private const int MaxUrgentBytesInFlight = 256 << 10;
+
     private long InFlightBytesMax => group.Raft.IsLeader
         ? Math.Min(group.Settings.PendingBytesMax, admission.PendingBytesMax)
         : group.Settings.PendingBytesMax;
@@ -47,9 +50,9 @@ internal sealed class ProposalGate(
         return backpressure.IsLogFull() ? RejectReason.LogFull : RejectReason.None;
     }
 
-    /// <summary>Tells whether a proposal may go ahead beside the payload bytes that are in flight.</summary>
+    /// <summary>Tells whether a proposal may go ahead beside the payload bytes of its kind in flight.</summary>
     public bool HasRoomFor(Proposal proposal, long inFlightBytes) =>
-        !(group.Raft.IsLeader && backpressure.IsBehind()) && Fits(proposal, inFlightBytes);
+        (proposal.IsUrgent || !(group.Raft.IsLeader && backpressure.IsBehind())) && Fits(proposal, inFlightBytes);
 
     /// <summary>Tells whether the group's duties keep a proposal waiting.</summary>
     public bool Holds(Proposal proposal) => group.Raft.IsLeader && backpressure.HoldsWrites() && !proposal.GoesFirst;
@@ -60,8 +63,9 @@ internal sealed class ProposalGate(
         && acknowledgements.CanMeet(proposal.Acknowledgement) && !IsForAnotherTerm(proposal);
 
     // A single proposal always fits, whatever its size.
-    private bool Fits(Proposal proposal, long inFlightBytes) =>
-        inFlightBytes == 0 || inFlightBytes + proposal.LentPayload.Length <= InFlightBytesMax;
+    private bool Fits(Proposal proposal, long inFlightBytes) => inFlightBytes == 0
+        || inFlightBytes + proposal.LentPayload.Length
+            <= (proposal.IsUrgent ? MaxUrgentBytesInFlight : InFlightBytesMax);
 
     private bool IsForAnotherTerm(Proposal proposal) =>
         proposal.RequiredTerm != Term.Zero && proposal.RequiredTerm != group.Raft.Status.CurrentTerm;

@@ -6,24 +6,28 @@ using Replication.Raft.Primitives;
 namespace Replication.Groups.Proposals;
 
 /// <summary>Holds a group's proposals until each is rejected, forwarded to the leader, or put into a batch.</summary>
+/// <remarks>Ordinary proposals keep their order, and so do urgent ones. One kind passes the other only if that is held
+/// up.</remarks>
 internal sealed class ProposalQueue(
-    GroupContext group, ProposalGate gate, BatchPacing pacing, ProposalBatch batch, ProposalForwarder forwarder,
-    PendingProposals pending)
+    GroupContext group, QueueAdmission admission, ProposalGate gate, BatchPacing pacing, ProposalBatch batch,
+    ProposalForwarder forwarder, PendingProposals pending)
 {
+    private const double MaxWaitShare = 0.9;
+
     private readonly WaitingProposals _waiting = new();
     private bool _isShortOfRoom;
+    private Instant? _lackedRoomAt;
 
     public bool IsEmpty => _waiting.IsEmpty;
 
-    public long WaitingBytes => _waiting.Bytes;
+    /// <inheritdoc cref="QueueAdmission.HeldBytes"/>
+    public long WaitingBytes => admission.HeldBytes(_waiting);
 
     /// <summary>Gets when the oldest proposal may go ahead or times out.</summary>
     public Instant Deadline => _waiting.First is not { } first
         ? Instant.Never
         : Instant.Min(
             pacing.WaitsForCallers(_waiting) ? pacing.WaitEnd(first) : first.ArrivedAt + WaitMax, forwarder.ResumesAt);
-
-    private long InFlightBytes => pending.Bytes + forwarder.Bytes;
 
     private bool HasNoLeader => !group.Raft.IsLeader && !forwarder.ReachesLeader;
 
@@ -36,15 +40,10 @@ internal sealed class ProposalQueue(
     public void Enqueue(Proposal proposal)
     {
         group.Slot.Wake();
-        if ((_waiting.Count >= GroupSettings.WaitingMax || _waiting.Bytes >= group.Settings.WaitingBytesMax
-                || group.Turn.Memory.Waiting.IsExceededBy(_waiting.Bytes))
-            && !proposal.GoesFirst)
+        if (!admission.TryAdd(proposal, _waiting))
         {
             proposal.Reject(RejectReason.Overloaded, group);
-            return;
         }
-
-        _waiting.Add(proposal);
     }
 
     /// <summary>Takes back a forwarded proposal that the leader refused.</summary>
@@ -78,16 +77,25 @@ internal sealed class ProposalQueue(
     public RaftInput? NextBatch()
     {
         RaftView raft = group.Raft;
-        while (_waiting.First is { } proposal)
+        while (Next() is { } proposal)
         {
             if (gate.Refusal(proposal) is var reason and not RejectReason.None)
             {
-                _waiting.RemoveFirst().Reject(reason, group);
+                _waiting.Remove(proposal).Reject(reason, group);
             }
-            else if (!gate.HasRoomFor(proposal, InFlightBytes) || gate.Holds(proposal))
+            else if (!HasRoomFor(proposal))
+            {
+                (_isShortOfRoom, _lackedRoomAt) = (true, group.Turn.Now);
+                break;
+            }
+            else if (gate.Holds(proposal))
             {
                 _isShortOfRoom = true;
                 break;
+            }
+            else if (IsTooLate(proposal))
+            {
+                _waiting.Remove(proposal).Reject(RejectReason.Overloaded, group);
             }
             else if (raft.IsLeader && raft.Status.TransferTarget.IsNone)
             {
@@ -98,7 +106,7 @@ internal sealed class ProposalQueue(
             }
             else if (!raft.IsLeader && forwarder.CheckRoute())
             {
-                forwarder.Forward(_waiting.RemoveFirst());
+                forwarder.Forward(_waiting.Remove(proposal));
             }
             else
             {
@@ -127,17 +135,17 @@ internal sealed class ProposalQueue(
         {
             RejectReason reason = HasNoLeader ? RejectReason.NotLeader
                 : raft.IsLeader && !raft.Status.TransferTarget.IsNone ? RejectReason.TransferInProgress
-                : !raft.IsLeader && gate.HasRoomFor(proposal, InFlightBytes) ? RejectReason.NotLeader
+                : !raft.IsLeader && HasRoomFor(proposal) ? RejectReason.NotLeader
                 : RejectReason.Overloaded;
-            _waiting.RemoveFirst().Reject(reason, group);
+            _waiting.Remove(proposal).Reject(reason, group);
         }
     }
 
     public void Fail(Exception error)
     {
-        while (!_waiting.IsEmpty)
+        while (_waiting.First is { } proposal)
         {
-            Proposal proposal = _waiting.RemoveFirst();
+            _waiting.Remove(proposal);
             if (error is GroupRemovedException { IsMoved: true } && proposal.RequiredTerm != Term.Zero)
             {
                 // It belongs to a follower or to the leader's duties, which go on and take no exception.
@@ -150,17 +158,48 @@ internal sealed class ProposalQueue(
         }
     }
 
+    private Proposal? Next()
+    {
+        if (_waiting.FirstUrgent is not { } urgent || _waiting.FirstOrdinary is not { } ordinary)
+        {
+            return _waiting.First;
+        }
+
+        bool isBacklog = !ordinary.GoesFirst && urgent.Place - ordinary.Place >= GroupSettings.ProposeEntriesMax;
+        return !HasRoomFor(urgent) ? ordinary : isBacklog || !HasRoomFor(ordinary) ? urgent : _waiting.First;
+    }
+
+    // The kinds count apart. Otherwise steady renewals would keep out a write that needs the whole limit.
+    private long InFlightBeside(Proposal proposal)
+    {
+        long urgent = pending.UrgentBytes + forwarder.UrgentBytes;
+        return proposal.IsUrgent ? urgent : pending.Bytes + forwarder.Bytes - urgent;
+    }
+
+    private bool HasRoomFor(Proposal proposal) => gate.HasRoomFor(proposal, InFlightBeside(proposal));
+
+    // Under lasting overload the oldest write is always about to time out. Each would be executed and reported as
+    // indeterminate, and none would succeed.
+    private bool IsTooLate(Proposal proposal) => proposal.ArrivedAt <= _lackedRoomAt && !proposal.IsDuty
+        && group.Turn.Now - proposal.ArrivedAt > group.Settings.WriteTimeout * MaxWaitShare;
+
+    // An urgent first proposal has skipped the checks that the ordinary ones behind it rely on.
+    private bool MayJoinBatch(Proposal proposal, Proposal first) =>
+        (proposal.IsUrgent ? !batch.IsFull : batch.HasRoom) && !batch.IsExclusive
+        && (!first.IsUrgent || (HasRoomFor(proposal) && !IsTooLate(proposal)))
+        && !MembershipRequest.IsOne(proposal.LentPayload.Span)
+        && gate.MayJoinBatch(proposal, InFlightBeside(proposal) + batch.Bytes);
+
     private RaftInput? FillBatch(Proposal first)
     {
         if (MembershipRequest.IsOne(first.LentPayload.Span))
         {
-            return batch.PrepareMembership(_waiting.RemoveFirst());
+            return batch.PrepareMembership(_waiting.Remove(first));
         }
 
-        while (_waiting.First is { } proposal && batch.HasRoom && !MembershipRequest.IsOne(proposal.LentPayload.Span)
-            && gate.MayJoinBatch(proposal, InFlightBytes + batch.Bytes) && !batch.IsExclusive)
+        while (Next() is { } proposal && MayJoinBatch(proposal, first))
         {
-            batch.Add(_waiting.RemoveFirst());
+            batch.Add(_waiting.Remove(proposal));
         }
 
         if (batch.Callers == 0)

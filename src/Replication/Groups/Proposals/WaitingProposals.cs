@@ -2,36 +2,52 @@ using Replication.Groups.Scheduling;
 
 namespace Replication.Groups.Proposals;
 
-/// <summary>The proposals that wait for a leader or for space in the log, oldest first.</summary>
+/// <summary>The proposals that wait for a leader or for space in the log. Urgent ones have their own list, so that they
+/// can be taken out of turn.</summary>
 internal sealed class WaitingProposals
 {
-    private ItemList<Proposal> _items;
+    private ItemList<Proposal> _ordinary;
+    private ItemList<Proposal> _urgent;
+    private long _added;
 
     public long Bytes { get; private set; }
 
-    public int Count => _items.Count;
+    public int Count => _ordinary.Count + _urgent.Count;
 
-    public bool IsEmpty => _items.IsEmpty;
+    public int UrgentCount => _urgent.Count;
 
-    public Proposal? First => _items.First;
+    public bool IsEmpty => _ordinary.IsEmpty && _urgent.IsEmpty;
+
+    /// <summary>Gets the proposal whose turn it is.</summary>
+    public Proposal? First =>
+        FirstUrgent is not { } urgent || FirstOrdinary?.Place < urgent.Place ? FirstOrdinary : urgent;
+
+    public Proposal? FirstOrdinary => _ordinary.First;
+
+    public Proposal? FirstUrgent => _urgent.First;
 
     public void Add(Proposal proposal)
     {
         Bytes += proposal.LentPayload.Length;
+        proposal.Place = ++_added;
+        ref ItemList<Proposal> list = ref ListOf(proposal);
         ItemList<Proposal> later = default;
         if (proposal.GoesFirst)
         {
-            later.AddAll(ref _items);
+            proposal.Place = 0;
+            later.AddAll(ref list);
         }
 
-        _items.Add(proposal);
-        _items.AddAll(ref later);
+        list.Add(proposal);
+        list.AddAll(ref later);
     }
 
-    public Proposal RemoveFirst()
+    /// <summary>Removes and returns a proposal that is the first of its list.</summary>
+    public Proposal Remove(Proposal first)
     {
-        Proposal first = _items.RemoveFirst();
         Bytes -= first.LentPayload.Length;
-        return first;
+        return ListOf(first).RemoveFirst();
     }
+
+    private ref ItemList<Proposal> ListOf(Proposal proposal) => ref proposal.IsUrgent ? ref _urgent : ref _ordinary;
 }

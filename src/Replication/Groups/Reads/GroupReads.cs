@@ -26,6 +26,14 @@ internal sealed class GroupReads(GroupContext group)
             return;
         }
 
+        if (_rounds.IsFull(group.Turn.Now, group.Settings.ReadTimeout))
+        {
+            read.Fail(new QuorumUnavailableException(
+                $"Group {group.Name}: {GroupSettings.WaitingMax} linearizable reads already wait. Retry with backoff.",
+                RejectReason.Overloaded, group.Raft.Status.Leader));
+            return;
+        }
+
         group.Slot.Wake();
         _rounds.Add(read, group.Settings.ReadTimeout);
     }

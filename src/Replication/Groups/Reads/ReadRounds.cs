@@ -18,6 +18,13 @@ internal sealed class ReadRounds
 {
     private const int RoundsMax = 2;
 
+    // Each turn looks at every confirmed round. While the state machine is this far behind, further reads share one.
+    private const int MaxConfirmed = 256;
+
+    // A search for expired reads visits all reads, so many reads time out in steps of a fiftieth of the timeout.
+    private const int MaxExactExpiries = 1024;
+    private const int ExpirySteps = 50;
+
     // A round costs the nodes about what ten calls do. Fewer than the least are not worth a wait, and more than the
     // most would leave processors idle.
     private const int ExpectedMin = 8;
@@ -33,6 +40,7 @@ internal sealed class ReadRounds
     private Instant _expiryAt = Instant.Never;
     private long _lastReadId;
     private int _expected;
+    private bool _mayUseLease;
     private Instant _expectedUntil;
 
     public bool IsEmpty => _waiting.IsEmpty && _confirmed.Count == 0 && !IsAsking;
@@ -42,7 +50,8 @@ internal sealed class ReadRounds
     /// <summary>Gets when this wants to be looked at again.</summary>
     public Instant Deadline => CanAsk ? Instant.Min(AskAt, _expiryAt) : _expiryAt;
 
-    private bool CanAsk => !_waiting.IsEmpty && (_asked[0].Reads.IsEmpty || _asked[1].Reads.IsEmpty);
+    private bool CanAsk =>
+        !_waiting.IsEmpty && _confirmed.Count < MaxConfirmed && (_asked[0].Reads.IsEmpty || _asked[1].Reads.IsEmpty);
 
     private Instant AskAt => IsFewOfExpected && GatherEnd > _askAgainAt ? GatherEnd : _askAgainAt;
 
@@ -51,9 +60,14 @@ internal sealed class ReadRounds
 
     private Instant GatherEnd => _waiting.First!.ArrivedAt + GroupSettings.GatherTime(_expected, firstBytes: 0);
 
+    /// <summary>Tells whether reads pile up. A burst of any size does not count, because it shares one round.</summary>
+    public bool IsFull(Instant now, TimeSpan timeout) =>
+        _waiting.Count >= GroupSettings.WaitingMax && now - _waiting.First!.ArrivedAt > timeout / 5;
+
     public void Add(ReadRequest read, TimeSpan timeout)
     {
         _waiting.Add(read);
+        _mayUseLease |= read.MayUseLease;
         _expiryAt = Instant.Min(_expiryAt, read.ArrivedAt + timeout);
     }
 
@@ -61,6 +75,12 @@ internal sealed class ReadRounds
     /// <param name="index">The commit index within the lease.</param>
     public void ConfirmByLease(LogIndex index)
     {
+        if (!_mayUseLease || _confirmed.Count >= MaxConfirmed)
+        {
+            return;
+        }
+
+        _mayUseLease = false;
         ItemList<ReadRequest> covered = default;
         ItemList<ReadRequest> others = default;
         while (!_waiting.IsEmpty)
@@ -120,6 +140,7 @@ internal sealed class ReadRounds
                 round.Reads.AddAll(ref _waiting);
                 _waiting = round.Reads;
                 _askAgainAt = askAgainAt;
+                _mayUseLease = true;
             }
 
             round = default;
@@ -172,6 +193,7 @@ internal sealed class ReadRounds
         Expire(ref _waiting, expiry);
         Expire(ref _asked[0].Reads, expiry);
         Expire(ref _asked[1].Reads, expiry);
+        int left = _waiting.Count + _asked[0].Reads.Count + _asked[1].Reads.Count;
         int count = _confirmed.Count;
         for (int i = 0; i < count; i++)
         {
@@ -180,7 +202,13 @@ internal sealed class ReadRounds
             if (!round.Reads.IsEmpty)
             {
                 _confirmed.Enqueue(round);
+                left += round.Reads.Count;
             }
+        }
+
+        if (left > MaxExactExpiries)
+        {
+            _expiryAt = Instant.Max(_expiryAt, now + (timeout / ExpirySteps));
         }
     }
 

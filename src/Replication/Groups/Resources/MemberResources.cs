@@ -73,9 +73,11 @@ internal sealed class MemberResources(GroupId group, NodeId self, TurnContext tu
 
     public void AccountPending(long bytes) => turn.Memory.Pending.Update(ref _pendingBytes, bytes);
 
+    public void AccountWaiting(long bytes) => turn.Memory.Waiting.Update(ref _waitingBytes, bytes);
+
     public void AccountBuffers(long waitingBytes, long entryBytes, long positionBytes)
     {
-        turn.Memory.Waiting.Update(ref _waitingBytes, waitingBytes);
+        AccountWaiting(waitingBytes);
         turn.Memory.Entries.Update(ref _entryBytes, entryBytes);
         turn.Memory.Positions.Update(ref _positionBytes, positionBytes);
     }

@@ -76,6 +76,11 @@ internal sealed class StoreDuties : IGroupDuties
     public bool HoldsReads(ReplicaGroup group, TurnContext turn) =>
         _deadlines.Holds(group, turn) || _exact?.Holds(group, turn) == true || Gate.HoldsReads(group, turn);
 
+    public bool IsUrgent(ReadOnlySpan<byte> payload) =>
+        payload is [CommandEnvelope.Format, (byte)CommandKind.Command, StoreCommand.Format, var kind, ..]
+        && (StoreCommandKind)kind is StoreCommandKind.KeepAlive or StoreCommandKind.Revoke
+            or StoreCommandKind.Expire or StoreCommandKind.AdvanceLeaseClock;
+
     public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) =>
         Gate.Intercept(group, turn, from, message);
 

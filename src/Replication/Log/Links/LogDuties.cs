@@ -5,6 +5,7 @@ using Replication.Groups.Scheduling;
 using Replication.Log.Machine;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 
 namespace Replication.Log.Links;
 
@@ -38,6 +39,10 @@ internal sealed class LogDuties(LogStateMachine machine, NodeId node, Func<int> 
         bool leads = Leads(group, turn);
         return Instant.Min(Run(group, turn, leads), leads ? RunRetention(group, turn) : Instant.Never);
     }
+
+    public bool IsUrgent(ReadOnlySpan<byte> payload) =>
+        payload is [CommandEnvelope.Format, (byte)CommandKind.Command, GroupFormat.Upgraded, var kind, ..]
+        && (LogCommandKind)kind is LogCommandKind.Commit or LogCommandKind.Release;
 
     public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
 

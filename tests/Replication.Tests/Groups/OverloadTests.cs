@@ -1,0 +1,159 @@
+using Replication.Groups;
+using Replication.Groups.Scheduling;
+using Replication.Primitives;
+using Replication.Raft.Primitives;
+using Replication.Transport;
+
+namespace Replication.Tests.Groups;
+
+public sealed class OverloadTests
+{
+    private const string Renewal = "renew";
+
+    private static readonly string Kilobyte = new('x', 1000);
+
+    [Fact]
+    public void Without_a_backlog_all_writes_keep_their_order()
+    {
+        SteppedCluster cluster = Start(new());
+        string[] commands = ["a", Renewal, "b", "c", Renewal, "d"];
+        Array.ForEach(commands, command => cluster.Leader.Propose(command));
+        cluster.RunFor(1);
+        Assert.Equal(commands, cluster.Leader.Machine.Commands);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public void A_renewal_passes_a_full_and_stalled_queue_and_takes_no_write_along(bool isForwarded)
+    {
+        SteppedCluster cluster =
+            Start(new() { CheckpointLogBytes = 10_000, PendingBytesMax = 3000, WaitingBytesMax = 10_000 });
+        SteppedNode leader = Stall(cluster);
+        SteppedNode node = isForwarded ? cluster.Follower : leader;
+        TestProposal[] writes = [.. Enumerable.Range(0, 11).Select(i => node.Propose(i + Kilobyte))];
+
+        cluster.Commit(node, Renewal);
+
+        Assert.Equal(RejectReason.Overloaded, writes[10].Result?.Reason);
+        Assert.Equal(["stall", Renewal], leader.Machine.Commands);
+        leader.IsBackgroundStalled = false;
+        cluster.RunFor(1);
+        Assert.Equal(writes[..10].Select(write => write.Text), leader.Machine.Commands.Skip(2));
+    }
+
+    [Fact]
+    public void A_renewal_waits_for_a_few_batches_however_many_writes_are_not_applied()
+    {
+        SteppedCluster cluster = Start(new() { ApplyEntriesMax = 16 }, nodes: 1);
+        SteppedNode leader = cluster.Leader;
+        leader.FlushTime = TimeSpan.Zero;
+        Array.ForEach(new int[40_000], _ => leader.Propose("w"));
+        Assert.True(cluster.RunUntil(() => leader.Machine.Commands.Count > 500));
+
+        cluster.Commit(leader, Renewal);
+
+        Assert.InRange(leader.Machine.Commands.Count, 500, 4 * GroupSettings.ProposeEntriesMax);
+    }
+
+    [Fact]
+    public void Steady_renewals_do_not_keep_out_a_write_that_needs_all_the_room()
+    {
+        SteppedCluster cluster = Start(new() { PendingBytesMax = 500 });
+        cluster.Leader.Propose(Renewal);
+        TestProposal large = cluster.Leader.Propose(Kilobyte);
+        for (int i = 0; i < 200; i++)
+        {
+            cluster.Leader.Propose(Renewal);
+            cluster.RunFor(0.0002);
+        }
+
+        Assert.True(large.IsCommitted);
+    }
+
+    [Fact]
+    public void A_write_that_finds_room_just_before_its_timeout_is_rejected_in_favor_of_later_ones()
+    {
+        SteppedCluster cluster = Start(new() { CheckpointLogBytes = 10_000 });
+        SteppedNode leader = Stall(cluster);
+        TestProposal old = leader.Propose("old");
+        cluster.RunFor(5);
+        leader.Propose("young");
+        cluster.RunFor(4.9);
+        leader.IsBackgroundStalled = false;
+        cluster.RunFor(1);
+
+        Assert.Equal(RejectReason.Overloaded, old.Result?.Reason);
+        Assert.Equal(["stall", "young"], leader.Machine.Commands);
+    }
+
+    [Fact]
+    public void While_other_groups_hold_the_memory_an_idle_group_takes_only_small_writes()
+    {
+        SteppedCluster cluster = Start(new(), waitingBytes: 100_000);
+        SteppedNode leader = cluster.Leader;
+        long others = 0;
+        leader.Executor.Turn.Memory.Pending.Update(ref others, 150_000);
+
+        TestProposal large = leader.Propose(new string('x', 5000));
+        cluster.Commit(leader, "small");
+        Assert.Equal(RejectReason.Overloaded, large.Result?.Reason);
+
+        leader.Executor.Turn.Memory.Pending.Update(ref others, 0);
+        cluster.Commit(leader, large.Text);
+        Assert.Equal(0, leader.Executor.Turn.Memory.Waiting.Bytes);
+    }
+
+    [Fact]
+    public void Reads_are_refused_when_they_pile_up_but_not_in_a_burst()
+    {
+        SteppedCluster cluster = Start(new());
+        SteppedNode node = cluster.Follower;
+        cluster.Isolate(node);
+        cluster.RunFor(5);
+        TestRead[] burst = [.. Enumerable.Range(0, GroupSettings.WaitingMax + 1).Select(_ => node.Read())];
+        cluster.RunFor(1.5);
+        TestRead late = node.Read();
+        cluster.Heal();
+        cluster.RunFor(3);
+
+        Assert.Equal(RejectReason.Overloaded, (late.Error as Replication.Errors.QuorumUnavailableException)?.Reason);
+        Assert.DoesNotContain(burst, read => read.Position is null);
+    }
+
+    private static SteppedCluster Start(GroupSettings settings, int nodes = 3, long waitingBytes = long.MaxValue)
+    {
+        SteppedCluster cluster =
+            new(nodes: nodes, settings: _ => settings) { Duties = new Renewals(), MaxWaitingBytes = waitingBytes };
+        foreach (SteppedNode node in cluster.Nodes)
+        {
+            node.Kill();
+            node.Start();
+        }
+
+        cluster.ElectLeader();
+        cluster.RunFor(0.2);
+        return cluster;
+    }
+
+    // Writes wait from now on, because a checkpoint is overdue.
+    private static SteppedNode Stall(SteppedCluster cluster)
+    {
+        SteppedNode leader = cluster.Leader;
+        leader.IsBackgroundStalled = true;
+        leader.Machine.UnwrittenBytesPerCommand = 50_000;
+        cluster.Commit(leader, "stall");
+        return leader;
+    }
+
+    private sealed class Renewals : IGroupDuties
+    {
+        public bool IsUrgent(ReadOnlySpan<byte> payload) => payload.SequenceEqual("renew"u8);
+
+        public Instant Run(ReplicaGroup group, TurnContext turn) => Instant.Never;
+
+        public bool HoldsWrites(ReplicaGroup group, TurnContext turn) => false;
+
+        public bool Intercept(ReplicaGroup group, TurnContext turn, NodeId from, PeerMessage message) => false;
+
+        public (HybridTimestamp After, bool IsTentative) Inspect(ReadOnlyMemory<byte> payload) => default;
+    }
+}
