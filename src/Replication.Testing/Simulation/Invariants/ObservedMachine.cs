@@ -166,7 +166,7 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
         if (command.Kind is StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
         {
-            replica.Process.Node.Cluster.Upgrade.GateApplied(command.NeedsUpgrade);
+            replica.Process.Node.Cluster.Upgrade.GateApplied(command.Kind);
         }
         else if (command.Kind == StoreCommandKind.MergedPuts)
         {

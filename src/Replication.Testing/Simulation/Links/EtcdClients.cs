@@ -75,7 +75,8 @@ internal sealed class EtcdClients(GeoWorld world)
         int key = world.Random.Below(Keys);
         EtcdPut put = new(KeyOf(key), Encoding.ASCII.GetBytes($"{++_values}")) { Lease = lease };
         EtcdCondition exists = new(new(KeyOf(key + 1)), TxnTarget.ModRevision, TxnComparison.Greater, 0);
-        EtcdTransaction nested = new([exists with { Keys = All }], [new EtcdDelete(exists.Keys), put], [put]);
+        EtcdDelete delete = new(key % 2 == 0 ? exists.Keys with { End = All.End } : exists.Keys);
+        EtcdTransaction nested = new([exists with { Keys = All }], [delete, put], [put]);
         EtcdOperation write = world.Random.Chance(0.4)
             ? put
             : new EtcdTransaction([exists], [nested, new EtcdRange(All)], [put, new EtcdRange(All)]);

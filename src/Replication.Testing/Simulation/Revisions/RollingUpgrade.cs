@@ -1,3 +1,6 @@
+using Replication.Groups.Formats;
+using Replication.Kv.Machine;
+using Replication.Primitives;
 using Replication.Testing.Simulation.Events;
 using Replication.Testing.Simulation.Nodes;
 using Replication.Testing.Simulation.Probes;
@@ -13,6 +16,7 @@ internal sealed class RollingUpgrade : SimulationActor
     private const long Millisecond = 1_000_000;
     private readonly SimulatedCluster _cluster;
     private readonly HashSet<int> _upgraded = [];
+    private bool _hasRecord;
 
     public RollingUpgrade(SimulatedCluster cluster) => (Number, _cluster) = (6000, cluster);
 
@@ -24,6 +28,21 @@ internal sealed class RollingUpgrade : SimulationActor
     public bool Holds(SimulatedNode node) =>
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
         && _cluster.Config is { HasEtcdClients: false, IsPlaced: false };
+
+    /// <summary>Gets what a starting replica knows of the cluster's level. A third of the seeds never has the record,
+    /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>
+    public NodeLevel LevelOf(SimulatedNode node)
+    {
+        ulong mode = _cluster.Config.Seed / 4 % 3;
+        if (mode == 0 || (mode == 2 && node.Boots == 0)
+            || _cluster.Nodes.Any(each => !HasEnabled(each.Number) || Holds(each)))
+        {
+            return new();
+        }
+
+        _hasRecord = true;
+        return new() { Promised = ClusterLevel.Record, Recorded = ClusterLevel.Record };
+    }
 
     public void Begin()
     {
@@ -38,15 +57,21 @@ internal sealed class RollingUpgrade : SimulationActor
     }
 
     /// <summary>Checks an applied entry that turns revisions on or upgrades the format.</summary>
-    public void GateApplied(bool isUpgrade)
+    public void GateApplied(StoreCommandKind kind)
     {
+        if (kind == StoreCommandKind.UpgradeToRecorded && !_hasRecord)
+        {
+            _cluster.Violate(Rule, "the store has format 5, but the cluster has no record");
+        }
+
         // A node that was removed for a while need not have agreed.
         if (!_cluster.ChangesMembers && _cluster.Nodes.FirstOrDefault(node => !HasEnabled(node.Number)) is { } old)
         {
             _cluster.Violate(Rule, $"revisions are on, but node {old.Number} has not enabled them");
         }
 
-        if (isUpgrade && !_cluster.ChangesMembers && _cluster.Nodes.FirstOrDefault(Holds) is { } holder)
+        if (kind != StoreCommandKind.Begin && !_cluster.ChangesMembers
+            && _cluster.Nodes.FirstOrDefault(Holds) is { } holder)
         {
             _cluster.Violate(Rule, $"the store has format 4, but node {holder.Number} holds the upgrade");
         }
@@ -67,8 +92,9 @@ internal sealed class RollingUpgrade : SimulationActor
         }
 
         bool IsOn(SimulatedGroup group) => group.IsCatalog
-            || (group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Machine.PublishedHead is { } head
-                && (head.IsUpgraded || _cluster.Nodes.Any(Holds)));
+            || (group.Leader?.Process!.Replicas[group.Index].Subject.Duties?.Gate is { } gate
+                && gate.Format > GroupFormat.First && gate.Format >= FormatLevels.GroupFormatOf(gate.Level.Recorded)
+                && (gate.Format >= GroupFormat.Upgraded || _cluster.Nodes.Any(Holds)));
     }
 
     public override void Handle(in SimulationEvent due)

@@ -144,7 +144,7 @@ internal sealed class KeyValueSubject : SimulationSubject
             ClockDrift = config.ClockDriftMax,
             DiskReserveBytes = config.DiskReserveBytes,
         };
-        return new StoreDuties(machine, options, environment);
+        return new StoreDuties(machine, options, environment) { Gate = { Level = node.Cluster.Upgrade.LevelOf(node) } };
     }
 
     private static KeyValueEngineOptions OptionsOf(SimulationConfig config) => new()

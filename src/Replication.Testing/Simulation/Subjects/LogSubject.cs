@@ -43,7 +43,10 @@ internal sealed class LogSubject : SimulationSubject
 
         SimulatedNode node = replica.Process.Node;
         RandomStream entropy = new(config.Seed, RandomPurpose.HistoryId, ((long)node.Boots << 32) + node.Number);
-        LogDuties duties = new(machine, new(node.Number), () => 1, entropy.Below(long.MaxValue));
+        LogDuties duties = new(machine, new(node.Number), () => 1, entropy.Below(long.MaxValue))
+        {
+            Level = node.Cluster.Upgrade.LevelOf(node),
+        };
         LogLinkData data = new(client, machine);
         LinkedGroup links = new(
             new LinkedReplica(client, machine.LinkEngine!, data, machine.Guard!, environment), CancellationToken.None);

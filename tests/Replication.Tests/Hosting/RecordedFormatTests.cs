@@ -1,0 +1,91 @@
+using Replication.Errors;
+using Replication.Geo.State;
+using Replication.Groups.Formats;
+using Replication.Hosting;
+using Replication.Kv.History;
+using Replication.Kv.Machine;
+using Replication.Log.Links;
+using Replication.Storage.Engine;
+using Replication.Storage.Files;
+using Replication.Tests.Backup;
+using Replication.Tests.Geo;
+using Replication.Tests.StateMachines;
+
+namespace Replication.Tests.Hosting;
+
+public sealed class RecordedFormatTests : BackupTestBase
+{
+    [Fact]
+    public void The_entries_and_heads_keep_their_bytes_through_a_snapshot_and_a_restart()
+    {
+        List<byte[]> encoded = [];
+        foreach (bool isLog in (bool[])[false, true])
+        {
+            using TestReplica source = new(isLog), copy = new(isLog);
+            source.Apply(1, GateEntry(isLog, isRecorded: true));
+
+            // A deposed leader's entry for format 4 may follow.
+            source.Apply(2, GateEntry(isLog, isRecorded: false));
+            source.SendTo(copy);
+            copy.Install();
+            copy.Restart();
+
+            var head = (GroupHead)((IRevisionEngine)copy.Engine).PublishedMetadata!;
+            Assert.True(head is { Format: GroupFormat.Recorded, IsUpgraded: true });
+            encoded.AddRange([GateEntry(isLog, isRecorded: true), head.Encode()]);
+        }
+
+        GoldenFile.AssertEqual("Hosting", "format5.golden.txt", encoded.Select(bytes => Convert.ToHexString(bytes)));
+    }
+
+    [Fact]
+    public void A_head_of_a_later_format_is_refused()
+    {
+        byte[] head = new StoreHead { ChunkBytes = 16, IsUpgraded = true, IsRecorded = true }.Encode();
+        head[Array.LastIndexOf(head, GroupFormat.Recorded)]++;
+
+        Assert.Throws<NewerFormatException>(() => StoreHead.Decode(head));
+    }
+
+    [Fact]
+    public async Task New_groups_start_in_format_5_and_restored_ones_wait_for_their_own_gate()
+    {
+        await using HostCluster cluster = await HostCluster.StartAsync(founders: [HostCluster.Member(1)]);
+        Source = await cluster.LeaderAsync();
+        await WriteAsync(Source);
+        Assert.Equal((5, 5), FormatsOf(Source));
+        await BackUpAsync();
+        await WriteAsync(Source);
+        await BackUpAsync(incremental: true);
+        InMemoryFileSystem disk = new();
+        await RestoreToAsync(disk);
+
+        bool isHeld = true;
+        await using HostCluster restored = new() { Configure = options => options.HoldUpgrade = isHeld };
+        ReplicaHost host = await restored.StartNodeAsync(1, disk);
+        await WriteAsync(host);
+        Assert.Equal((4, 4), FormatsOf(host));
+
+        isHeld = false;
+        await restored.StopNodeAsync(host);
+        host = await restored.StartNodeAsync(1, disk);
+        await HostCluster.UntilAsync(() => FormatsOf(host) == (5, 5));
+    }
+
+    private static byte[] GateEntry(bool isLog, bool isRecorded) => isLog
+        ? new LogUpkeep(1, 7) { Upgrades = true, IsRecorded = isRecorded }.ToPayload()
+        : StoreCommand.Of(
+            isRecorded ? StoreCommandKind.UpgradeToRecorded : StoreCommandKind.Upgrade, 7, 1, 64, 1000, 0, 1000, 6)
+            .ToPayload();
+
+    private static async Task WriteAsync(ReplicaHost host)
+    {
+        await host.KeyValueStore(HostCluster.Store).PutStringAsync("k", "v");
+        await host.ReplicatedLog(LogSites.Name).AppendAsync(HostCluster.Bytes("a"));
+        await host.ReadBarrierAsync(HostCluster.Store);
+        await host.ReadBarrierAsync(LogSites.Name);
+    }
+
+    private static (int Store, int Log) FormatsOf(ReplicaHost host) =>
+        (host.FindGroup(HostCluster.Store)!.Gate!.Format, host.FindGroup(LogSites.Name)!.Gate!.Format);
+}
