@@ -6,8 +6,6 @@ using Replication.Etcd.Protocol;
 using Replication.Kv;
 using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode;
-using Replication.Kv.Machine;
-using Replication.Kv.Transactions;
 
 namespace Replication.Etcd.Kv;
 
@@ -92,10 +90,6 @@ internal sealed class KvService(EtcdStore store)
         _ when operation.IsReadOnly => EtcdErrors.Of(
             StatusCode.ResourceExhausted,
             "the response would exceed 1 GiB or a quarter of the node's memory. Set a limit, and read in pages."),
-        _ => EtcdErrors.Of(
-            StatusCode.InvalidArgument,
-            $"the write is too large. It may visit {TransactionRunner.MaxRangeKeys} keys, read "
-            + $"{EtcdWriteRunner.MaxLoadedBytes} bytes of values, return {KeyValueFormat.ResultBytesMax} bytes and "
-            + $"change {store.Replica.Head!.Limits.EntryBytes} bytes, including old values. Use smaller ranges."),
+        _ => EtcdErrors.Of(StatusCode.InvalidArgument, EtcdWriteRunner.ExplainLimits(store.Replica.Head!)),
     };
 }

@@ -28,8 +28,8 @@ internal static class StoreExport
             throw new BackupException(
                 BackupError.FullBackupRequired,
                 $"The previous backup of store '{request.Group}' ends at revision {after}, but its history now starts "
-                + $"at {head.OldestChange}. The hold expired, exceeded MaxHeldHistoryBytes or was compacted away. "
-                + "Take a full backup.");
+                + $"at {head.OldestChange}. The hold expired, exceeded MaxHeldHistoryBytes or was compacted away, "
+                + "or one revision was too large to keep. Take a full backup.");
         }
 
         destination.Write(head.IsEtcd ? ChangeFrames.EtcdMark : head.IsUpgraded ? ChangeFrames.Format2Mark : []);

@@ -215,7 +215,9 @@ internal abstract class EtcdEvaluator(StoreHead head, long maxResultBytes)
                 best.Remove(best.Max);
             }
 
-            if (bytes > Math.Max(maxResultBytes, MinSortBytes))
+            // Every key that is held takes room in the result, even if a better one replaces it.
+            if (bytes > Math.Max(maxResultBytes, MinSortBytes)
+                || (long)best.Count * KeyValuePage.ItemOverheadBytes > maxResultBytes)
             {
                 return Refuse(EtcdRefusal.TooLarge);
             }

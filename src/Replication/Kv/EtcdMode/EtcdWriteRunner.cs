@@ -9,6 +9,8 @@ using Replication.Storage.Engine;
 namespace Replication.Kv.EtcdMode;
 
 /// <summary>Applies etcd's writes. Nothing reaches the engine until every operation has succeeded.</summary>
+/// <remarks>From format 5 on, a request may delete or replace any amount, and its longest read may visit any number of
+/// keys. The other limits bound its memory, and keep it from walking the store many times.</remarks>
 internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, LeaseTable leases)
     : EtcdEvaluator(head, KeyValueFormat.ResultBytesMax)
 {
@@ -17,14 +19,25 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
 
     private readonly TransactionState _before = new(engine, head);
     private readonly TransactionState _state = new(engine, head);
-    private int _rangeKeys;
+    private long _rangeKeys;
+    private long _longestScan;
     private long _loadedBytes;
+    private long _putBytes;
 
     protected override long Revision => Head.Revision + (_state.HistoryBytes > 0 ? 1 : 0);
 
+    /// <summary>Explains <see cref="EtcdRefusal.TooLarge"/> for a write to a store.</summary>
+    public static string ExplainLimits(StoreHead head) => "the write is too large. " + (head.IsRecorded
+        ? $"It may return {KeyValueFormat.ResultBytesMax} bytes, read {MaxLoadedBytes} and put "
+            + $"{head.Limits.EntryBytes} bytes of values, and visit {TransactionRunner.MaxRangeKeys} keys besides "
+            + "those of its deletes and its longest read. Delete without prev_kv, or use smaller ranges."
+        : $"It may visit {TransactionRunner.MaxRangeKeys} keys, read {MaxLoadedBytes} bytes of values, return "
+            + $"{KeyValueFormat.ResultBytesMax} bytes and change {head.Limits.EntryBytes} bytes, including old "
+            + "values. Use smaller ranges, or finish the upgrade to release 0.4, which deletes any amount.");
+
     public void Run(in ApplyContext context, EtcdOperation operation, RevisionWriter writer, IBufferWriter<byte> result)
     {
-        (_rangeKeys, _loadedBytes, _state.Index) = (0, 0, context.Id.Index);
+        (_rangeKeys, _longestScan, _loadedBytes, _putBytes, _state.Index) = (0, 0, 0, 0, context.Id.Index);
         EtcdResult outcome = Evaluate(operation);
 
         // Outside a transaction, etcd looks for the lease before the key.
@@ -33,7 +46,7 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         (lacksBoth ? new EtcdResult { Refusal = EtcdRefusal.LeaseNotFound } : outcome).Write(result);
         if (!IsRefused)
         {
-            writer.Commit(context, _state.Changes);
+            _state.Commit(context, writer);
         }
 
         _state.Clear();
@@ -42,7 +55,7 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     protected override EtcdResult Execute(EtcdOperation operation) => operation switch
     {
         EtcdPut put => Put(put),
-        EtcdDelete delete => Delete(delete),
+        EtcdDelete delete => delete.Keys.IsSingle ? DeleteKey(delete) : DeleteRange(delete),
         _ => base.Execute(operation),
     };
 
@@ -52,29 +65,23 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         var refusal => refusal,
     };
 
-    protected override KeyValueItem? Get(ReadOnlyMemory<byte> key, long revision, bool withValue)
-    {
-        KeyValueItem? item = StateAt(revision).Get(key, withValue);
-        _loadedBytes += item?.Value.Length ?? 0;
-        if (_loadedBytes > MaxLoadedBytes)
-        {
-            Refuse(EtcdRefusal.TooLarge);
-        }
-
-        return item;
-    }
+    protected override KeyValueItem? Get(ReadOnlyMemory<byte> key, long revision, bool withValue) =>
+        Load(new ListedKey(key, null), revision, withValue);
 
     protected override IEnumerable<KeyValueItem> Scan(RangeQuery query, long revision)
     {
-        foreach (ReadOnlyMemory<byte> key in StateAt(revision).Keys(query.Range, query.Reverse))
+        long length = 0;
+        foreach (ListedKey key in StateAt(revision).Keys(query.Range, query.Reverse))
         {
-            if (++_rangeKeys > TransactionRunner.MaxRangeKeys || IsRefused)
+            length++;
+            Visit(isFree: length > _longestScan);
+            _longestScan = Math.Max(_longestScan, length);
+            if (IsRefused)
             {
-                Refuse(EtcdRefusal.TooLarge);
                 yield break;
             }
 
-            if (Get(key, revision, query.NeedsValues) is { } item)
+            if (Load(key, revision, query.NeedsValues) is { } item)
             {
                 yield return item;
             }
@@ -85,6 +92,20 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         Scan(new(range) { CountOnly = true }, revision).LongCount();
 
     private TransactionState StateAt(long revision) => revision > Head.Revision ? _state : _before;
+
+    private void Visit(bool isFree)
+    {
+        _rangeKeys += isFree && Head.IsRecorded ? 0 : 1;
+        RefuseAbove(TransactionRunner.MaxRangeKeys, _rangeKeys);
+    }
+
+    private KeyValueItem? Load(in ListedKey key, long revision, bool withValue)
+    {
+        KeyValueItem? item = StateAt(revision).Get(key, withValue);
+        _loadedBytes += item?.Value.Length ?? 0;
+        RefuseAbove(MaxLoadedBytes, _loadedBytes);
+        return item;
+    }
 
     private EtcdResult Put(EtcdPut put)
     {
@@ -110,21 +131,40 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
         };
     }
 
-    private EtcdResult Delete(EtcdDelete delete)
+    private EtcdResult DeleteKey(EtcdDelete delete)
     {
-        EtcdKeys keys = delete.Keys;
-        IEnumerable<KeyValueItem> found = keys.IsEmpty ? []
-            : !keys.IsSingle ? Scan(new(keys.Range) { KeysOnly = !delete.ReturnsPrevious }, Revision)
-            : _state.Get(keys.Key, delete.ReturnsPrevious) is { } one ? [one] : [];
-        List<KeyValueItem> previous = [];
-        long count = 0;
-        foreach (KeyValueItem item in found)
+        if (_state.Get(delete.Keys.Key, delete.ReturnsPrevious) is not { } item)
         {
-            count++;
-            Set(new(item.Key, _state.Edit(item.Key).Before) { IsDelete = true });
-            if (delete.ReturnsPrevious && Charge(item))
+            return new() { Revision = Revision };
+        }
+
+        Set(new(item.Key, _state.Edit(item.Key).Before) { IsDelete = true });
+        return new() { Revision = Revision, Items = delete.ReturnsPrevious && Charge(item) ? [item] : [], Count = 1 };
+    }
+
+    private EtcdResult DeleteRange(EtcdDelete delete)
+    {
+        List<KeyValueItem> previous = [];
+        (long count, long revision) = (0, Revision);
+        _state.BeginRangeDelete();
+        foreach (ListedKey key in delete.Keys.IsEmpty ? [] : StateAt(revision).Keys(delete.Keys.Range, reverse: false))
+        {
+            KeyValueItem? found = Load(key, revision, delete.ReturnsPrevious);
+            Visit(isFree: found is not null);
+            if (found is { } item)
             {
-                previous.Add(item);
+                count++;
+                _state.DeleteNext(key);
+                CheckSize();
+                if (delete.ReturnsPrevious && Charge(item))
+                {
+                    previous.Add(item);
+                }
+            }
+
+            if (IsRefused)
+            {
+                break;
             }
         }
 
@@ -134,7 +174,15 @@ internal sealed class EtcdWriteRunner(IRevisionEngine engine, StoreHead head, Le
     private void Set(in PendingChange change)
     {
         _state.Set(change);
-        if (_state.HistoryBytes > Head.Limits.EntryBytes)
+        _putBytes += change.Value.Length;
+        CheckSize();
+    }
+
+    private void CheckSize() => RefuseAbove(Head.Limits.EntryBytes, Head.IsRecorded ? _putBytes : _state.HistoryBytes);
+
+    private void RefuseAbove(long limit, long amount)
+    {
+        if (amount > limit)
         {
             Refuse(EtcdRefusal.TooLarge);
         }

@@ -58,7 +58,7 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
         {
             TransactionCodec.WriteResult(result, holds, _results);
             head.LastLeaseId = _lastLeaseId;
-            writer.Commit(context, _state.Changes);
+            _state.Commit(context, writer);
         }
         else
         {
@@ -189,7 +189,7 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
     {
         List<KeyValueItem> items = [];
         long count = 0;
-        foreach (ReadOnlyMemory<byte> key in _state.Keys(query.Range, query.Reverse))
+        foreach (ListedKey key in _state.Keys(query.Range, query.Reverse))
         {
             KeyValueItem? found = _state.Get(key, query.NeedsValues);
             if (found is { } item && !query.CountOnly)
@@ -216,19 +216,23 @@ internal sealed class TransactionRunner(IRevisionEngine engine, StoreHead head, 
     private TxnOperationResult DeleteRange(RangeQuery query)
     {
         long count = 0;
-        foreach (ReadOnlyMemory<byte> key in _state.Keys(query.Range, reverse: false))
+        _state.BeginRangeDelete();
+        foreach (ListedKey key in _state.Keys(query.Range, reverse: false))
         {
             bool exists = _state.Get(key, withValue: false) is not null;
-            PendingChange delete = DeleteOf(key);
+            PendingChange delete = key.ToDelete();
             if (_rangeKeys == MaxRangeKeys || (exists
                 && (count == query.Limit || _state.HistoryBytes + delete.HistoryBytes > head.Limits.EntryBytes)))
             {
                 return query.Limit < int.MaxValue && count > 0 ? new() { Count = count, HasMore = true } : TooLarge();
             }
 
-            _state.Set(delete);
             _rangeKeys++;
-            count += exists ? 1 : 0;
+            if (exists)
+            {
+                _state.DeleteNext(key);
+                count++;
+            }
         }
 
         return new() { Count = count };

@@ -2,45 +2,64 @@ using System.Runtime.InteropServices;
 using Replication.Kv.History;
 using Replication.Kv.Machine;
 using Replication.Raft.Primitives;
+using Replication.StateMachines;
 using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Kv.Transactions;
 
+/// <summary>A key of a range, and its row before the transaction. That row has no value.</summary>
+internal readonly record struct ListedKey(ReadOnlyMemory<byte> Key, Row? Before)
+{
+    public PendingChange ToDelete() => new(Key, Before) { IsDelete = true };
+}
+
 /// <summary>What a running transaction sees: its own changes over the applied state.</summary>
+/// <remarks>It keeps neither the keys of deleted ranges nor many old values. The commit reads those again.</remarks>
 internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
 {
     private const int KeptCapacity = 64;
+    private const int MaxKeptOldBytes = 256 << 10;
 
     private readonly List<PendingChange> _changes = [];
     private readonly List<ReadOnlyMemory<byte>> _newKeys = [];
     private readonly Dictionary<ReadOnlyMemory<byte>, int> _places = new(KeyBytesComparer.Instance);
+    private DeletedRuns? _runs;
+    private long _oldBytes;
 
     public LogIndex Index { get; set; }
 
+    /// <summary>Gets the changes to keys that the transaction has named, without the rest of deleted ranges.</summary>
     public ReadOnlySpan<PendingChange> Changes => CollectionsMarshal.AsSpan(_changes);
 
     public long HistoryBytes { get; private set; }
 
     public void Clear()
     {
-        HistoryBytes = 0;
+        (HistoryBytes, _oldBytes, _runs) = (0, 0, null);
         _changes.Clear();
         _newKeys.Clear();
         _places.Clear();
         if (_changes.Capacity > KeptCapacity)
         {
-            _changes.Capacity = KeptCapacity;
+            _changes.Capacity = _newKeys.Capacity = KeptCapacity;
             _places.TrimExcess(KeptCapacity);
         }
     }
 
-    public KeyValueItem? Get(ReadOnlyMemory<byte> key, bool withValue)
+    public KeyValueItem? Get(ReadOnlyMemory<byte> key, bool withValue) => Get(new ListedKey(key, null), withValue);
+
+    public KeyValueItem? Get(in ListedKey listed, bool withValue)
     {
+        ReadOnlyMemory<byte> key = listed.Key;
         if (!_places.TryGetValue(key, out int place))
         {
-            return engine.Find(KeySpace.User, key.Span) is { } version
-                ? KeyValueItem.Of(version, withValue ? engine.BorrowValue(version) : default)
+            Row? stored = _runs?.Find(key.Span) is not null ? null
+                : withValue || listed.Before is null ? engine.Find(KeySpace.User, key.Span) : listed.Before;
+
+            // The row's own key would keep its value alive.
+            return stored is { } row
+                ? KeyValueItem.Of(key, withValue ? engine.BorrowValue(row) : default, row.Index, row.Revisions)
                 : null;
         }
 
@@ -59,47 +78,149 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
         }
 
         Row? before = engine.Find(KeySpace.User, key.Span);
-        return new PendingChange(key, before) { Lease = before?.Revisions.Lease ?? 0 };
+        long lease = _runs?.Find(key.Span) is null ? before?.Revisions.Lease ?? 0 : 0;
+        return new PendingChange(key, before) { Lease = lease };
     }
 
     public void Set(in PendingChange change)
     {
+        DeletedRun? run = change.Before is null ? null : _runs?.Find(change.Key.Span);
+        run?.HasPuts |= !change.IsDelete;
         HistoryBytes += change.HistoryBytes;
         if (_places.TryGetValue(change.Key, out int place))
         {
             HistoryBytes -= _changes[place].HistoryBytes;
-            _changes[place] = change;
+            _changes[place] = change with { Before = _changes[place].Before };
             return;
         }
 
         _places.Add(change.Key, _changes.Count);
-        _changes.Add(change);
-        if (change.Before is null)
+        if (change.Before is not { } before)
         {
+            _changes.Add(change);
             _newKeys.Add(change.Key);
+            return;
+        }
+
+        HistoryBytes -= run is null ? 0 : new ListedKey(change.Key, before).ToDelete().HistoryBytes;
+        _oldBytes += before.Stored.Length;
+        _changes.Add(_oldBytes > MaxKeptOldBytes ? change with { Before = WithoutValue(change.Key, before) } : change);
+    }
+
+    /// <summary>Starts a range delete. It must pass each live key to <see cref="DeleteNext"/> in ascending order, until
+    /// it stops.</summary>
+    public void BeginRangeDelete() => _runs?.BeginRange();
+
+    public void DeleteNext(in ListedKey listed)
+    {
+        if (_places.ContainsKey(listed.Key))
+        {
+            Set(listed.ToDelete());
+        }
+        else
+        {
+            HistoryBytes += listed.ToDelete().HistoryBytes;
+            (_runs ??= new()).Add(listed.Key, _changes.Count);
         }
     }
 
-    /// <summary>Lists the keys of a range in order, including those that the transaction has deleted.</summary>
-    public IEnumerable<ReadOnlyMemory<byte>> Keys(KeyRange range, bool reverse)
+    /// <summary>Lists the keys of a range in order, including those that the transaction has deleted. From format 5 on,
+    /// one key stands for a whole deleted run.</summary>
+    public IEnumerable<ListedKey> Keys(KeyRange range, bool reverse)
     {
         var order = Comparer<ReadOnlyMemory<byte>>.Create(
             (left, right) => (reverse ? -1 : 1) * left.Span.SequenceCompareTo(right.Span));
         Queue<ReadOnlyMemory<byte>> added = new(_newKeys.Where(key => range.Contains(key.Span)).Order(order));
         using EngineSnapshot state = engine.CaptureApplied();
-        foreach (Row version in state.Rows(KeySpace.User, range.From, range.To, reverse, withValues: false))
+        for (bool hasMore = true; hasMore;)
         {
-            while (added.Count > 0 && order.Compare(added.Peek(), version.Key) < 0)
+            hasMore = false;
+            foreach (Row row in state.Rows(KeySpace.User, range.From, range.To, reverse, withValues: false))
             {
-                yield return added.Dequeue();
-            }
+                while (added.Count > 0 && order.Compare(added.Peek(), row.Key) < 0)
+                {
+                    yield return new(added.Dequeue(), null);
+                }
 
-            yield return version.Key;
+                DeletedRun? run = head.IsRecorded ? _runs?.Find(row.Key.Span) : null;
+                yield return new(row.Key, row);
+                if (run is { HasPuts: false })
+                {
+                    ReadOnlyMemory<byte> end = reverse ? run.First : run.Last;
+                    (hasMore, range) = (range.Contains(end.Span), range.After(end, reverse));
+                    break;
+                }
+            }
         }
 
         while (added.Count > 0)
         {
-            yield return added.Dequeue();
+            yield return new(added.Dequeue(), null);
+        }
+    }
+
+    public void Commit(in ApplyContext context, RevisionWriter writer)
+    {
+        if (_runs is null && _oldBytes <= MaxKeptOldBytes)
+        {
+            writer.Commit(context, Changes);
+        }
+        else
+        {
+            writer.Commit(context, new ChangeSequence(ReadChanges(), HistoryBytes));
+        }
+    }
+
+    private static Row WithoutValue(ReadOnlyMemory<byte> key, in Row row)
+    {
+        Span<byte> fields = Row.WriteFields(
+            stackalloc byte[Row.MaxFieldBytes], row.ValueBytes, row.Index, row.Timestamp, row.Revisions);
+        return new Row(row.Space, key, fields.ToArray(), isBorrowed: false);
+    }
+
+    // The history lists keys in the order of their first change. That order is part of the format.
+    private IEnumerable<PendingChange> ReadChanges()
+    {
+        using EngineSnapshot state = engine.CaptureApplied();
+        IReadOnlyList<DeletedRun> runs = _runs?.InOrderOfDeletion ?? [];
+        for (int place = 0, next = 0; place < _changes.Count || next < runs.Count;)
+        {
+            if (next < runs.Count && runs[next].Place == place)
+            {
+                foreach (PendingChange inRun in ReadRun(state, runs[next++]))
+                {
+                    yield return inRun;
+                }
+
+                continue;
+            }
+
+            PendingChange change = _changes[place];
+            if (change.Before is null)
+            {
+                yield return change;
+            }
+            else if (_runs?.Find(change.Key.Span) is not { } run || place < run.Place)
+            {
+                yield return change with { Before = state.Find(KeySpace.User, change.Key.Span) };
+            }
+
+            place++;
+        }
+    }
+
+    private IEnumerable<PendingChange> ReadRun(EngineSnapshot state, DeletedRun run)
+    {
+        foreach (Row row in state.Rows(KeySpace.User, run.First, KeyRange.Key(run.Last).To))
+        {
+            if (!_places.TryGetValue(row.Key, out int place))
+            {
+                yield return new PendingChange(row.Key, row) { IsDelete = true };
+            }
+            else if (place >= run.Place)
+            {
+                yield return _changes[place] with { Before = row };
+            }
         }
     }
 }

@@ -37,6 +37,7 @@ public sealed class EtcdMachineTests : IDisposable
             engines: new(TableSizes.Tiny with { InlineBytes = 0, TableBytes = 64 << 10 }));
         EtcdModel model = new(new Random(seed));
         Start();
+        Apply(seed == 1 ? Upgrade : UpgradeToRecorded, 77, 1);
         Apply(GrantChosen, 1, 5000);
         Apply(GrantChosen, 2, 5000);
         _replica.SendTo(cold);

@@ -1,3 +1,4 @@
+using Replication.Backup;
 using Replication.Errors;
 using Replication.Geo;
 using Replication.Hosting;
@@ -148,6 +149,38 @@ public sealed class EtcdSettingTests : BackupTestBase
 
         await HostCluster.UntilAsync(
             () => log.Lines.Any(line => line.Contains("no etcd client has compacted", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public async Task Watches_standbys_and_backups_start_over_after_a_delete_that_discards_history()
+    {
+        await using Sites sites = new();
+        Site east = await sites.AddAsync("east", configure: options => options.MemoryLimitBytes = 128 << 20);
+        Site west = await sites.AddAsync("west");
+        (Source, KeyValueStore store) = (east.Host, east.Store);
+        await store.Etcd.EnableAsync(default);
+        for (byte key = 1; key <= 6; key++)
+        {
+            await store.Etcd.ExecuteAsync(new EtcdPut(new[] { key }, new byte[EtcdPut.MaxValueBytes]), default);
+        }
+
+        long revision = (await store.SetAsync("kept", "1")).Position.Revision;
+        await west.FollowAsync(east);
+        await BackUpAsync();
+        await using var watch = store.Watch(StoreSteps.AllChanges with { FromRevision = revision });
+        await watch.ThroughAsync(revision);
+
+        EtcdDelete delete = new(new(new byte[] { 1 }, new byte[] { 9 }));
+        Assert.Equal(6, (await store.Etcd.ExecuteAsync(delete, default)).Count);
+
+        await StoreSteps.RefusedAsync(StoreError.Compacted, () => watch.ThroughAsync(revision + 1));
+        await FailsAsync(BackupError.FullBackupRequired, "too large", BackUpAsync(incremental: true));
+        await west.CatchUpAsync(east);
+        Assert.Single(await west.DumpAsync());
+        await BackUpAsync();
+        await store.SetAsync("later", "2");
+        await BackUpAsync(incremental: true);
+        await west.CatchUpAsync(east);
     }
 
     private static async Task<StoreError> RefusalAsync(KeyValueStore store) =>

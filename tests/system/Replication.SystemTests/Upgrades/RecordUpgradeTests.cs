@@ -139,9 +139,6 @@ public sealed class RecordUpgradeTests(ITestOutputHelper output) : UpgradeTestBa
     private MembershipChange Adding(params int[] nodes) =>
         new() { Voters = [.. nodes.Select(id => new ClusterMember(new(id), Cluster.Nodes.Addresses[id]))] };
 
-    private ReplicationClient ConnectPatiently(int node) =>
-        new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, CallTimeout = LoadedCluster.Patience });
-
     private async Task ChangeAsync(string group, MembershipChange change)
     {
         using ReplicationClient client = ConnectPatiently(1);

@@ -183,6 +183,9 @@ public abstract class UpgradeTestBase(ITestOutputHelper output, string commit, p
 
     protected ReplicationClient Connect(int node) => new(new() { Endpoints = { Cluster.Nodes.Addresses[node] } });
 
+    protected ReplicationClient ConnectPatiently(int node) =>
+        new(new() { Endpoints = { Cluster.Nodes.Addresses[node] }, CallTimeout = LoadedCluster.Patience });
+
     // The cluster's load overwrites its keys, which could hide an early loss. These keys are written once.
     protected async Task<List<string>> InsertAsync()
     {
