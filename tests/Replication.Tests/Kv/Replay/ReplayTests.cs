@@ -14,9 +14,10 @@ public sealed class ReplayTests
     [InlineData(true)]
     public void Entries_before_the_gate_have_the_results_and_the_state_of_release_0_3(bool spills)
     {
-        var engine = (LsmEngine)LogReplay.Open(spills ? new() : null);
+        var engine = (LsmEngine)LogReplay.Open(spills ? new() { ApplyBudget = new(spillBytes: 16 << 10) } : null);
 
         Assert.Equal(File.ReadAllLines(Released), LogReplay.Run(LogReplay.BeforeTheGate(), engine).ToArray());
+        Assert.InRange(engine.Limiter.Spills, spills ? 500 : 0, spills ? int.MaxValue : 20);
     }
 
     [Fact]
