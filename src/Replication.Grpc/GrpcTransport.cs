@@ -10,6 +10,7 @@ using Replication.Geo;
 using Replication.Geo.Shell;
 using Replication.Grpc.Api;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Dashboard;
 using Replication.Grpc.Forwarding;
 using Replication.Grpc.Founding;
@@ -53,6 +54,7 @@ public sealed class GrpcTransport
     private readonly TlsSettings _tls;
     private readonly CertificateSource _certificates;
     private readonly ConnectionLimiter _connections;
+    private readonly PortMemory _memory;
     private readonly HealthState _health = new();
     private readonly NodeAddresses _addresses = new();
     private readonly ApiErrors _errors;
@@ -130,7 +132,9 @@ public sealed class GrpcTransport
                 options.Access, identity, _reporter, () => _host, _membership.Placement, _loggers, _time)
             : null;
         _gate?.SetCertificate(_certificates.Current.Certificate);
-        _forwarder = new(new(identity.NodeId, options, _tls, _reporter, _addresses, _time), _gate, _errors, _time);
+        _memory = new(_logger);
+        _forwarder = new(
+            new(identity.NodeId, options, _tls, _reporter, _addresses, _time), _gate, _errors, _memory, _time);
     }
 
     /// <summary>Gets the current policy and the audit trail; null if the node has no policy.</summary>
@@ -142,7 +146,7 @@ public sealed class GrpcTransport
 
     internal IEnumerable<string> Routes => _listener!.Routes;
 
-    internal PortResources Resources => new(_options, _tls, _connections, _gate, _loggers, _time);
+    internal PortResources Resources => new(_options, _tls, _connections, _gate, _loggers, _time, _memory);
 
     /// <summary>Authenticates a request for metrics, and tells whether its caller may see every group.</summary>
     internal async Task<bool> MayScrapeAsync(HttpContext http)
@@ -286,7 +290,8 @@ public sealed class GrpcTransport
             filter: peers,
             limiter: _connections,
             gate: _gate,
-            forwarder: _forwarder);
+            forwarder: _forwarder,
+            memory: _memory);
         _listener = listener;
         await listener.StartAsync(cancellationToken).ConfigureAwait(false);
         NodeIdentity self = _judge.Hello.Identity;
@@ -315,7 +320,7 @@ public sealed class GrpcTransport
     public void Serve(ReplicaHost host)
     {
         ArgumentNullException.ThrowIfNull(host);
-        _reporter.Host = host;
+        (_reporter.Host, _memory.Requests) = (host, host.RequestMemory);
         Serve(new ServedReplicaHost(host, _time, _logger), host.Faulted);
     }
 
@@ -428,7 +433,7 @@ public sealed class GrpcTransport
         }
 
         _host = host;
-        _keyValue.Host = host;
+        _keyValue.Host = _memory.Host = host;
         _membership.Host = host;
         _health.IsServing = true;
         _faultWatch = faulted.UnsafeRegister(static health => ((HealthState)health!).IsServing = false, _health);

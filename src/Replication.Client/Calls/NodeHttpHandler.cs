@@ -86,7 +86,7 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             KeepAlivePingDelay = options.KeepAliveInterval,
             KeepAlivePingTimeout = options.KeepAliveTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            InitialHttp2StreamWindowSize = options.StreamWindowBytes,
+            InitialHttp2StreamWindowSize = options.IsFromNode ? StreamWindow.Bytes : options.StreamWindowBytes,
             ConnectCallback = ConnectAsync,
             PlaintextStreamFilter = static (context, _) => new(new GreetingStream(context.PlaintextStream)),
         };

@@ -18,6 +18,7 @@ internal sealed class BatchWriter<T>(Func<List<T>, Task> write, Action failed) :
     private readonly Lock _lock = new();
     private readonly Queue<(T Message, int Bytes)> _waiting = new();
     private readonly List<T> _leaving = [];
+    private readonly Queue<(ulong Count, TaskCompletionSource Written)> _marks = new();
     private TaskCompletionSource? _taking;
     private ulong _taken;
     private bool _isOpen;
@@ -31,6 +32,9 @@ internal sealed class BatchWriter<T>(Func<List<T>, Task> write, Action failed) :
 
     /// <summary>Gets the bytes that wait for the next write. Another thread may change them at any time.</summary>
     public long WaitingBytes { get; private set; }
+
+    /// <summary>Gets whether more than 1 MiB waits.</summary>
+    public bool IsFull => WaitingBytes > WaitingBytesMax;
 
     /// <summary>Gets an upper bound on the wire size of everything added so far.</summary>
     public long AddedBytes { get; private set; }
@@ -121,6 +125,22 @@ internal sealed class BatchWriter<T>(Func<List<T>, Task> write, Action failed) :
         }
     }
 
+    /// <summary>Gets what completes when all that was added to an open writer so far has left, or never will.</summary>
+    public Task WhenWritten()
+    {
+        lock (_lock)
+        {
+            if (!_isWriting)
+            {
+                return Task.CompletedTask;
+            }
+
+            TaskCompletionSource written = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _marks.Enqueue((_taken + (ulong)_waiting.Count, written));
+            return written.Task;
+        }
+    }
+
     /// <summary>Waits until everything has left, or nothing more will, and no write runs.</summary>
     public async Task DrainAsync()
     {
@@ -160,6 +180,11 @@ internal sealed class BatchWriter<T>(Func<List<T>, Task> write, Action failed) :
             _taking?.TrySetResult();
             _taking = null;
             _isWriting = !_isClosed && _waiting.Count > 0;
+            while (_marks.TryPeek(out var mark) && (mark.Count <= _taken || !_isWriting))
+            {
+                _marks.Dequeue().Written.SetResult();
+            }
+
             int room = MaxBatchBytes;
             while (_isWriting && _waiting.Count > 0 && (_leaving.Count == 0 || _waiting.Peek().Bytes <= room))
             {

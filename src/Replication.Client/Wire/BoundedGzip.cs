@@ -17,7 +17,9 @@ internal sealed class BoundedGzip(int maxBytes = BoundedGzip.MaxMessageBytes) : 
     public Stream CreateCompressionStream(Stream stream, CompressionLevel? compressionLevel) =>
         new GZipStream(stream, compressionLevel ?? CompressionLevel.Fastest, leaveOpen: true);
 
-    public Stream CreateDecompressionStream(Stream stream)
+    public Stream CreateDecompressionStream(Stream stream) => Decompress(stream);
+
+    public MemoryStream Decompress(Stream stream)
     {
         using GZipStream gzip = new(stream, CompressionMode.Decompress);
         MemoryStream message = new();

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -14,6 +13,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Replication.Etcd.Authentication;
 using Replication.Grpc;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Peers;
 using Replication.Grpc.Security;
 using Replication.Grpc.Serving;
@@ -28,7 +28,6 @@ internal sealed class EtcdListener : IAsyncDisposable
     private readonly WebApplication _container;
     private readonly GrpcApplication _application;
     private readonly IServer _server;
-    private readonly MemoryPool<byte> _memory;
     private ListenOptions? _bound;
 
     public EtcdListener(IPEndPoint endpoint, PortResources shared, EtcdRoutes routes)
@@ -45,11 +44,10 @@ internal sealed class EtcdListener : IAsyncDisposable
 
         // The same pools as in GrpcListener.
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ReceiveBuffers>();
+        builder.Services.Configure<SocketTransportOptions>(PortMemory.SetBuffers);
         _container = builder.Build();
-        _memory = _container.Services.GetServices<IMemoryPoolFactory<byte>>()
-            .Last(factory => factory is not ReceiveBuffers).Create();
         _server = _container.Services.GetRequiredService<IServer>();
-        _application = new(routes.ServeAsync, _container.Services);
+        _application = new(routes.ServeAsync, _container.Services, new(Services()));
     }
 
     public Uri Address => new($"{(_shared.Options.UsesTls ? "https" : "http")}://{_bound!.IPEndPoint}");
@@ -72,8 +70,14 @@ internal sealed class EtcdListener : IAsyncDisposable
         using CancellationTokenSource limit = new(_shared.Options.StopGrace);
         await _server.StopAsync(limit.Token).ConfigureAwait(false);
         await _container.DisposeAsync().ConfigureAwait(false);
-        _memory.Dispose();
         _stopping.Dispose();
+    }
+
+    // The requests of the other services have no nested messages.
+    private static IEnumerable<Google.Protobuf.Reflection.ServiceDescriptor> Services()
+    {
+        yield return Protocol.KV.Descriptor;
+        yield return Protocol.Watch.Descriptor;
     }
 
     private static void SetLimits(KestrelServerLimits limits)
@@ -83,8 +87,7 @@ internal sealed class EtcdListener : IAsyncDisposable
 
         // Clients put all their calls and watch streams on one connection, and wait silently at this limit.
         limits.Http2.MaxStreamsPerConnection = 10_000;
-        limits.Http2.InitialStreamWindowSize = 2 << 20;
-        limits.Http2.InitialConnectionWindowSize = 16 << 20;
+        PortMemory.SetWindows(limits.Http2);
         limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
         limits.Http2.KeepAlivePingTimeout = TimeSpan.FromSeconds(20);
 
@@ -135,7 +138,7 @@ internal sealed class EtcdListener : IAsyncDisposable
                 connection.Features.Set(new EtcdAuthenticator.ConnectionCache());
 
                 // Calls that have begun may finish during the grace period.
-                return GatheredOutput.RunAsync(connection, next, _memory, CancellationToken.None);
+                return _shared.Memory.ServeAsync(connection, next, CancellationToken.None);
             });
             listen.Use(next => plain is null ? next : connection => plain.RunAsync(connection, next));
         });

@@ -7,8 +7,10 @@ namespace Replication.Grpc.Api;
 /// <summary>Serializes batches of changes, once for watches that receive the same one. Thread-safe.</summary>
 internal sealed class ChangeEncoder
 {
-    // Bounds the cache at 16 MiB.
-    private const int MaxCachedBytes = 512 << 10;
+    // Bounds the cache at 16 MiB, and at 1/128 of the heap.
+    private static readonly long MaxCachedBytes =
+        Math.Min(512 << 10, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4096);
+
     private readonly Entry?[] _recent = new Entry?[32];
 
     public bool SharesBatches { get; init; } = true;

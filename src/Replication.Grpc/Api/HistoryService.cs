@@ -1,7 +1,9 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 
@@ -18,8 +20,10 @@ internal sealed class HistoryService(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
-        return context.ResetOnStopAsync(
-            RunWatchAsync(api.For(context), request, batch => SendAsync(responseStream, batch, token), token));
+        MemoryReservation memory = CallMemory.Of(context).Response;
+        return context.ResetOnStopAsync(RunWatchAsync(
+            api.For(context), request,
+            store => new(store, memory, batch => SendAsync(responseStream, batch, token), token)));
     }
 
     public override Task WatchMany(
@@ -28,21 +32,27 @@ internal sealed class HistoryService(
     {
         KeyValueApi view = api.For(context);
         CallOrigin origin = new(context.GetHttpContext(), Caller.Of(context));
-        ServedWatches watches = new(
-            (request, send, token) => forwarder.WatchAsync(
-                origin, request, own => RunWatchAsync(view, request, batch => EncodeAsync(request, batch, own), token),
-                send, token),
-            responseStream, logger, context.WorkToken());
+        ServedWatches watches = new(RouteAsync, responseStream, CallMemory.Of(context), logger, context.WorkToken());
         return context.ResetOnStopAsync(watches.ServeAsync(requestStream, time));
+
+        Task RouteAsync(ChangesRequest request, WatchOutput watch) => forwarder.WatchAsync(
+            origin, request, send => ServeAsync(request, watch, send), watch.SendAsync, watch.Canceled);
+
+        Task ServeAsync(ChangesRequest request, WatchOutput watch, Func<WatchEvent, Task> send) => RunWatchAsync(
+            view, request, store => new(store, watch.Memory, batch => EncodeAsync(request, batch, send), watch.Canceled)
+            {
+                WaitForClient = watch.WaitForClientAsync,
+            });
     }
 
-    public override async Task ReadChanges(
+    public override Task ReadChanges(
         ChangesRequest request, IServerStreamWriter<ChangesResponse> responseStream, ServerCallContext context)
     {
         CancellationToken token = context.WorkToken();
-        ChangeBatch batch = await api.For(context).Calls.ReadStoreAsync(
-            request.Group, store => store.ReadChangesAsync(request.ToStore(), token)).ConfigureAwait(false);
-        await SendAsync(responseStream, batch, token).ConfigureAwait(false);
+        MemoryReservation memory = CallMemory.Of(context).Response;
+        return api.For(context).Calls.ReadStoreAsync(request.Group, store =>
+            new ChangeSender(store, memory, batch => SendAsync(responseStream, batch, token), token)
+                .ReadAsync(request.ToStore()));
     }
 
     public override Task<CompactResponse> Compact(CompactRequest request, ServerCallContext context) =>
@@ -80,14 +90,10 @@ internal sealed class HistoryService(
     }
 
     private static Task<bool> RunWatchAsync(
-        KeyValueApi view, ChangesRequest request, Func<ChangeBatch, Task> send, CancellationToken token) =>
+        KeyValueApi view, ChangesRequest request, Func<IKeyValueStore, ChangeSender> senderOf) =>
         view.Calls.ReadStoreAsync<bool>(request.Group, async store =>
         {
-            await foreach (ChangeBatch batch in store.WatchAsync(request.ToStore(), token).ConfigureAwait(false))
-            {
-                await send(batch).ConfigureAwait(false);
-            }
-
+            await senderOf(store).WatchAsync(request.ToStore()).ConfigureAwait(false);
             throw new ObjectDisposedException(request.Group);
         });
 }

@@ -2,6 +2,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 
@@ -89,6 +90,7 @@ internal sealed class KeyValueService(KeyValueApi api, TimeProvider time, ILogge
     {
         Caller? caller = Caller.Of(context);
         IPipelineApi calls = Forwarder?.Route(api, new(context.GetHttpContext(), caller)) ?? api;
-        return new ServedPipeline(calls, time, logger, stream) { Caller = caller }.ServeAsync(context.WorkToken());
+        return new ServedPipeline(calls, time, logger, stream, new(CallMemory.Of(context))) { Caller = caller }
+            .ServeAsync(context.WorkToken());
     }
 }

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Kv;
 using Replication.Log;
@@ -51,11 +52,11 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
         LogSubscribeRequest request, IServerStreamWriter<LogReadResponse> responseStream, ServerCallContext context) =>
         StreamAsync(
             new() { Group = request.Group, From = request.From, Cursor = request.Cursor }, responseStream,
-            hasHeartbeats: false, context.WorkToken());
+            hasHeartbeats: false, context);
 
     public override Task ReadStream(
         LogStreamRequest request, IServerStreamWriter<LogReadResponse> responseStream, ServerCallContext context) =>
-        context.ResetOnStopAsync(StreamAsync(request, responseStream, hasHeartbeats: true, context.WorkToken()));
+        context.ResetOnStopAsync(StreamAsync(request, responseStream, hasHeartbeats: true, context));
 
     public override Task<LogInfoResponse> GetInfo(LogInfoRequest request, ServerCallContext context) =>
         calls.RunCheckedAsync(request.Group, WriteOutcome.Unspecified, async () =>
@@ -163,11 +164,11 @@ internal sealed class LogService(GroupCalls calls, TimeProvider time) : V1.Log.L
 
     private Task<bool> StreamAsync(
         LogStreamRequest request, IServerStreamWriter<LogReadResponse> pages, bool hasHeartbeats,
-        CancellationToken token) => calls.RunAsync(request.Group, WriteOutcome.Unspecified, async () =>
+        ServerCallContext context) => calls.RunAsync(request.Group, WriteOutcome.Unspecified, async () =>
         {
-            LogStreamer streamer = new(Find(request.Group), request, time);
+            LogStreamer streamer = new(Find(request.Group), request, CallMemory.Of(context).Response, time);
             calls.Validate(request.Group, WriteOutcome.Unspecified, () => CheckPosition(request.From));
-            await streamer.RunAsync(pages, hasHeartbeats, token).ConfigureAwait(false);
+            await streamer.RunAsync(pages, hasHeartbeats, context.WorkToken()).ConfigureAwait(false);
             return true;
         });
 

@@ -1,15 +1,19 @@
 using Grpc.Core;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Budgeting;
 using Replication.Log;
 
 namespace Replication.Grpc.Api;
 
 /// <summary>Sends the records of one stream. A slow reader holds one page on the node, and no snapshot.</summary>
-internal sealed class LogStreamer(ReplicatedLog log, LogStreamRequest request, TimeProvider time)
+internal sealed class LogStreamer(
+    ReplicatedLog log, LogStreamRequest request, MemoryReservation memory, TimeProvider time)
 {
     // Several pages fit into a client's HTTP/2 window, so that the node reads while the client processes.
     private const int PageBytes = 256 << 10;
     private const int ItemOverheadBytes = 24;
+    private const int MaxKeptRecords = 64;
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
     private readonly List<LogRecord> _records = [];
@@ -26,7 +30,13 @@ internal sealed class LogStreamer(ReplicatedLog log, LogStreamRequest request, T
             long logEnd = await log
                 .WaitForRecordAsync(Math.Max(_next, _cursor.Position), HeartbeatInterval, time, token)
                 .ConfigureAwait(false);
-            LogReadResponse page = ReadPage(logEnd);
+            using MemoryReservation held = memory;
+            LogReadResponse? page;
+            while ((page = TryReadPage(logEnd, out long cost)) is null)
+            {
+                await memory.WaitAsync(cost, timeLeft: null, token).ConfigureAwait(false);
+            }
+
             if (hasHeartbeats || page.Records.Count > 0)
             {
                 await pages.WriteAsync(page, token).ConfigureAwait(false);
@@ -38,6 +48,21 @@ internal sealed class LogStreamer(ReplicatedLog log, LogStreamRequest request, T
                 await log.Barrier.CatchUpAsync(mayUseLease: false, token).ConfigureAwait(false);
             }
         }
+    }
+
+    // A page that does not fit in memory is read again.
+    private LogReadResponse? TryReadPage(long logEnd, out long cost)
+    {
+        (long next, LogCursor cursor) = (_next, _cursor);
+        LogReadResponse page = ReadPage(logEnd);
+        cost = ResponseCosts.Of(page);
+        if (memory.TryFit(cost))
+        {
+            return page;
+        }
+
+        (_next, _cursor) = (next, cursor);
+        return null;
     }
 
     private LogReadResponse ReadPage(long logEnd)
@@ -67,6 +92,7 @@ internal sealed class LogStreamer(ReplicatedLog log, LogStreamRequest request, T
         while (_records.Count > 0 && _next < end && bytes < PageBytes);
 
         _records.Clear();
+        _records.Capacity = Math.Min(_records.Capacity, MaxKeptRecords);
         page.Cursor = _cursor.ToApi();
         return page;
     }

@@ -5,8 +5,10 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Access;
 using Replication.Diagnostics;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
 using Replication.Hosting;
@@ -18,9 +20,6 @@ namespace Replication.Grpc.Api;
 [SuppressMessage("Design", "CA1001", Justification = "The semaphores never create a wait handle.")]
 internal sealed class ServedPipeline
 {
-    private const int CallsMax = 4096;
-    private const int MaxRequestBytes = 32 << 20;
-
     // Above this backlog, values larger than SmallValueBytes are not buffered: their gets wait for the client to read.
     private const int MaxBacklogBytes = 4 << 20;
     private const int SmallValueBytes = 2 << 10;
@@ -36,6 +35,7 @@ internal sealed class ServedPipeline
     private readonly ILogger _logger;
     private readonly IBatchStream<PipelinedCall, PipelinedAnswer> _stream;
     private readonly BatchWriter<PipelinedAnswer> _answers;
+    private readonly PipelineMemory _memory;
     private readonly SharedDeadlines _deadlines;
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _deferredRead = new(1);
@@ -47,11 +47,12 @@ internal sealed class ServedPipeline
     private TaskCompletionSource? _awaited;
 
     public ServedPipeline(
-        IPipelineApi api, TimeProvider time, ILogger logger, IBatchStream<PipelinedCall, PipelinedAnswer> stream)
+        IPipelineApi api, TimeProvider time, ILogger logger, IBatchStream<PipelinedCall, PipelinedAnswer> stream,
+        PipelineMemory memory)
     {
-        (_api, _time, _logger, _stream) = (api, time, logger, stream);
+        (_api, _time, _logger, _stream, _memory) = (api, time, logger, stream, memory);
         _deadlines = new SharedDeadlines(time);
-        _answers = new BatchWriter<PipelinedAnswer>(stream.WriteAsync, static () => { });
+        _answers = new BatchWriter<PipelinedAnswer>(WriteAsync, static () => { });
     }
 
     /// <summary>Gets who opened the stream; null without a policy.</summary>
@@ -71,7 +72,7 @@ internal sealed class ServedPipeline
                 begun += (ulong)calls.Count;
                 Begin(calls);
                 calls.Clear();
-                await WaitUntilAsync(CallsMax).WaitAsync(ending).ConfigureAwait(false);
+                await WaitUntilAsync(_memory.MaxCalls).WaitAsync(ending).ConfigureAwait(false);
                 await _answers.WaitForRoomAsync().WaitAsync(ending).ConfigureAwait(false);
             }
 
@@ -89,7 +90,14 @@ internal sealed class ServedPipeline
             // Nothing may touch the stream when this call is over: the server uses it again.
             await EndAllAsync().ConfigureAwait(false);
             await _answers.DrainAsync().ConfigureAwait(false);
+            _memory.Dispose();
         }
+    }
+
+    private Task WriteAsync(List<PipelinedAnswer> answers)
+    {
+        _memory.Sent(CollectionsMarshal.AsSpan(answers));
+        return _stream.WriteAsync(answers);
     }
 
     // A client that hangs up breaks the read before the call's token fires. That is no error of this node.
@@ -160,6 +168,13 @@ internal sealed class ServedPipeline
             _requestBytes += BytesOf(CollectionsMarshal.AsSpan(calls));
         }
 
+        if (!_memory.TryBegin(CollectionsMarshal.AsSpan(calls)))
+        {
+            PipelinedCall[] refused = [.. calls];
+            Answer(refused, Fail(refused, ErrorDetails.ToFailure(MemoryRefusals.TooManyCalls())), memory: null);
+            return;
+        }
+
         using HeldCalls held = ReplicaHost.HoldCalls();
         for (ReadOnlySpan<PipelinedCall> rest = CollectionsMarshal.AsSpan(calls); !rest.IsEmpty;)
         {
@@ -191,9 +206,18 @@ internal sealed class ServedPipeline
     {
         PipelinedAnswer answer;
         bool hasTurn = false;
+        MemoryReservation? memory = null;
         Activity? span = ServerTracing.StartServer(call);
         try
         {
+            using MemoryReservation? request = PipelineMemory.IsLarge(call)
+                ? await _memory.ReserveRequestAsync(call, cancellationToken).ConfigureAwait(false)
+                : null;
+            if (WriteResults.HasReads(call.GroupRequest))
+            {
+                memory = await _memory.ReserveResultAsync(call, cancellationToken).ConfigureAwait(false);
+            }
+
             if (call.Range is not null)
             {
                 await _rangeReads.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -204,22 +228,29 @@ internal sealed class ServedPipeline
             IPipelineApi api = ApiOf(call);
             await YieldIfLocalGet(api, call);
             answer = await api.AnswerAsync(call, cancellationToken).ConfigureAwait(false);
+            while (call.Get is null && _memory.Hold([answer], ref memory) is > 0 and long cost)
+            {
+                answer = null!;
+                await memory!.WaitAsync(cost, call.Timeout, cancellationToken).ConfigureAwait(false);
+                answer = await api.AnswerAsync(call, cancellationToken).ConfigureAwait(false);
+            }
         }
         catch (Exception e)
         {
+            memory?.Dispose();
             answer = new PipelinedAnswer { Failure = FailureOf(e, cancellationToken) };
             span?.Fail(((StatusCode)answer.Failure.Code).ToString());
         }
 
         span?.Stop();
         answer.Id = call.Id;
-        if (MustDefer([answer]))
+        if (answer.Get is not null && !TryHoldGets([answer], ref memory))
         {
             _ = AnswerGetsAsync([call], answer.Get.Header, cancellationToken);
             return;
         }
 
-        Answer([call], [answer]);
+        Answer([call], [answer], memory);
         if (hasTurn)
         {
             _rangeReads.Release();
@@ -232,6 +263,7 @@ internal sealed class ServedPipeline
     {
         PipelinedAnswer[]? answers;
         bool hasTurn = false;
+        MemoryReservation? memory = null;
         try
         {
             if (confirmed is null)
@@ -247,9 +279,17 @@ internal sealed class ServedPipeline
             }
 
             answers = await ApiOf(gets[0]).AnswerGetsAsync(gets, confirmed, cancellationToken).ConfigureAwait(false);
+            while (hasTurn && _memory.Hold(answers, ref memory) is > 0 and long cost)
+            {
+                answers = null;
+                await memory!.WaitAsync(cost, gets[0].Timeout, cancellationToken).ConfigureAwait(false);
+                answers = await ApiOf(gets[0]).AnswerGetsAsync(gets, confirmed, cancellationToken)
+                    .ConfigureAwait(false);
+            }
         }
         catch (Exception e)
         {
+            memory?.Dispose();
             answers = Fail(gets, FailureOf(e, cancellationToken));
         }
 
@@ -262,8 +302,8 @@ internal sealed class ServedPipeline
         }
         else
         {
-            int count = !hasTurn && MustDefer(answers) ? 0 : answers.Length;
-            Answer(gets.AsSpan(0, count), answers.AsSpan(0, count));
+            int count = hasTurn || TryHoldGets(answers, ref memory) ? answers.Length : 0;
+            Answer(gets.AsSpan(0, count), answers.AsSpan(0, count), memory);
             if (count < gets.Length)
             {
                 _ = AnswerGetsAsync(gets[count..], answers[0].Get.Header, cancellationToken);
@@ -274,6 +314,15 @@ internal sealed class ServedPipeline
         {
             _deferredRead.Release();
         }
+    }
+
+    private bool TryHoldGets(ReadOnlySpan<PipelinedAnswer> answers, ref MemoryReservation? memory) =>
+        !MustDefer(answers) && _memory.Hold(answers, ref memory) == 0;
+
+    private async Task ReleaseWhenWrittenAsync(MemoryReservation memory)
+    {
+        await _answers.WhenWritten().ConfigureAwait(false);
+        memory.Dispose();
     }
 
     private bool MustDefer(ReadOnlySpan<PipelinedAnswer> answers)
@@ -325,7 +374,8 @@ internal sealed class ServedPipeline
     private static CallFailure FailureOf(StatusCode code, string message) =>
         new() { Code = (int)code, Message = message };
 
-    private void Answer(ReadOnlySpan<PipelinedCall> calls, ReadOnlySpan<PipelinedAnswer> answers)
+    private void Answer(
+        ReadOnlySpan<PipelinedCall> calls, ReadOnlySpan<PipelinedAnswer> answers, MemoryReservation? memory)
     {
         for (int i = 0; i < answers.Length; i++)
         {
@@ -336,24 +386,30 @@ internal sealed class ServedPipeline
             }
         }
 
+        _memory.Answered(calls, answers);
         _answers.Add(answers, Volatile.Read(ref _underWay) == 1);
+        if (memory is { Bytes: > 0 })
+        {
+            _ = ReleaseWhenWrittenAsync(memory);
+        }
+
         lock (_lock)
         {
             _underWay -= calls.Length;
             _requestBytes -= BytesOf(calls);
-            if (_underWay <= _awaitedCount && _requestBytes <= MaxRequestBytes)
+            if (_underWay <= _awaitedCount && _requestBytes <= _memory.MaxRequestBytes)
             {
                 _awaited?.TrySetResult();
             }
         }
     }
 
-    /// <summary>Waits until at most so many calls, and 32 MiB, are under way; one waiter at a time.</summary>
+    /// <summary>Waits until at most so many calls, of a limited size, are under way; one waiter at a time.</summary>
     private Task WaitUntilAsync(int count)
     {
         lock (_lock)
         {
-            if (_underWay <= count && _requestBytes <= MaxRequestBytes)
+            if (_underWay <= count && _requestBytes <= _memory.MaxRequestBytes)
             {
                 return Task.CompletedTask;
             }

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api.V1;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Api;
@@ -9,15 +11,19 @@ namespace Replication.Grpc.Api;
 /// <summary>The watches of one <c>WatchMany</c> stream. Each has at most one unconfirmed response.</summary>
 /// <param name="run">Runs a watch until it fails or is canceled, and awaits each send.</param>
 /// <param name="responses">The response stream.</param>
+/// <param name="memory">The memory of that stream.</param>
 /// <param name="logger">Receives internal errors.</param>
 /// <param name="ending">Fires when the client has gone or the node stops.</param>
 internal sealed class ServedWatches(
-    Func<ChangesRequest, Func<WatchEvent, Task>, CancellationToken, Task> run,
-    IServerStreamWriter<WatchEvents> responses, ILogger logger, CancellationToken ending)
+    Func<ChangesRequest, WatchOutput, Task> run, IServerStreamWriter<WatchEvents> responses, CallMemory memory,
+    ILogger logger, CancellationToken ending)
 {
+    // The state of an idle watch, besides its request and what the store counts.
+    private const int WatchBytes = 2 << 10;
+
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
-    private readonly ConcurrentDictionary<ulong, Watch> _watches = new();
+    private readonly ConcurrentDictionary<ulong, WatchOutput> _watches = new();
     private readonly BatchWriter<WatchEvent> _events =
         new(events => responses.WriteAsync(new() { Events = { events } }, ending), static () => { });
 
@@ -40,8 +46,8 @@ internal sealed class ServedWatches(
         finally
         {
             _events.Close();
-            Watch[] open = [.. _watches.Values];
-            Array.ForEach(open, watch => watch.Cancellation.Cancel());
+            WatchOutput[] open = [.. _watches.Values];
+            Array.ForEach(open, watch => watch.Cancel());
             await Task.WhenAll(open.Select(watch => watch.Running)).ConfigureAwait(false);
             await _events.DrainAsync().ConfigureAwait(false);
         }
@@ -71,17 +77,17 @@ internal sealed class ServedWatches(
 
     private void Execute(WatchCommand command)
     {
-        _watches.TryGetValue(command.Id, out Watch? watch);
+        _watches.TryGetValue(command.Id, out WatchOutput? watch);
         switch (command)
         {
             case { Next: true }:
                 watch?.Confirm();
                 break;
             case { Cancel: true }:
-                watch?.Cancellation.Cancel();
+                watch?.Cancel();
                 break;
             case { Start: { } request, Id: > 0 } when watch is null:
-                _watches[command.Id] = watch = new Watch();
+                _watches[command.Id] = watch = new(command.Id, _events, new(memory.Budget, memory.ResponseUse));
                 watch.Running = RunAsync(command.Id, watch, request);
                 break;
             default:
@@ -91,14 +97,21 @@ internal sealed class ServedWatches(
         }
     }
 
-    private async Task RunAsync(ulong id, Watch watch, ChangesRequest request)
+    private async Task RunAsync(ulong id, WatchOutput watch, ChangesRequest request)
     {
-        CancellationToken token = watch.Cancellation.Token;
+        CallAllowance calls = memory.Budget.Calls;
+        long cost = WatchBytes + RequestCosts.OfBytes(request.CalculateSize());
+        calls.Add(cost);
         try
         {
-            await run(request, SendAsync, token).ConfigureAwait(false);
+            if (!calls.TryAdd(0, CallPriority.Stream))
+            {
+                throw MemoryRefusals.TooManyCalls();
+            }
+
+            await run(request, watch).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (token.IsCancellationRequested)
+        catch (OperationCanceledException) when (watch.Canceled.IsCancellationRequested)
         {
             // The client no longer expects events for it.
         }
@@ -114,31 +127,6 @@ internal sealed class ServedWatches(
         }
 
         _watches.TryRemove(id, out _);
-
-        async Task SendAsync(WatchEvent next)
-        {
-            // The previous response is usually confirmed by now, so a delivery wakes the watch only once.
-            await watch.Credit.WaitAsync(token).ConfigureAwait(false);
-            next.Id = id;
-            _events.Add([next]);
-        }
-    }
-
-    private sealed class Watch
-    {
-        // Has no timer or link, so it needs no disposal.
-        public CancellationTokenSource Cancellation { get; } = new();
-
-        public Task Running { get; set; } = Task.CompletedTask;
-
-        public SemaphoreSlim Credit { get; } = new(1);
-
-        public void Confirm()
-        {
-            if (Credit.CurrentCount == 0)
-            {
-                Credit.Release();
-            }
-        }
+        calls.Remove(cost);
     }
 }

@@ -1,16 +1,20 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
+using Replication.Grpc.Wire;
 
 namespace Replication.Grpc.Forwarding;
 
 /// <summary>Relays any unary or server-streaming method whose request names a group. Thread-safe.</summary>
-internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiErrors errors, TimeProvider time)
+internal sealed class CallForwarder(
+    PeerGroups peers, AccessGate? gate, ApiErrors errors, PortMemory memory, TimeProvider time)
     : ICallForwarder, ISharedStreamForwarder
 {
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(30);
@@ -61,8 +65,14 @@ internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiError
         async Task ForwardAsync(NodeChannel channel, CallLimits limits)
         {
             using System.Diagnostics.Activity? span = ServerTracing.StartServer(context);
-            response = await SendAsync<TRequest, TResponse>(channel, context.Method, origin, request, limits)
-                .ConfigureAwait(false);
+            for (Task? room = UnaryResponses.PrepareAsync(request, context); room is not null;)
+            {
+                await room.ConfigureAwait(false);
+                response = await SendAsync<TRequest, TResponse>(channel, context.Method, origin, request, limits)
+                    .ConfigureAwait(false);
+                room = UnaryResponses.HoldOrDrop(request, ref response, context);
+            }
+
             GroupRoute? route = RouteOf(call.Group);
             Announce(context, route);
             if (response is LinkResponse { IsLeader: true } link)
@@ -187,7 +197,23 @@ internal sealed class CallForwarder(PeerGroups peers, AccessGate? gate, ApiError
                 throw attempt.Fail(e);
             }
 
-            await send(call.ResponseStream.Current).ConfigureAwait(false);
+            await AwaitClientAsync(send(call.ResponseStream.Current)).ConfigureAwait(false);
+        }
+    }
+
+    // While the client does not read, the other node fills the window of the relayed stream.
+    private async Task AwaitClientAsync(Task sending)
+    {
+        await sending.WaitAsync(PortMemory.CheckInterval / 4).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        (CallAllowance calls, int bytes) = (memory.Requests.Calls, sending.IsCompleted ? 0 : StreamWindow.Bytes);
+        calls.Add(bytes);
+        try
+        {
+            await sending.ConfigureAwait(false);
+        }
+        finally
+        {
+            calls.Remove(bytes);
         }
     }
 

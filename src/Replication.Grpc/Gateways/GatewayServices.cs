@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Calls;
 using Replication.Grpc.Serving;
 using Replication.Grpc.Wire;
@@ -87,7 +88,8 @@ internal sealed class GatewayKeyValueService(GatewayApi api, TimeProvider time, 
         throw GatewayApi.ReadOnly();
 
     private Task ServeAsync(IBatchStream<PipelinedCall, PipelinedAnswer> stream, ServerCallContext context) =>
-        new ServedPipeline(api, time, logger, stream) { Caller = Caller.Of(context) }.ServeAsync(context.WorkToken());
+        new ServedPipeline(api, time, logger, stream, new(CallMemory.Of(context))) { Caller = Caller.Of(context) }
+            .ServeAsync(context.WorkToken());
 }
 
 /// <summary>Lists the gateway's store, which has no members.</summary>

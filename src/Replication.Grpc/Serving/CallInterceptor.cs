@@ -6,12 +6,13 @@ using Replication.Diagnostics;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Wire;
 using Activity = System.Diagnostics.Activity;
 
 namespace Replication.Grpc.Serving;
 
-/// <summary>Applies routing, authorization, the connection limit, compression and error mapping to calls.</summary>
+/// <summary>Applies routing, authorization, connection and memory limits, compression and error mapping.</summary>
 internal sealed class CallInterceptor(
     AccessGate? gate, ICallForwarder? forwarder, ILogger logger, CancellationToken stopping) : Interceptor
 {
@@ -71,7 +72,14 @@ internal sealed class CallInterceptor(
                 ? null
                 : await gate.AdmitAsync(context, request, false, CallTokens.WorkToken).ConfigureAwait(false);
             Admit(context);
+            await UnaryResponses.PrepareAsync(request, context).ConfigureAwait(false);
             TResponse response = await continuation(request, context).ConfigureAwait(false);
+            while (UnaryResponses.HoldOrDrop(request, ref response, context) is { } room)
+            {
+                await room.ConfigureAwait(false);
+                response = await continuation(request, context).ConfigureAwait(false);
+            }
+
             guard?.BeforeResponse();
             if (IsCompressed(context) || response is LinkResponse { Message.Length: > MaxPlainLinkBytes })
             {
@@ -95,8 +103,13 @@ internal sealed class CallInterceptor(
 
     public override Task ServerStreamingServerHandler<TRequest, TResponse>(
         TRequest request, IServerStreamWriter<TResponse> responseStream, ServerCallContext context,
-        ServerStreamingServerMethod<TRequest, TResponse> continuation) =>
-        RouteStreamAsync(context, request, responseStream, responses => continuation(request, responses, context));
+        ServerStreamingServerMethod<TRequest, TResponse> continuation)
+    {
+        CallMemory memory = CallMemory.Of(context);
+        memory.KeepRequest();
+        ReservingWriter<TResponse> writer = new(responseStream, memory);
+        return RouteStreamAsync(context, request, writer, responses => continuation(request, responses, context));
+    }
 
     public override Task DuplexStreamingServerHandler<TRequest, TResponse>(
         IAsyncStreamReader<TRequest> requestStream, IServerStreamWriter<TResponse> responseStream,

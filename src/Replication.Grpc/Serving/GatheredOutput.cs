@@ -10,6 +10,9 @@ namespace Replication.Grpc.Serving;
 /// <remarks>The HTTP server flushes after each answer, which on an inline transport is a system call each.</remarks>
 internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFeature
 {
+    // The rest of a large response stays in counted blocks, and does not count as sent.
+    private const int MaxWriteBytes = 64 << 10;
+
     private readonly PipeWriter _socket;
     private readonly Pipe _answers;
     private int _calls;
@@ -42,6 +45,12 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
 
     /// <summary>Gets whether anything was sent to the client.</summary>
     public bool HasSent { get; private set; }
+
+    /// <summary>Gets the bytes that the socket has taken.</summary>
+    public long SentBytes { get; private set; }
+
+    /// <summary>Gets the bytes of the write that waits for the socket.</summary>
+    public long UnsentBytes { get; private set; }
 
     /// <summary>Gets how many calls of this client are under way.</summary>
     public int Calls => Volatile.Read(ref _calls);
@@ -103,16 +112,20 @@ internal sealed class GatheredOutput : PipeScheduler, IDuplexPipe, IMemoryPoolFe
             while (isOpen)
             {
                 ReadResult ready = await answers.ReadAsync().ConfigureAwait(false);
-                foreach (ReadOnlyMemory<byte> part in ready.Buffer)
+                bool isAll = ready.Buffer.Length <= MaxWriteBytes;
+                ReadOnlySequence<byte> next = isAll ? ready.Buffer : ready.Buffer.Slice(0, MaxWriteBytes);
+                UnsentBytes = next.Length;
+                foreach (ReadOnlyMemory<byte> part in next)
                 {
                     _socket.Write(part.Span);
                     SentData.Observe(part.Span);
                 }
 
                 HasSent |= !ready.Buffer.IsEmpty;
-                answers.AdvanceTo(ready.Buffer.End);
+                answers.AdvanceTo(next.End);
                 FlushResult flushed = await _socket.FlushAsync().ConfigureAwait(false);
-                isOpen = !ready.IsCompleted && !flushed.IsCompleted;
+                (SentBytes, UnsentBytes) = (SentBytes + UnsentBytes, 0);
+                isOpen = !(ready.IsCompleted && isAll) && !flushed.IsCompleted;
             }
         }
         catch (Exception e) when (e is IOException or InvalidOperationException or OperationCanceledException)

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Net;
 using Grpc.AspNetCore.Server;
 using Grpc.Core;
@@ -14,6 +13,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Replication.Grpc.Authorization;
+using Replication.Grpc.Budgeting;
 using Replication.Grpc.Security;
 
 namespace Replication.Grpc.Serving;
@@ -31,7 +31,6 @@ internal sealed class GrpcListener : IAsyncDisposable
     private readonly GrpcApplication _application;
     private readonly WebApplication _container;
     private readonly TimeSpan _stopGrace;
-    private readonly MemoryPool<byte> _memory;
     private int _isDisposed;
 
     public GrpcListener(
@@ -43,8 +42,10 @@ internal sealed class GrpcListener : IAsyncDisposable
         ConnectionFilter? filter = null,
         ConnectionLimiter? limiter = null,
         AccessGate? gate = null,
-        ICallForwarder? forwarder = null)
+        ICallForwarder? forwarder = null,
+        PortMemory? memory = null)
     {
+        memory ??= new(loggers.CreateLogger("Replication.Grpc"));
         _stopGrace = stopGrace;
         // An empty builder reads no configuration or environment variables. Its host is never started.
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -72,13 +73,14 @@ internal sealed class GrpcListener : IAsyncDisposable
 
                 listen.Use(next => connection =>
                     LingeringClose.RunAsync(connection, next, stopGrace / 2, _stopping.Token));
-                listen.Use(next => connection =>
-                    GatheredOutput.RunAsync(connection, next, _memory!, _stopping.Token));
+                listen.Use(next => connection => memory.ServeAsync(connection, next, _stopping.Token));
             });
         });
 
         builder.WebHost.UseSockets(sockets =>
         {
+            PortMemory.SetBuffers(sockets);
+
             // What arrives is handled by the thread that read it, without a hop to another.
             sockets.UnsafePreferInlineScheduling = true;
 
@@ -92,12 +94,9 @@ internal sealed class GrpcListener : IAsyncDisposable
                 ActivatorUtilities.CreateInstance<SocketTransportFactory>(provider), limiter));
         }
 
-        // Sockets take the factory that was added last; what the server itself writes stays in its own, the last
-        // before ours. The first is the process's, which keeps fewer blocks than there are calls under way.
+        // Sockets take the factory that was added last. Streams are buffered in ConnectionMemory.
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ReceiveBuffers>();
         _container = builder.Build();
-        _memory = _container.Services.GetServices<IMemoryPoolFactory<byte>>()
-            .Last(factory => factory is not ReceiveBuffers).Create();
         _server = _container.Services.GetRequiredService<IServer>();
         _application = services.Build(_container.Services);
         forwarder?.Methods = Methods.ToDictionary(method => method.FullName);
@@ -137,7 +136,6 @@ internal sealed class GrpcListener : IAsyncDisposable
 
         await StopAsync(_stopGrace).ConfigureAwait(false);
         await _container.DisposeAsync().ConfigureAwait(false);
-        _memory.Dispose();
         _stopping.Dispose();
     }
 
@@ -147,13 +145,9 @@ internal sealed class GrpcListener : IAsyncDisposable
         limits.MaxRequestBodySize = null;
 
         // Most clients have one connection, and what they may not send can't share a flush. The server keeps only 100
-        // idle streams for reuse and makes others anew (22 KB each), which costs less than that. Each may hold a
-        // message of the largest size.
+        // idle streams for reuse and makes others anew (22 KB each), which costs less than that.
         limits.Http2.MaxStreamsPerConnection = 256;
-
-        // One stream can never use up the connection's window: a large value leaves room for other calls.
-        limits.Http2.InitialStreamWindowSize = 2 << 20;
-        limits.Http2.InitialConnectionWindowSize = 16 << 20;
+        PortMemory.SetWindows(limits.Http2);
 
         // A dead peer is noticed though nobody writes.
         limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(5);

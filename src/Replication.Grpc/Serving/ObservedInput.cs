@@ -19,6 +19,9 @@ internal sealed class ObservedInput : PipeReader, IValueTaskSource<ReadResult>
 
     public ObservedInput(PipeReader inner) => (_inner, _finishRead) = (inner, FinishRead);
 
+    /// <summary>Gets or sets what may delay the next read.</summary>
+    public Func<Task?>? Pause { get; set; }
+
     /// <summary>Waits until the frames that were read before this call are processed. Thread-safe.</summary>
     public Task WaitUntilProcessedAsync()
     {
@@ -39,7 +42,10 @@ internal sealed class ObservedInput : PipeReader, IValueTaskSource<ReadResult>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
     {
         EndProcessing();
-        _read = _inner.ReadAsync(cancellationToken).ConfigureAwait(false).GetAwaiter();
+        ValueTask<ReadResult> read = Pause?.Invoke() is { } pause
+            ? ReadAfterAsync(pause, cancellationToken)
+            : _inner.ReadAsync(cancellationToken);
+        _read = read.ConfigureAwait(false).GetAwaiter();
         _result.Reset();
         if (_read.IsCompleted)
         {
@@ -80,6 +86,12 @@ internal sealed class ObservedInput : PipeReader, IValueTaskSource<ReadResult>
     public void OnCompleted(
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
         _result.OnCompleted(continuation, state, token, flags);
+
+    private async ValueTask<ReadResult> ReadAfterAsync(Task pause, CancellationToken cancellationToken)
+    {
+        await pause.ConfigureAwait(false);
+        return await _inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+    }
 
     private void FinishRead()
     {

@@ -8,7 +8,7 @@ namespace Replication.Grpc.Serving;
 /// <remarks>Kestrel applies a WINDOW_UPDATE and then schedules the stream that waited for it. If the response ends
 /// between those steps, the pooled stream stays marked as scheduled, and its next response is never sent
 /// (https://github.com/dotnet/aspnetcore/issues/53736). An update schedules only a stream with unsent data. So a
-/// response may end once its data is sent and the frames read until then are processed. The etcd API also relies on
+/// response may end once its data is sent and the frames read until then are processed. Calls also rely on
 /// this delay, to hold a response's share of memory while it is buffered.</remarks>
 internal sealed class ResponseDrain(GatheredOutput connection) : PipeWriter, IHttpResponseBodyFeature
 {
@@ -21,6 +21,13 @@ internal sealed class ResponseDrain(GatheredOutput connection) : PipeWriter, IHt
     private long _written;
     private bool _isTracked;
     private bool _hasEnded;
+
+    /// <summary>Gets or sets what runs at the first flush of a response, which may then wait for its client.</summary>
+    public Action? Flushing { get; set; }
+
+    /// <summary>Gets how much of a flushed response was sent, and how much waits. For any thread.</summary>
+    public (long Sent, long Unsent) Progress =>
+        connection.SentData.SentBy(_streamId) is long sent ? (sent, Volatile.Read(ref _written) - sent) : default;
 
     public Stream Stream => AsStream(leaveOpen: true);
 
@@ -109,6 +116,7 @@ internal sealed class ResponseDrain(GatheredOutput connection) : PipeWriter, IHt
         {
             _isTracked = true;
             connection.SentData.Add(_streamId);
+            Flushing?.Invoke();
         }
     }
 

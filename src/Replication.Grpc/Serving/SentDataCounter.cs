@@ -31,6 +31,15 @@ internal sealed class SentDataCounter
         }
     }
 
+    /// <summary>Gets what a stream has sent; null if it is not counted.</summary>
+    public long? SentBy(int streamId)
+    {
+        lock (_lock)
+        {
+            return _streams.TryGetValue(streamId, out Progress stream) ? stream.Sent : null;
+        }
+    }
+
     /// <summary>Waits until a stream has sent a total. Each stream can have one waiter.</summary>
     public Task WaitAsync(int streamId, long bytes)
     {

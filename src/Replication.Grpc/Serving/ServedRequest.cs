@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Replication.Grpc.Budgeting;
 
 namespace Replication.Grpc.Serving;
 
@@ -16,8 +17,12 @@ internal sealed class ServedRequest : IServiceProvidersFeature
         _http = new(features);
         _connection = features.GetRequiredFeature<GatheredOutput>();
         _drain = new(_connection);
+        Memory = new(_http, (ConnectionMemory)_connection.MemoryPool, _drain);
+        _drain.Flushing = Memory.Watch;
         RequestServices = services;
     }
+
+    public CallMemory Memory { get; }
 
     public IServiceProvider RequestServices { get; set; }
 
@@ -34,15 +39,23 @@ internal sealed class ServedRequest : IServiceProvidersFeature
         _connection.CallBegins();
     }
 
-    public async Task RunAsync(RequestDelegate pipeline)
+    public async Task RunAsync(RequestDelegate pipeline, RequestCosts costs)
     {
+        if (!Memory.TryBegin(costs))
+        {
+            await MemoryRefusals.WriteAsync(_http.Response, Memory.IsGrpc).ConfigureAwait(false);
+            return;
+        }
+
         await pipeline(_http).ConfigureAwait(false);
+        Memory.EndRequest();
         await _drain.WaitAsync(_http).ConfigureAwait(false);
     }
 
     public void End()
     {
         _drain.End();
+        Memory.End();
         _connection.CallEnds();
         _http.Uninitialize();
     }

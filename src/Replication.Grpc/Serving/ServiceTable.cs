@@ -55,7 +55,8 @@ internal sealed class ServiceTable
         });
         RequestDelegate routed = pipeline.Build();
         var store = _services.Select(each => each.Instance).OfType<KeyValue.KeyValueBase>().FirstOrDefault();
-        return new(store is null ? routed : DirectRoutes.Before(routed, store, container, Configure), container);
+        routed = store is null ? routed : DirectRoutes.Before(routed, store, container, Configure);
+        return new(routed, container, new(KnownServices()));
     }
 
     private static Task RefuseEtcdCall(HttpContext http)
@@ -72,22 +73,32 @@ internal sealed class ServiceTable
         options.CompressionProviders = [new BoundedGzip()];
     }
 
-    private static IEnumerable<ServiceDescriptor> Describe(IServiceProvider server)
+    private static IEnumerable<ServiceDescriptor> Describe(IServiceProvider server) =>
+        server.GetRequiredService<EndpointDataSource>().Endpoints
+            .Select(endpoint => endpoint.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.ServiceName)
+            .OfType<string>().Distinct().Select(name => KnownServices().Single(service => service.FullName == name));
+
+    private static IEnumerable<ServiceDescriptor> KnownServices()
     {
-        ServiceDescriptor[] known =
+        // A large write does not wait for the other descriptors to load.
+        yield return Api.V1.KeyValue.Descriptor;
+        yield return Api.V1.Log.Descriptor;
+        yield return Api.V1.GeoLinks.Descriptor;
+        ServiceDescriptor[] others =
         [
             Api.V1.Backups.Descriptor, Api.V1.Bootstrap.Descriptor, Api.V1.Catalog.Descriptor,
             Api.V1.ClusterRecovery.Descriptor, Api.V1.Enrollment.Descriptor,
-            Api.V1.Gateway.Descriptor, Api.V1.GeoLinks.Descriptor, Api.V1.History.Descriptor, Api.V1.Imports.Descriptor,
-            Api.V1.KeyValue.Descriptor, Api.V1.Leases.Descriptor, Api.V1.LinkAdmin.Descriptor, Api.V1.Log.Descriptor,
+            Api.V1.Gateway.Descriptor, Api.V1.History.Descriptor, Api.V1.Imports.Descriptor,
+            Api.V1.Leases.Descriptor, Api.V1.LinkAdmin.Descriptor,
             Api.V1.Membership.Descriptor, Api.V1.NodeDiagnostics.Descriptor, Api.V1.StateMachine.Descriptor,
             Api.V1.ClusterNodes.Descriptor, Api.V1.Routing.Descriptor,
             global::Grpc.Health.V1.Health.Descriptor,
             global::Grpc.Reflection.V1Alpha.ServerReflection.Descriptor,
             global::Grpc.Reflection.V1.ServerReflection.Descriptor,
         ];
-        return server.GetRequiredService<EndpointDataSource>().Endpoints
-            .Select(endpoint => endpoint.Metadata.GetMetadata<GrpcMethodMetadata>()?.Method.ServiceName)
-            .OfType<string>().Distinct().Select(name => known.Single(service => service.FullName == name));
+        foreach (ServiceDescriptor service in others)
+        {
+            yield return service;
+        }
     }
 }

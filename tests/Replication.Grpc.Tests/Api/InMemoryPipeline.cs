@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using Microsoft.Extensions.Logging.Abstractions;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Wire;
@@ -20,7 +21,10 @@ internal sealed class InMemoryPipeline(int unreadAnswers = 1000) : IBatchStream<
     {
         NodeAddresses addresses = new();
         KeyValueApi api = new(host.NodeId, addresses, new ApiErrors(host.NodeId, addresses)) { Host = host };
-        await new ServedPipeline(api, time ?? TimeProvider.System, NullLogger.Instance, this).ServeAsync(ending);
+        RequestMemory memory = RequestMemory.Unlimited;
+        await new ServedPipeline(api, time ?? TimeProvider.System, NullLogger.Instance, this, new(memory))
+            .ServeAsync(ending);
+        Assert.Equal(0, memory.Calls.UsedBytes);
         _answers.Writer.Complete();
     }
 

@@ -26,8 +26,8 @@ internal sealed class RawHttp2Client : IDisposable
         ]);
     }
 
-    /// <summary>Starts a call with one empty request message.</summary>
-    public Task CallAsync(string path)
+    /// <summary>Starts a call with up to 16 KiB of its body; by default one empty message.</summary>
+    public Task CallAsync(string path, byte[]? body = null, bool ends = true)
     {
         _stream += 2;
         byte[] headers =
@@ -35,8 +35,8 @@ internal sealed class RawHttp2Client : IDisposable
             .. Header(":method", "POST"), .. Header(":scheme", "http"), .. Header(":path", path),
             .. Header(":authority", "localhost"), .. Header("content-type", "application/grpc"),
         ];
-        return SendAsync(
-            [.. Frame(Headers, EndHeaders, _stream, headers), .. Frame(Data, EndStream, _stream, new byte[5])]);
+        byte[] data = Frame(Data, ends ? EndStream : default, _stream, body ?? new byte[5]);
+        return SendAsync([.. Frame(Headers, EndHeaders, _stream, headers), .. data]);
     }
 
     /// <summary>Widens the call's window, with a PING in the same packet.</summary>

@@ -6,6 +6,10 @@ internal sealed class MemoryReservation(RequestMemory memory, MemoryUse use = Me
 {
     private MemoryLane? _lane;
 
+    public RequestMemory Budget => memory;
+
+    public MemoryUse Use => use;
+
     public long Bytes { get; private set; }
 
     /// <summary>Changes the total without waiting. Shrinking always succeeds, and a failure changes nothing.</summary>

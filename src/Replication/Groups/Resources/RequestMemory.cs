@@ -70,8 +70,9 @@ internal sealed class RequestMemory
     private static (int Small, int Large) PartsOf(MemoryUse use) => use switch
     {
         MemoryUse.Response => (3, 20),
-        MemoryUse.Request => (3, 12),
-        MemoryUse.Receiving => (2, 14),
+        MemoryUse.Request => (3, 14),
+        MemoryUse.Receiving => (2, 8),
+        MemoryUse.StreamMessage => (1, 3),
         _ => (1, 4),
     };
 }

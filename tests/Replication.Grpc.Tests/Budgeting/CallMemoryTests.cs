@@ -1,0 +1,233 @@
+using System.Net;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Replication.Groups.Resources;
+using Replication.Grpc.Api;
+using Replication.Grpc.Api.V1;
+using Replication.Grpc.Tests.Calls;
+using Replication.Grpc.Tests.Peers;
+using Replication.Kv;
+using LogClient = Replication.Grpc.Api.V1.Log.LogClient;
+
+namespace Replication.Grpc.Tests.Budgeting;
+
+public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
+{
+    private const string Group = LoopbackCluster.Store;
+    private static readonly ByteString Key = ByteString.CopyFromUtf8("k"), Other = ByteString.CopyFromUtf8("other");
+    private static readonly ByteString Large = ByteString.CopyFrom(new byte[1 << 20]);
+
+    private LoopbackCluster _cluster = null!;
+    private GrpcChannel _channel = null!;
+    private ReplicationClient _client = null!;
+    private long _revision;
+
+    private RequestMemory Memory => _cluster[1].RequestMemory;
+
+    private KeyValue.KeyValueClient Kv => new(_channel);
+
+    private RemoteKeyValueStore Store => _client.KeyValueStore(Group);
+
+    private static TxnRequest ReadAndWrite =>
+        new() { Group = Group, Then = { new TxnOp { Get = Key }, new TxnOp { Put = new() { Key = Other } } } };
+
+    public async Task InitializeAsync()
+    {
+        _cluster = new(TestNode.Members(1))
+        {
+            Define = node =>
+            {
+                node.Options.MemoryLimitBytes = 128 << 20;
+                node.ReplicatedLogs.Add("log");
+            },
+        };
+        await _cluster.StartAsync(1);
+        Uri address = _cluster.Transports[1].Address!;
+        _channel = GrpcChannel.ForAddress(address, new() { HttpHandler = new SocketsHttpHandler { UseProxy = false } });
+        TimeSpan patience = LoopbackCluster.Patience;
+        _client = new(new() { Endpoints = { address }, CallTimeout = patience, AttemptTimeout = patience });
+        var put = new KeyValueTransaction().Then(TxnOperation.Put(Key.Memory, Large.Memory));
+        _revision = (await Store.CommitAsync(put)).Revision;
+        await _client.ReplicatedLog("log").AppendAsync(Large.Memory);
+    }
+
+    public async Task DisposeAsync()
+    {
+        Dispose();
+        await using (_cluster)
+        {
+            await UntilAsync(() => Memory is { UsedBytes: 0, Waiting: 0, Calls.UsedBytes: 0 }
+                && _cluster.Transports[1].Resources.Memory.BufferedBytes == 0);
+        }
+    }
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        _channel.Dispose();
+    }
+
+    [Fact]
+    public async Task Large_responses_of_every_kind_wait_for_room_while_small_calls_pass()
+    {
+        ChangeQuery changes = new(KeyRange.Key(Key.Memory)) { FromRevision = _revision };
+        LogClient log = new(_channel);
+        BatchRequest batch = new() { Group = Group };
+        batch.Operations.Add(new Operation { Kind = Operation.Types.Kind.Get, Key = Key });
+        Func<Task<int>>[] reads =
+        [
+            async () => (await Kv.GetAsync(new() { Group = Group, Key = Key })).Value.Length,
+            async () => (await Kv.ScanAsync(new() { Group = Group })).Items[0].Value.Length,
+            async () => (await Kv.TxnAsync(ReadAndWrite)).Results[0].Items[0].Value.Length,
+            async () => (await Kv.BatchAsync(batch)).Results[0].Value.Length,
+            async () => (await Store.GetAsync(Key.Memory)).Value.Length,
+            async () => (await Store.ReadRangeAsync(new(KeyRange.All))).Items[0].Value.Length,
+            async () => (await Store.CommitAsync(ReadAndWrite.ToStore())).Results[0].Items[0].Value.Length,
+            async () => (await Store.ReadChangesAsync(changes)).Changes[0].Item.Value.Length,
+            async () => (await Store.WatchAsync(changes).SelectMany(b => b.Changes).FirstAsync()).Item.Value.Length,
+            async () => (await log.ReadAsync(new() { Group = "log", From = 1 })).Records[0].Value.Length,
+            async () => (await log.ReadStream(new() { Group = "log", From = 1, End = 2 }).ResponseStream
+                .ReadAllAsync().SingleAsync()).Records[0].Value.Length,
+        ];
+        using MemoryReservation full = Fill(MemoryUse.Response);
+
+        Task<int>[] waiting = [.. reads.Select(read => read())];
+        await UntilAsync(() => Memory.Waiting == reads.Length);
+        Assert.False((await Store.GetAsync(Other.Memory)).Found);
+        Assert.True((await Kv.TxnAsync(new() { Group = Group, Then = { new TxnOp { Get = Other } } })).Succeeded);
+        full.Dispose();
+
+        Assert.All(await Task.WhenAll(waiting), length => Assert.Equal(Large.Length, length));
+    }
+
+    [Fact]
+    public async Task Large_requests_wait_in_a_bounded_queue_and_only_admitted_ones_execute()
+    {
+        using MemoryReservation full = Fill(MemoryUse.Request);
+        Task[] puts = [.. Enumerable.Range(0, 40).Select(i =>
+            Kv.PutAsync(new() { Group = Group, Key = ByteString.CopyFrom((byte)i), Value = Large }).ResponseAsync)];
+        await UntilAsync(() => Memory.Waiting + puts.Count(put => put.IsFaulted) == puts.Length);
+        Assert.InRange(Memory.Waiting, 1, 32);
+        await Kv.PutAsync(new() { Group = Group, Key = Other });
+        bool[] wasRefused = [.. puts.Select(put => put.IsFaulted)];
+
+        full.Dispose();
+
+        for (int i = 0; i < puts.Length; i++)
+        {
+            await (wasRefused[i] ? RejectedAsync(RejectReason.Overloaded, puts[i]) : puts[i]);
+            Assert.NotEqual(wasRefused[i], (await Store.GetAsync(new[] { (byte)i })).Found);
+        }
+    }
+
+    [Fact]
+    public async Task A_write_without_room_is_rejected_before_its_deadline()
+    {
+        using MemoryReservation full = Fill(MemoryUse.Response);
+
+        Task write = Kv.TxnAsync(ReadAndWrite, deadline: DateTime.UtcNow.AddSeconds(5)).ResponseAsync;
+
+        await RejectedAsync(RejectReason.Overloaded, write);
+        Assert.False((await Store.GetAsync(Other.Memory)).Found);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_request_that_would_expand_beyond_the_budget_is_refused_undecoded(bool isCompressed)
+    {
+        BatchRequest batch = new() { Group = Group, Operations = { Enumerable.Repeat(new Operation(), 200_000) } };
+        Metadata headers = isCompressed ? new() { { "grpc-internal-encoding-request", "gzip" } } : [];
+
+        string message = await RejectedAsync(RejectReason.InvalidArgument, Kv.BatchAsync(batch, headers).ResponseAsync);
+
+        Assert.Contains("once decoded", message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Renewals_and_status_pass_when_too_many_calls_are_open()
+    {
+        long lease = (await Store.GrantLeaseAsync(TimeSpan.FromMinutes(5))).Id;
+        long others = Memory.Calls.LimitBytes / 8 * (int)CallPriority.Ordinary;
+        Memory.Calls.Add(others);
+
+        await RejectedAsync(RejectReason.Overloaded, Kv.PutAsync(new() { Group = Group, Key = Other }).ResponseAsync);
+        Assert.NotNull(await Store.KeepAliveAsync(lease));
+        Assert.Equal(1, (await Kv.StatusAsync(new())).NodeId);
+        Task<KeyValueReadResult> retried = Store.GetAsync(Other.Memory).AsTask();
+        await UntilAsync(() => Memory.Refusals > 2);
+        Memory.Calls.Remove(others);
+
+        Assert.False((await retried).Found);
+    }
+
+    [Fact]
+    public async Task Stalled_readers_and_senders_lose_their_memory_to_waiting_calls()
+    {
+        using RawHttp2Client stalled = new();
+        await stalled.ConnectAsync(_cluster.Transports[1].Address!.Port);
+        GetRequest get = new() { Group = Group, Key = Key };
+        await stalled.CallAsync("/replication.v1.KeyValue/Put", Header(4 << 20), ends: false);
+        for (int i = 0; i < 5; i++)
+        {
+            byte[] body = [.. Header(get.CalculateSize()), .. get.ToByteArray()];
+            await stalled.CallAsync("/replication.v1.KeyValue/Get", body);
+        }
+
+        await UntilAsync(() => Memory.UsedBytes == 18 << 20);
+
+        // Without a deadline they would be refused before the silent connection times out.
+        await Task.WhenAll(
+            Kv.GetAsync(get).ResponseAsync,
+            Kv.PutAsync(new() { Group = Group, Key = Other, Value = Large }).ResponseAsync);
+
+        static byte[] Header(int length) => [0, .. BitConverter.GetBytes(IPAddress.HostToNetworkOrder(length))];
+    }
+
+    [Fact]
+    public async Task Watches_that_wait_or_lose_their_memory_deliver_every_revision_once()
+    {
+        for (int i = 0; i < 4; i++)
+        {
+            await Kv.PutAsync(new() { Group = Group, Key = Key, Value = i == 2 ? Other : Large });
+        }
+
+        ChangeQuery query = new(KeyRange.All) { FromRevision = _revision };
+        TaskCompletionSource resume = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task[] slow = [.. Enumerable.Range(0, 3).Select(_ => WatchAsync(resume.Task))];
+        await UntilAsync(() => Memory.UsedBytes > 9 << 20);
+
+        await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => WatchAsync(Task.CompletedTask)));
+        resume.SetResult();
+        await Task.WhenAll(slow);
+
+        async Task WatchAsync(Task pause)
+        {
+            using CancellationTokenSource patience = new(LoopbackCluster.Patience);
+            long next = _revision;
+            await foreach (var change in Store.WatchAsync(query, patience.Token).SelectMany(b => b.Changes).Take(5))
+            {
+                Assert.Equal(next++, change.Revision);
+                await pause;
+            }
+        }
+    }
+
+    private static Task UntilAsync(Func<bool> holds) => LoopbackCluster.UntilAsync(() => Task.FromResult(holds()));
+
+    private static async Task<string> RejectedAsync(RejectReason reason, Task call)
+    {
+        RpcException failure = await Assert.ThrowsAsync<RpcException>(() => call);
+        ReplicationError error = ErrorDetails.Find(failure) ?? throw failure;
+        Assert.Equal((WriteOutcome.Rejected, reason), (error.Outcome, error.Reason));
+        return failure.Status.Detail;
+    }
+
+    private MemoryReservation Fill(MemoryUse use)
+    {
+        MemoryReservation all = new(Memory, use);
+        all.Force(Memory.LaneOf(use, Large.Length)!.LimitBytes);
+        return all;
+    }
+}
