@@ -215,6 +215,8 @@ public sealed class DefaultMixTests(ITestOutputHelper log)
         >= Probe.ReplacedVoterReturned and <= Probe.HealingBlocked =>
             config is { SelfHealing: SelfHealingMode.On, Spares: > 0 },
         >= Probe.ReplicaDamaged and <= Probe.ReplicaRepaired => config.TableDamageMilliseconds > 0,
+        Probe.DamagedTablesDropped => config is { HasTightDisks: true, TableDamageMilliseconds: > 0 },
+        >= Probe.StaleTablesDropped and <= Probe.GrantInherited => config.HasTightDisks,
         >= Probe.ProducerRetryCommitted and <= Probe.RetentionReachedConsumer => config.Subject == SubjectKind.Streams,
         Probe.GroupGrown => config.PlacedReplicas > 1 && PlacementProfile.MayGrow(config.Seed),
         Probe.LostReplicaReplaced => config.IsPlaced && faults.Contains(FaultKind.Wipe),

@@ -90,6 +90,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (History, 3), (Mesh, 1), (Geo, 1), (Recovery, 1),
         (new("healing", HealingProfile.Draw), 2),
         (new("repair", TableFaults.Draw), 2),
+        (new("space", TightDisks.Draw), 1),
         (new("streams", StreamRun.Draw), 1),
         (new("encryption", SimulatedEncryption.Draw), 2),
         (new("placement", PlacementProfile.Draw), 2),
@@ -132,7 +133,8 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         Profile[] slots = [.. Mix.SelectMany(part => Enumerable.Repeat(part.Profile, part.Weight))];
         RandomStream random = new(seed, RandomPurpose.Mix);
         Profile profile = slots[random.Below(slots.Length)];
-        return profile.Draw(seed) is { Subject: SubjectKind.Store, HasCustomEngine: false } && random.Chance(0.75)
+        return profile.Draw(seed) is { Subject: SubjectKind.Store, HasCustomEngine: false, HasTightDisks: false }
+            && random.Chance(0.75)
             ? profile.WithRevisions() : profile;
     }
 

@@ -39,9 +39,17 @@ internal static class NodeConfigurationReader
         ("DataDirectory", key => options.DataDirectory = Text(key)),
         ("Join", key => options.Join = Flag(key)),
         ("StopApplicationOnFault", key => options.StopApplicationOnFault = Flag(key)),
-        ("Host", key => Bind(key, options.Host)),
+        ("Host", key => BindHost(key, options.Host)),
         ("Transport", key => Bind(key, options.Transport)),
         ("Members", key => Members(key, options.Transport.UsesTls).ToList().ForEach(options.Members.Add)));
+
+    // The binder also calls the setters of options that the section does not name.
+    private static void BindHost(IConfigurationSection section, ReplicaHostOptions host)
+    {
+        bool hasLogLimit = host.HasLogLimit || section.GetSection(nameof(host.LogBytesMax)).Exists();
+        Bind(section, host);
+        host.HasLogLimit = hasLogLimit;
+    }
 
     private static IEnumerable<ClusterMember> Members(IConfigurationSection section, bool usesTls) =>
         Entries(section).SelectMany(entry => entry.Value?.Contains('=', StringComparison.Ordinal) == true

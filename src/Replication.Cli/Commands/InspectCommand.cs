@@ -36,6 +36,14 @@ internal static class InspectCommand
     private static void Report(DataDirectoryInspection found)
     {
         DirectoryReport.Inspected(found);
+        if (found.IsDamaged && found.Findings.All(each => each.Kind != FileFindingKind.Damage || each.IsDropMark))
+        {
+            throw new NodeException(
+                ExitCode.Corrupted,
+                "This node has deleted a group's tables to make room for a new copy (see above); nothing was changed. "
+                    + "Start the node, and it copies the group from another member.");
+        }
+
         if (found.IsDamaged && found.Findings.All(each => each.Kind != FileFindingKind.Damage || IsRepairable(each)))
         {
             throw new NodeException(

@@ -30,6 +30,7 @@ internal sealed record Diagnosis(
             .Concat(PlacementRules.Check(before, after, groups))
             .Concat(RecordRules.Check(before, after, groups))
             .Concat(QuotaRules.Check(before, after, horizon))
+            .Concat(SpaceRules.Check(after))
             .Concat(BackupRules.Check(after))
             .Concat(comparisons.SelectMany(DataRules.Check))
             .GroupBy(finding => (finding.Evidence, finding.Remedy))

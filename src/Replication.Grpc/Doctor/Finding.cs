@@ -27,6 +27,7 @@ internal enum FindingKind
     LaggingLink,
     MemoryQuota,
     DiskQuota,
+    CatchUpSpace,
     ClockSkew,
     ClockJump,
     ExpiringCertificate,

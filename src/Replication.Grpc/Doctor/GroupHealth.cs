@@ -43,7 +43,12 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
 
     /// <summary>Gets the damage that a member reports in its replica; null if none.</summary>
     public string? DamageOf(int node) =>
-        after.Find(node)?.Group(Name)?.Status.Damage is { Length: > 0 } damage ? damage : null;
+        after.Find(node)?.Group(Name) is { HasDroppedTables: false, Status.Damage: { Length: > 0 } damage }
+            ? damage
+            : null;
+
+    /// <inheritdoc cref="SpaceRules.Shortage"/>
+    public Finding? ShortageOf(int node) => SpaceRules.Shortage(after.Find(node), view);
 
     /// <summary>Tells whether a member's application does not define the group.</summary>
     public bool IsDormantOn(int node) => after.Find(node) is { Report.Record: { } record } found
@@ -88,6 +93,7 @@ internal sealed class GroupHealth(Survey before, Survey after, GroupReport view)
         { Report: var report } when NodeRules.IsDiskHanging(report) => "has a hanging disk",
         _ when IsDormantOn(member.NodeId) => "does not define the group",
         { } node when !HasLeader && node.Group(Name) is null => "does not host the group",
+        { } node when node.Group(Name) is { HasDroppedTables: true } => "has deleted its copy",
         _ when DamageOf(member.NodeId) is not null => "is damaged",
         _ => IsCutOff(member.NodeId) ? "is cut off" : LagOf(member) is not null ? "is behind" : null,
     };

@@ -135,11 +135,17 @@ internal static class GroupRules
                 { Nodes = [node] };
             }
 
+            Finding? shortage = group.ShortageOf(node);
+            if (shortage is not null)
+            {
+                yield return shortage;
+            }
+
             if (group.DamageOf(node) is { } damage)
             {
                 yield return DataRules.Damage(node, damage);
             }
-            else if (group.LagOf(member) is var (reached, committed, age))
+            else if (shortage is null && group.LagOf(member) is var (reached, committed, age))
             {
                 bool needsSnapshot = group.View.Peers.Any(peer => peer.NodeId == node && peer.NeedsSnapshot);
                 yield return new(

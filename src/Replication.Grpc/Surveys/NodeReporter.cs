@@ -158,6 +158,10 @@ internal sealed class NodeReporter(
             Links = { geo?.Links.Select(LinkResponses.Of) ?? [] },
             IndexBytes = indexBytes,
             GrownBytes = grownBytes,
+            CopyBytes = group.Client.IsWitness ? 0 : group.Client.Snapshots?.CopyBytes ?? 0,
+            RefusedCopyBytes = group.Client.Snapshots?.RefusedBytes ?? 0,
+            AllowsDroppingTables = group.Client.Repair is { Grants.IsEnabled: true },
+            HasDroppedTables = group.Client.Repair is { Drop.IsDropped: true },
             Log = group.Client.IsWitness ? null : group.Log?.LocalInfo?.ToApi(),
 
             // After a restart, the upgrade may be among the entries that are not yet replayed.

@@ -212,6 +212,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets the mean time between two damaged files of an engine, in milliseconds; 0 for none.</summary>
     public long TableDamageMilliseconds { get; init; }
 
+    /// <summary>Gets whether members that need the group's state lack the room for a second copy.</summary>
+    public bool HasTightDisks { get; init; }
+
     /// <summary>Gets whether most nodes encrypt their files.</summary>
     public bool HasEncryption { get; init; }
 

@@ -99,6 +99,7 @@ internal static class SimulationRun
         cluster.Upgrade.Begin();
         cluster.Healing.Begin();
         new TableFaults(cluster).ScheduleNext();
+        new TightDisks(cluster).Step();
         if (cluster.Config.IsPlaced)
         {
             new PlacementOperator(cluster, plan).Step();
@@ -128,6 +129,7 @@ internal static class SimulationRun
     {
         cluster.Healing.AwaitRest();
         cluster.Repairs.AwaitRepairs();
+        cluster.Repairs.Drops?.AwaitReturn();
         cluster.Encryption.AwaitSweeps();
         if (!CatchUp(cluster))
         {

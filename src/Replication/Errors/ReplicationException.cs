@@ -58,6 +58,9 @@ public sealed class StorageCorruptedException : ReplicationException
 
     /// <summary>Gets whether the damage is in a table of the built-in engine, and so affects one replica.</summary>
     internal bool IsInTable { get; init; }
+
+    /// <summary>Gets whether the replica has deleted its tables on purpose, to make room for a peer's.</summary>
+    internal bool IsDropMark { get; init; }
 }
 
 /// <summary>A data directory can't be used as asked: not initialized, in use, of another node or cluster, or put back

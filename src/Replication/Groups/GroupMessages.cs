@@ -32,7 +32,7 @@ internal static class GroupMessages
                 group.Proposals.Forwarder.Observe(raft.Message);
                 group.Step(new MessageReceived(admitted), raft.EntrySpan);
                 break;
-            case RepairReport or RepairEntries:
+            case RepairReport or RepairEntries or DropMessage:
                 group.Repair?.Received(from, message);
                 break;
             case ResourceReport report:

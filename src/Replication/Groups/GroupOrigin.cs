@@ -52,7 +52,8 @@ internal sealed class GroupOrigin
     /// <summary>Gets whether a repair must replace the manifest. An engine without any file opens as a new one, so
     /// only the compacted log shows that loss.</summary>
     public bool HasLostManifest => Repairable is { } engine
-        && (engine.Store.IsStandIn || (engine.CheckpointId == LogId.Zero && Recovered.Base != LogId.Zero));
+        && (engine.Store.IsStandIn || engine.Store.Mark is not null
+            || (engine.CheckpointId == LogId.Zero && Recovered.Base != LogId.Zero));
 
     /// <summary>Gets the serial queue for state machine calls that may block; null to make them on the
     /// executor.</summary>
@@ -105,7 +106,7 @@ internal sealed class GroupOrigin
         // log continues.
         LogIndex checkpoint = !HasLostManifest ? Machine.CheckpointId.Index
             : Engine!.Store.IsStandIn ? new(long.MaxValue)
-            : Recovered.Base.Index;
+            : LogIndex.Max(Recovered.Base.Index, Engine.Store.Mark?.Index ?? LogIndex.Zero);
         Leftovers = new SnapshotFolder(Files, SnapshotDirectory).Recover(checkpoint);
         if (Leftovers.Whole is not { } snapshot)
         {

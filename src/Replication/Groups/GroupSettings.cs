@@ -63,7 +63,10 @@ internal sealed class GroupSettings
 
     public long LogBytesMax { get; init; } = 8L << 30;
 
-    /// <summary>Gets the size of the log above which no entry is kept for a member that does not respond.</summary>
+    /// <summary>Gets whether the log may exceed <see cref="LogBytesMax"/> for a member that is catching up.</summary>
+    public bool IsLogLimitSoft { get; init; }
+
+    /// <summary>Gets how much log is kept for a member that does not respond, however small the state is.</summary>
     public long MaxAbsentLogBytes { get; init; } = long.MaxValue;
 
     /// <summary>Gets the replay work, as the state machine estimates it, at which a checkpoint starts.</summary>

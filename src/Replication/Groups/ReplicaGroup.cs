@@ -85,7 +85,7 @@ internal sealed class ReplicaGroup : IDisposable
         Applying = new ApplyScheduler(_context, _log, _applier, pending);
         Checkpoints = new CheckpointScheduler(_context, _applier, _compactor);
         _compactions = _machine.Compaction is { } compaction ? new(_context, _applier, compaction) : null;
-        Repair = origin.Repairable is { } engine ? new(this, _context, _log, _applier, engine) : null;
+        Repair = origin.Repairable is { } engine ? new(this, _context, _log, _applier, engine, _machine) : null;
         Reads = new GroupReads(_context);
         Proposals = new GroupProposals(_context, origin, LogWriter, pending, Resources, new ProposalBackpressure(
             IsDamaged: () => IsDamaged,
@@ -219,7 +219,7 @@ internal sealed class ReplicaGroup : IDisposable
             Step(new ReadRequested(readId));
         }
 
-        if (_compactor.TryCompact(CheckpointId.Index, Snapshots.CompactionLimit, out LogIndex compacted))
+        if (_compactor.TryCompact(CheckpointId.Index, Snapshots, out LogIndex compacted))
         {
             Step(new Compacted(compacted));
         }

@@ -98,6 +98,7 @@ internal sealed class HostParts
         EntryCacheBytesMax = Options.EntryCacheBytesMax,
         CheckpointLogBytes = CheckpointShare(groups),
         LogBytesMax = Options.LogBytesMax,
+        IsLogLimitSoft = !Options.HasLogLimit,
         MaxAbsentLogBytes = Math.Max(MinAbsentLogBytes, 4 * Options.CheckpointLogBytes),
         MaxReplayBytes = Options.CheckpointLogBytes,
         ScrubInterval = Options.ScrubInterval,

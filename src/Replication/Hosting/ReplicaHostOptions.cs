@@ -223,10 +223,14 @@ public sealed class ReplicaHostOptions
     /// <summary>Gets or sets the bytes of retained log from which writes are Rejected(LogFull), because the disk is too
     /// slow to write a checkpoint. From half of it on, entries go although a member needs them: it gets a
     /// snapshot.</summary>
-    /// <remarks>For a member that does not respond, a group keeps at most 256 MiB or four times
-    /// <see cref="CheckpointLogBytes"/>, whichever is more.</remarks>
+    /// <remarks>For a member that does not respond, a group keeps 256 MiB, four times
+    /// <see cref="CheckpointLogBytes"/> or, while the disk has space, four times its state, whichever is most. Unless
+    /// this option is set, a leader exceeds it for a member that is catching up, while the disk has space.</remarks>
     /// <value>The default value is 8 GiB. At least four times <see cref="CheckpointLogBytes"/>.</value>
-    public long LogBytesMax { get; set; } = 8L << 30;
+    public long LogBytesMax { get; set => (field, HasLogLimit) = (value, true); } = 8L << 30;
+
+    /// <summary>Gets or sets whether <see cref="LogBytesMax"/> was set.</summary>
+    internal bool HasLogLimit { get; set; }
 
     /// <summary>Gets or sets how many bytes of disk are kept free: below it writes are Rejected(DiskFull).
     /// Deletes and trims are accepted down to a quarter of it.</summary>

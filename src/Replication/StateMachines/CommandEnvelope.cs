@@ -22,6 +22,12 @@ internal enum CommandKind : byte
 
     /// <summary>A client session is opened under a number that its proposer chose. Only in format 4.</summary>
     OpenBoundSession = 5,
+
+    /// <summary>A member gets the <see cref="DropGrant"/>, unless one is out. Only in format 5.</summary>
+    GrantDrop = 6,
+
+    /// <summary>The named <see cref="DropGrant"/> ends. Only in format 5.</summary>
+    EndDrop = 7,
 }
 
 /// <summary>The head of an entry's payload: the format's number, the kind, the kind's fields, all as MessagePack; then
@@ -33,6 +39,9 @@ internal readonly record struct CommandEnvelope
 
     /// <summary>The first byte for a kind that release 0.2 lacks. It would skip such a kind in format 1.</summary>
     public const byte UpgradedFormat = 4;
+
+    /// <summary>The first byte for a kind that release 0.3 lacks.</summary>
+    public const byte RecordedFormat = 5;
 
     /// <summary>The lowest number of a bound session. No log index reaches it.</summary>
     public const long MinBoundSession = 1L << 62;
@@ -48,6 +57,11 @@ internal readonly record struct CommandEnvelope
 
     /// <summary>Gets the timeout of a session to be opened.</summary>
     public long TimeoutMilliseconds { get; private init; }
+
+    /// <summary>Gets the grant that begins or ends.</summary>
+    public DropGrant? Grant { get; private init; }
+
+    public static CommandEnvelope ForGrant(CommandKind kind, DropGrant grant) => new() { Kind = kind, Grant = grant };
 
     public static CommandEnvelope ForCommand(RequestId request) => request.IsNone
         ? new CommandEnvelope { Kind = CommandKind.Command }
@@ -69,7 +83,8 @@ internal readonly record struct CommandEnvelope
     {
         envelope = default;
         command = default;
-        return payload.Span is [Format or UpgradedFormat, ..] && TryRead(payload, out envelope, out command);
+        return payload.Span is [Format or UpgradedFormat or RecordedFormat, ..]
+            && TryRead(payload, out envelope, out command);
     }
 
     /// <summary>Reads the head of a payload.</summary>
@@ -88,11 +103,11 @@ internal readonly record struct CommandEnvelope
             return false;
         }
 
-        if (payload.Span[0] is not (Format or UpgradedFormat))
+        if (payload.Span[0] is not (Format or UpgradedFormat or RecordedFormat))
         {
             throw new NewerFormatException(
-                $"An entry has payload format {payload.Span[0]}; this release supports formats {Format} and "
-                + $"{UpgradedFormat}. Upgrade this node.");
+                $"An entry has payload format {payload.Span[0]}; this release supports formats {Format}, "
+                + $"{UpgradedFormat} and {RecordedFormat}. Upgrade this node.");
         }
 
         try
@@ -119,7 +134,7 @@ internal readonly record struct CommandEnvelope
         CommandKind.CloseSession => MessagePackSize.OfInteger(Request.SessionId),
         CommandKind.OpenBoundSession =>
             MessagePackSize.OfInteger(TimeoutMilliseconds) + MessagePackSize.OfInteger(Request.SessionId),
-        _ => 0,
+        _ => Grant?.SizeBytes ?? 0,
     };
 
     public void Write(ref MessagePackWriter writer)
@@ -144,6 +159,7 @@ internal readonly record struct CommandEnvelope
                 writer.Write(Request.SessionId);
                 break;
             default:
+                Grant?.Write(ref writer);
                 break;
         }
     }
@@ -165,11 +181,12 @@ internal readonly record struct CommandEnvelope
         return buffer.Take();
     }
 
-    private byte OwnFormat => Kind == CommandKind.OpenBoundSession ? UpgradedFormat : Format;
+    private byte OwnFormat =>
+        Grant is not null ? RecordedFormat : Kind == CommandKind.OpenBoundSession ? UpgradedFormat : Format;
 
     private bool IsValid => Kind switch
     {
-        CommandKind.Command => true,
+        CommandKind.Command or CommandKind.GrantDrop or CommandKind.EndDrop => true,
         CommandKind.SessionCommand => Request is { SessionId: > 0, Sequence: > 0, AcknowledgedBelow: >= 0 }
             && Request.AcknowledgedBelow <= Request.Sequence,
         CommandKind.OpenSession => TimeoutMilliseconds >= SessionLimits.TimeoutMin.TotalMilliseconds
@@ -199,6 +216,7 @@ internal readonly record struct CommandEnvelope
                 TimeoutMilliseconds = reader.ReadInt64(),
                 Request = new RequestId(reader.ReadInt64(), 0, 0),
             },
+            CommandKind.GrantDrop or CommandKind.EndDrop => ForGrant(kind, DropGrant.Read(ref reader)),
             _ => new CommandEnvelope { Kind = kind },
         };
     }

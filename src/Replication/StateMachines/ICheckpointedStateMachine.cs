@@ -24,6 +24,9 @@ public interface ICheckpointedStateMachine : IDisposable
     /// is none.</summary>
     ReadOnlyMemory<byte> CheckpointAttachment { get; }
 
+    /// <summary>Gets the grant in the applied state, if one is out. Thread-safe.</summary>
+    internal DropGrant? Grant => null;
+
     /// <summary>Executes a committed command, in memory only.</summary>
     /// <param name="context">Position and log time of the entry; indexes rise, with gaps.</param>
     /// <param name="command">The command; valid during the call.</param>

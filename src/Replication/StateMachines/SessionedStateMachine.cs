@@ -20,10 +20,14 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     private const byte AttachmentFormat = 1;
     private const int MaxKeptBufferBytes = 16 << 10;
 
+    // While a grant is out, this byte and the grant come before the attachment's format.
+    private const byte GrantPrefix = 5;
+
     private readonly ICheckpointedStateMachine _machine;
     private readonly SessionLimits _limits;
     private ClientSessionTable _sessions;
     private ArrayBufferWriter<byte> _result = new();
+    private volatile DropGrant? _grant;
 
     /// <summary>Takes up the machine and the sessions of its newest checkpoint; owns the machine from now on.</summary>
     /// <exception cref="ReplicationException">What the checkpoint holds is not what this type stores.</exception>
@@ -32,7 +36,11 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         _machine = machine;
         _limits = limits ?? SessionLimits.Default;
         _sessions = ReadAttachment(machine.CheckpointId, machine.CheckpointAttachment, _limits, out _);
+        _grant = ReadGrant(machine.CheckpointAttachment);
     }
+
+    /// <inheritdoc/>
+    public DropGrant? Grant => _grant;
 
     /// <summary>Gets what is added to the index of a session's entry to make its id. Equal on all replicas.</summary>
     public long IdBase { get; init; }
@@ -92,7 +100,7 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     /// <inheritdoc/>
     public bool CanApply(ReadOnlyMemory<byte> command) =>
         CommandEnvelope.TryReadKnown(command, out CommandEnvelope envelope, out ReadOnlyMemory<byte> body)
-        && (envelope.Kind > CommandKind.SessionCommand || _machine.CanApply(body));
+        && envelope.Grant is null && (envelope.Kind > CommandKind.SessionCommand || _machine.CanApply(body));
 
     /// <inheritdoc/>
     public bool AddsData(ReadOnlyMemory<byte> command) => BodyOf(command) is { } body && _machine.AddsData(body);
@@ -138,15 +146,18 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
     {
         // Read before anything is changed: sessions that can't be read must not become durable.
         ClientSessionTable sessions = _sessions;
+        DropGrant? grant = null;
         IBackgroundWork work = _machine.CaptureInstall(path, (id, stored) =>
         {
             sessions = ReadAttachment(id, stored, _limits, out ReadOnlyMemory<byte> attachment);
+            grant = ReadGrant(stored);
             check?.Invoke(id, attachment);
         });
         return new StagedWork($"The installation of {path}", work.Run, () =>
         {
             work.Completed();
             _sessions = sessions;
+            _grant = grant;
         });
     }
 
@@ -199,6 +210,14 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
                 CommandResult.Write(isOpened ? CommandResultCode.SessionOpened : CommandResultCode.SessionsFull,
                     result);
                 break;
+            case CommandKind.GrantDrop:
+                _grant ??= envelope.Grant;
+                CommandResult.Write(CommandResultCode.Applied, result);
+                break;
+            case CommandKind.EndDrop:
+                _grant = _grant == envelope.Grant ? null : _grant;
+                CommandResult.Write(CommandResultCode.Applied, result);
+                break;
             default:
                 bool isClosed = _sessions.TryClose(envelope.Request.SessionId, context.Timestamp);
                 CommandResult.Write(isClosed ? CommandResultCode.SessionClosed : CommandResultCode.SessionExpired,
@@ -248,18 +267,32 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         }
     }
 
-    private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment) => WithSessions(attachment, _sessions);
+    private ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment) =>
+        WithSessions(attachment, _sessions, _grant);
 
     /// <summary>Adds a session table to a group's attachment.</summary>
-    public static ReadOnlyMemory<byte> WithSessions(ReadOnlyMemory<byte> attachment, ClientSessionTable sessions)
+    public static ReadOnlyMemory<byte> WithSessions(
+        ReadOnlyMemory<byte> attachment, ClientSessionTable sessions, DropGrant? grant = null)
     {
         var buffer = new ArrayBufferWriter<byte>(256 + attachment.Length);
         var writer = new MessagePackWriter(buffer);
+        if (grant is not null)
+        {
+            writer.Write(GrantPrefix);
+            grant.Write(ref writer);
+        }
+
         writer.Write(AttachmentFormat);
         writer.Write(attachment.Span);
         ClientSessionTableCodec.Write(ref writer, sessions);
         writer.Flush();
         return buffer.WrittenMemory;
+    }
+
+    private static DropGrant? ReadGrant(ReadOnlyMemory<byte> stored)
+    {
+        var reader = new StrictReader(stored);
+        return !stored.IsEmpty && reader.ReadByte() == GrantPrefix ? DropGrant.Read(ref reader) : null;
     }
 
     private static ClientSessionTable ReadAttachment(
@@ -275,6 +308,12 @@ internal sealed class SessionedStateMachine : ICheckpointedStateMachine
         {
             var reader = new StrictReader(stored);
             byte format = reader.ReadByte();
+            if (format == GrantPrefix)
+            {
+                _ = DropGrant.Read(ref reader);
+                format = reader.ReadByte();
+            }
+
             if (format != AttachmentFormat)
             {
                 throw new NewerFormatException(

@@ -10,6 +10,23 @@ internal static partial class PeerMessageForm
 {
     private const int RepairReportFields = HeadFields + 3;
     private const int RepairEntriesFields = HeadFields + 1;
+    private const int DropFields = HeadFields + 4;
+
+    private static void WriteDrop(ref MessagePackWriter writer, DropMessage message)
+    {
+        WriteHead(ref writer, PeerMessageKind.Drop, message.Group, DropFields);
+        writer.Write((byte)message.Step);
+        writer.Write(message.Term.Value);
+        writer.Write(message.Ticket);
+        writer.Write(message.AskedAt.Nanoseconds);
+    }
+
+    private static DropMessage ReadDrop(ref StrictReader reader, GroupId group) => new(
+        group,
+        (DropStep)ReadNotNegative(ref reader, "drop step", (long)DropStep.Returned),
+        ReadTerm(ref reader),
+        reader.ReadInt64(),
+        new(ReadNotNegative(ref reader, "time")));
 
     private static void WriteRepairReport(ref MessagePackWriter writer, RepairReport report)
     {

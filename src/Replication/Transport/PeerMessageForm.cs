@@ -37,6 +37,9 @@ internal static partial class PeerMessageForm
             case RepairEntries entries:
                 WriteRepairEntries(ref writer, entries);
                 break;
+            case DropMessage drop:
+                WriteDrop(ref writer, drop);
+                break;
             case HealthReport health:
                 WriteHealthReport(ref writer, health);
                 break;
@@ -95,6 +98,8 @@ internal static partial class PeerMessageForm
                 return ReadRepairReport(ref reader, group);
             case PeerMessageKind.RepairEntries:
                 return ReadRepairEntries(ref reader, group);
+            case PeerMessageKind.Drop:
+                return ReadDrop(ref reader, group);
             case PeerMessageKind.HealthReport:
                 return ReadHealthReport(ref reader, group);
             case PeerMessageKind.ForwardedProposalReply:
@@ -142,6 +147,7 @@ internal static partial class PeerMessageForm
             PeerMessageKind.ForwardedProposalReply => ProposalReplyFields,
             PeerMessageKind.RepairReport => RepairReportFields,
             PeerMessageKind.RepairEntries => RepairEntriesFields,
+            PeerMessageKind.Drop => DropFields,
             PeerMessageKind.ClockReport => ClockReportFields,
             PeerMessageKind.HealthReport => HealthReportFields,
             PeerMessageKind.SnapshotOffer => SnapshotOfferFields,

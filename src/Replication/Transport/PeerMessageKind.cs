@@ -28,5 +28,6 @@ internal enum PeerMessageKind : byte
     TracedProposal = 48,
     RepairReport = 49,
     RepairEntries = 50,
+    Drop = 51,
     Recovery = 60,
 }

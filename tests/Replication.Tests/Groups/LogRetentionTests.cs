@@ -12,29 +12,13 @@ public sealed class LogRetentionTests
 {
     private const int Limit = 64 << 10;
     private const int EntryBytes = 4000;
-    private readonly SteppedCluster _cluster;
-    private readonly SteppedNode _leader;
-    private readonly SteppedNode _behind;
+    private const int Reserve = 1 << 30;
+    private SteppedCluster _cluster = null!;
+    private SteppedNode _leader = null!;
+    private SteppedNode _behind = null!;
     private long _readBytes;
 
-    public LogRetentionTests()
-    {
-        _cluster = new(
-            settings: boot => new GroupSettings
-            {
-                BootId = boot,
-                CheckpointLogBytes = Limit / 4,
-                TrailingEntries = 1,
-                MaxAbsentLogBytes = Limit,
-            },
-            disks: (_, disk) => new InterceptingFileSystem(disk, _ => { })
-            {
-                HasRead = (path, bytes) => _readBytes += path.StartsWith("wal", StringComparison.Ordinal) ? bytes : 0,
-            });
-        _leader = _cluster.ElectLeader();
-        _behind = _cluster.Follower;
-        _cluster.RunFor(1);
-    }
+    public LogRetentionTests() => Start(8L << 30, isSoft: false);
 
     private bool CanCatchUpFromLog => _leader.Status.Raft.CompactedIndex <= _behind.Status.Raft.LastLogId.Index;
 
@@ -66,6 +50,46 @@ public sealed class LogRetentionTests
 
         Assert.True(_leader.Status.CheckpointId.Index > _behind.Status.Raft.LastLogId.Index + 1);
         Assert.True(CanCatchUpFromLog);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_large_state_keeps_more_log_for_an_absent_member_until_space_or_its_multiple_ends(bool fillsDisk)
+    {
+        _leader.Machine.CheckpointBytes = 2 * Limit;
+        StopMember();
+        Write(6 * Limit);
+        Assert.True(CanCatchUpFromLog);
+
+        _leader.Disk.CapacityBytes = fillsDisk ? 2L * Reserve : 1L << 40;
+        Write(fillsDisk ? 0 : 3 * Limit);
+        _cluster.RunFor(3);
+
+        Assert.False(CanCatchUpFromLog);
+    }
+
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void Only_the_default_limit_yields_to_a_transfer_and_only_while_there_is_space(bool isSoft, bool hasSpace)
+    {
+        Start(4 * Limit, isSoft);
+        _leader.Disk.CapacityBytes = hasSpace ? 1L << 40 : 2L * Reserve;
+        StopMember();
+        Write(2 * Limit);
+        _cluster.Loses = (_, _, message) => message is SnapshotChunk;
+        _behind.Start();
+        Assert.True(_cluster.RunUntil(() => _leader.Group.Snapshots.IsCopying));
+        LogIndex sent = _leader.Group.Snapshots.CompactionLimit;
+
+        Write(10 * Limit);
+
+        Assert.Equal(isSoft && hasSpace, _leader.Status.Raft.CompactedIndex <= sent);
+        _cluster.Loses = (_, _, _) => false;
+        Assert.True(_cluster.RunUntil(() => _behind.Status.AppliedId == _leader.Status.AppliedId, 60));
+        Assert.True(_cluster.RunUntil(() => _leader.Status.LogBytes < Limit, 60));
     }
 
     [Fact]
@@ -141,6 +165,28 @@ public sealed class LogRetentionTests
         SnapshotOffer newer = new(_leader.Group.Id, new Term(term), new(new(new Term(5), new LogIndex(20)), 100, 2));
 
         Assert.Equal(replaces, incoming.IsReplacedBy(new NodeId(sender), newer, default, TimeSpan.FromSeconds(30)));
+    }
+
+    private void Start(long logBytesMax, bool isSoft)
+    {
+        _cluster = new(
+            settings: boot => new GroupSettings
+            {
+                BootId = boot,
+                CheckpointLogBytes = Limit / 4,
+                TrailingEntries = 1,
+                MaxAbsentLogBytes = Limit,
+                LogBytesMax = logBytesMax,
+                IsLogLimitSoft = isSoft,
+                Snapshots = new() { DiskReserveBytes = Reserve },
+            },
+            disks: (_, disk) => new InterceptingFileSystem(disk, _ => { })
+            {
+                HasRead = (path, bytes) => _readBytes += path.StartsWith("wal", StringComparison.Ordinal) ? bytes : 0,
+            });
+        _leader = _cluster.ElectLeader();
+        _behind = _cluster.Follower;
+        _cluster.RunFor(1);
     }
 
     private void StopMember()

@@ -18,6 +18,8 @@ public sealed class CommandEnvelopeTests
         ("open-session", CommandEnvelope.ForOpening(TimeSpan.FromHours(1)), []),
         ("open-session-longest", CommandEnvelope.ForOpening(SessionLimits.TimeoutMax), []),
         ("close-session", CommandEnvelope.ForClosing(70_000), []),
+        ("grant-drop", CommandEnvelope.ForGrant(CommandKind.GrantDrop, new(new(3), 70_000)), []),
+        ("end-drop", CommandEnvelope.ForGrant(CommandKind.EndDrop, new(new(3), 70_000)), []),
     ];
 
     [Fact]

@@ -122,6 +122,7 @@ internal static class PeerMessageSamples
             From = new(1), To = new(2), Term = new(3), PrevLogId = default, LastIndex = default, CommitIndex = default,
         };
         yield return ("repair-entries", new RepairEntries(new RaftPeerMessage(new(7), committed, [])));
+        yield return ("drop", new DropMessage(new(7), DropStep.Granted, new(4), 70_000, new(9)));
         yield return ("health-report", new HealthReport(
             leaders: 3, TimeSpan.FromMilliseconds(2), acceptsLeaders: true, HealingActivity.Waiting, heard: [2, 4]));
         yield return ("catalog", new CatalogMessage([1, 2, 7, 0, 0xc4, 0, 0]));

@@ -25,6 +25,8 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
 
     public ReadOnlyMemory<byte> CheckpointAttachment => machine.CheckpointAttachment;
 
+    public DropGrant? Grant => machine.Grant;
+
     public long UnwrittenBytes => machine.UnwrittenBytes;
 
     public long ReplayBytes => machine.ReplayBytes;
@@ -88,6 +90,12 @@ internal sealed class ObservedMachine(ICheckpointedStateMachine machine, GroupRe
         if (_engine?.Limiter.Spills != spills)
         {
             CheckSpill(context.Id, published);
+        }
+
+        if (command.Span is [CommandEnvelope.RecordedFormat, ..])
+        {
+            oracle.Proposals.Proposed(StateHash.Of(command.Span));
+            node.Cluster.Repairs.Drops?.Applied(context.Id.Index, machine.Grant);
         }
 
         oracle.Applied(node.Number, context.Id, context.Timestamp, command.Span, _result.WrittenSpan);

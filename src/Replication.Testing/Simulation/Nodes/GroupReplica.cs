@@ -40,6 +40,11 @@ internal sealed class GroupReplica
         Subject = of.IsCatalog
             ? new SimulatedCatalog(this, files)
             : node.Cluster.Subject.Open(this, config, files, records);
+        if (config.HasTightDisks)
+        {
+            (Subject.Duties?.Gate.Level ?? Subject.LogDuties?.Level)?.Recorded = Primitives.ClusterLevel.Record;
+        }
+
         SessionedStateMachine sessioned = new(Subject.Machine);
         _sessions = () => sessioned.Sessions;
         _tables = (sessioned.Compaction as EngineCompaction)?.Engine;
@@ -146,6 +151,7 @@ internal sealed class GroupReplica
         EntryCacheBytesMax = config.EntryCacheBytesMax,
         CheckpointLogBytes = config.CheckpointLogBytes,
         LogBytesMax = config.LogBytesMax,
+        IsLogLimitSoft = config.HasTightDisks && config.Seed % 3 == 0,
         ScrubInterval = TimeSpan.FromMilliseconds(config.ScrubIntervalMilliseconds),
         TrailingEntries = config.TrailingEntries,
         MergedBytesMax = 1 << (config.PageSizeBits - 1),

@@ -348,6 +348,18 @@ internal enum Probe
     /// <summary>A damaged replica served again.</summary>
     ReplicaRepaired,
 
+    /// <summary>A member behind the log deleted its tables to make room for the group's state.</summary>
+    StaleTablesDropped,
+
+    /// <summary>A damaged replica did so.</summary>
+    DamagedTablesDropped,
+
+    /// <summary>A node started while its tables were deleted.</summary>
+    StartedWithoutTables,
+
+    /// <summary>The leader changed while a member's tables were deleted.</summary>
+    GrantInherited,
+
     /// <summary>A producer's retry resolved a batch whose outcome was unknown.</summary>
     ProducerRetryCommitted,
 

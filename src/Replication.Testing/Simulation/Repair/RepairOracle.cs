@@ -18,6 +18,8 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
     private const int MaxRepairSeconds = 300;
     private readonly Dictionary<(int Node, int Group), LogIndex> _damagedAt = [];
 
+    public DropOracle? Drops { get; } = cluster.Config.HasTightDisks ? new(cluster) : null;
+
     /// <summary>Tells whether a node runs, and has no damage, whether it has found it or not.</summary>
     public static bool IsIntact(SimulatedNode node) => node.Process is { } process && process.Replicas.All(replica =>
         replica.Group.Repair is not { } repair
@@ -34,6 +36,7 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
             return;
         }
 
+        Drops?.Watch(replica, repair);
         repair.Started += () =>
         {
             cluster.Write($"{node.Number} is damaged: {repair.Damage!.Message}");
@@ -41,7 +44,7 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
             _damagedAt.TryAdd(KeyOf(replica), replica.Group.AppliedId.Index);
 
             // A repair would otherwise hide a bug that loses a file.
-            if (cluster.Config.TableDamageMilliseconds == 0 && !node.Disk.IsDamaged
+            if (cluster.Config.TableDamageMilliseconds == 0 && !node.Disk.IsDamaged && !repair.Drop.IsDropped
                 && node.Disk.HitsOf(DiskFault.ReadError) == 0)
             {
                 replica.Of.Oracle.Violate("unexpected-damage", $"node {node.Number}: {repair.Damage.Message}");
@@ -58,6 +61,7 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
     public void TurnEnded(GroupReplica replica)
     {
         int node = replica.Process.Node.Number;
+        Drops?.TurnEnded(replica);
         if (replica.Group.Repair is { IsActive: true } repair)
         {
             CheckDamaged(replica, repair);

@@ -27,7 +27,7 @@ internal sealed class RollingUpgrade : SimulationActor
     /// it.</summary>
     public bool Holds(SimulatedNode node) =>
         _cluster.Config.Seed % 4 == 3 && node.Boots == 0
-        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false };
+        && _cluster.Config is { HasEtcdClients: false, IsPlaced: false, HasTightDisks: false };
 
     /// <summary>Gets what a starting replica knows of the cluster's level. A third of the seeds never has the record,
     /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>

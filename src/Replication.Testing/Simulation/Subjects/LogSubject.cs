@@ -37,8 +37,9 @@ internal sealed class LogSubject : SimulationSubject
         TimeSpan sessionTimeout = TimeSpan.FromMilliseconds(config.SessionTimeoutMilliseconds);
         if (Links?.Invoke(replica.Process) is not { } environment)
         {
+            LogDuties? gate = config.HasTightDisks ? new(machine, new(replica.Process.Node.Number), () => 1, 1) : null;
             return new Replica(
-                replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), duties: null);
+                replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), gate);
         }
 
         SimulatedNode node = replica.Process.Node;

@@ -1,4 +1,5 @@
 using Replication.Diagnostics;
+using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 
@@ -7,9 +8,17 @@ namespace Replication.Groups.Persistence;
 /// <summary>Drops the entries of a group's log that a checkpoint covers, and tracks whether the log is full.</summary>
 internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitness)
 {
+    // A start reads the whole log, and beyond this multiple of the state a snapshot is much cheaper than a replay.
+    private const int AbsentLogPerState = 4;
+
     private readonly LaggingMembers _lagging = new();
     private bool _isDue;
     private bool _isFull;
+    private (LogIndex After, LogIndex Last, long Bytes) _covered;
+
+    // The log takes at most half of the space that is left once the reserve is set aside twice.
+    private bool HasSpace => group.Turn.Disk.AvailableBytes is var free
+        && (free < 0 || (free - log.RecordBytes) / 2 >= group.Settings.Snapshots.DiskReserveBytes);
 
     /// <summary>Has the next <see cref="TryCompact"/> drop what it can, however little that is.</summary>
     public void CheckpointCompleted() => _isDue = true;
@@ -22,7 +31,8 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
         // once another follows it, so one as large as the limit would close the log for good.
         long limit = group.Settings.LogBytesMax;
         bool wasFull = _isFull;
-        _isFull = log.GivableBytes > (wasFull ? limit / 10 * 9 : limit);
+        long excess = log.GivableBytes - (wasFull ? limit / 10 * 9 : limit);
+        _isFull = excess > 0 && !(group.Settings.IsLogLimitSoft && excess <= CountCovered(checkpoint));
         if (_isFull && !wasFull)
         {
             group.Turn.Logger.LogIsFull(group.Name, log.Bytes, limit, checkpoint.Value);
@@ -37,25 +47,14 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
 
     /// <summary>Compacts the log if that is due.</summary>
     /// <param name="checkpoint">The last entry of the newest durable checkpoint.</param>
-    /// <param name="snapshotLimit">The entry after which receivers of a snapshot will need the log.</param>
+    /// <param name="snapshots">The transfers, whose receivers will need the log.</param>
     /// <param name="target">The last entry that was dropped.</param>
     /// <returns>Whether entries were dropped; the caller must then tell the core.</returns>
-    public bool TryCompact(LogIndex checkpoint, LogIndex snapshotLimit, out LogIndex target)
+    public bool TryCompact(LogIndex checkpoint, GroupSnapshots snapshots, out LogIndex target)
     {
         (GroupSettings settings, RaftView raft) = (group.Settings, group.Raft);
+        target = LogIndex.Min(checkpoint, FindUnneeded(checkpoint, snapshots));
         bool isFull = CheckFull(checkpoint);
-        target = checkpoint;
-        LogIndex unneeded = _lagging.Observe(raft, checkpoint, group.Turn.Now);
-        long keptMax = group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax / 2;
-        if (!isWitness && log.GivableBytes <= keptMax && !group.Turn.Memory.MustShortenLog(log.PositionBytes))
-        {
-            // While the log is short, keep what lagging members need, so that they catch up without another snapshot.
-            bool isLong = log.RecordBytes > settings.MaxAbsentLogBytes
-                || group.Turn.Memory.Positions.IsExceededBy(log.PositionBytes);
-            LogIndex floor = LogIndex.Max(raft.Status.CompactionFloor, isLong ? unneeded : LogIndex.Zero);
-            target = LogIndex.Min(target, LogIndex.Min(floor, snapshotLimit));
-        }
-
         long trailing = Math.Min(settings.TrailingEntries, settings.TrailingBytesMax / log.MeanEntryBytes);
         target = LogIndex.Min(target + -(isFull ? 0 : trailing), raft.Status.DurableIndex + -1);
         if (target <= log.Base.Index || !(_isDue || isFull || target - log.Base.Index >= trailing))
@@ -67,8 +66,55 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
         LogId newBase = new(raft.TermAt(target), target);
         byte[] membership = MembershipCodec.Write(raft.MembershipAt(target));
         group.Turn.Batch.Wal.Compact(group.Id, newBase, membership, log.FirstNeeded(target.Next()));
+        (LogIndex oldBase, long oldBytes) = (log.Base.Index, log.Bytes);
         log.Compact(newBase);
+        if (_covered.After == oldBase && _covered.Last >= target)
+        {
+            _covered = (target, _covered.Last, _covered.Bytes - (oldBytes - log.Bytes));
+        }
+
         group.Turn.Logger.LogCompacted(group.Name, target.Value, log.Bytes);
         return true;
+    }
+
+    // Finds the last entry that is not kept for another member.
+    private LogIndex FindUnneeded(LogIndex checkpoint, GroupSnapshots snapshots)
+    {
+        GroupSettings settings = group.Settings;
+        LogIndex lagging = _lagging.Observe(group.Raft, checkpoint, group.Turn.Now);
+        if (isWitness || group.Turn.Memory.MustShortenLog(log.PositionBytes))
+        {
+            return checkpoint;
+        }
+
+        LogIndex floor = group.Raft.Status.CompactionFloor;
+        LogIndex responding = LogIndex.Min(LogIndex.Max(floor, lagging), snapshots.CompactionLimit);
+        if (log.GivableBytes > (group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax / 2))
+        {
+            // Without these entries, a member would finish its transfer only to need another.
+            bool isUsed = snapshots.IsCopying || responding >= log.Base.Index;
+            return settings.IsLogLimitSoft && isUsed && HasSpace ? responding : checkpoint;
+        }
+
+        // After a start, the floor is zero until all members have responded.
+        bool keepsForAbsent = log.RecordBytes <= settings.MaxAbsentLogBytes
+            || (log.RecordBytes / AbsentLogPerState <= snapshots.StateBytes && HasSpace
+                && (floor >= log.Base.Index || floor == LogIndex.Zero));
+        return keepsForAbsent && !group.Turn.Memory.Positions.IsExceededBy(log.PositionBytes)
+            ? LogIndex.Min(floor, responding)
+            : responding;
+    }
+
+    // Adds up the payloads that a checkpoint covers. They are kept only for other members, so they never stop writes.
+    private long CountCovered(LogIndex checkpoint)
+    {
+        _covered = _covered.After == log.Base.Index ? _covered : (log.Base.Index, log.Base.Index, 0);
+        while (_covered.Last < LogIndex.Min(checkpoint, log.LastIndex))
+        {
+            _covered.Last = _covered.Last.Next();
+            _covered.Bytes += log.PayloadBytes(_covered.Last);
+        }
+
+        return _covered.Bytes;
     }
 }

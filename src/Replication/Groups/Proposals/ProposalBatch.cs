@@ -96,6 +96,12 @@ internal sealed class ProposalBatch(
             return null;
         }
 
+        if (proposal.Group.Repair?.Grants.Refusal(request.Leave()) is { } reason)
+        {
+            proposal.Reject(reason, group);
+            return null;
+        }
+
         _proposals.Add(proposal);
         return new ChangeMembership(request.Leave());
     }

@@ -33,7 +33,7 @@ internal sealed class ReplicaRecovery(ReplicaGroup replica, RaftCore core, Group
             | If(Raft.Role == RaftRole.Leader, ReplicaTraits.Leader)
             | If(core.IsEligible, ReplicaTraits.Eligible)
             | If(self is not null && last.Index.Value > blank, ReplicaTraits.Complete)
-            | If(replica.Repair is { IsActive: true }, ReplicaTraits.Damaged)
+            | If(replica.Repair is { Damage: not null }, ReplicaTraits.Damaged)
             | If(core.Config.CommitRule.Obstacle([alone]) is not null, ReplicaTraits.UnableAlone)
             | If(core.Config.CommitRule.Obstacle(survivors) is not null, ReplicaTraits.UnableWithSurvivors)
             | If(members.Members.Count > 0 && Raft.MembershipIndex == LogIndex.Zero, ReplicaTraits.HasFounders);

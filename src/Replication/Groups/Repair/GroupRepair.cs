@@ -35,11 +35,16 @@ internal sealed class GroupRepair
     private bool _isReadable;
     private bool _hasRefusedEntries;
 
-    public GroupRepair(ReplicaGroup replica, GroupContext group, GroupLog log, GroupApplier applier, LsmEngine engine)
+    public GroupRepair(
+        ReplicaGroup replica, GroupContext group, GroupLog log, GroupApplier applier, LsmEngine engine,
+        ICheckpointedStateMachine machine)
     {
         (_replica, _group, _log, _applier, Engine) = (replica, group, log, applier, engine);
         _scrub = new ScrubScheduler(group, engine);
         Peers = new RepairPeers(replica, group, log);
+        Drop = new TableDrop(replica, group, applier, this);
+        Grants = new DropGrants(replica, group, machine, engine);
+        _needed = engine.Store.Mark?.Index ?? LogIndex.Zero;
         engine.Store.Folder.Damaged += _ => group.Turn.Home.Post(new Alarm(replica));
     }
 
@@ -53,6 +58,10 @@ internal sealed class GroupRepair
 
     public RepairPeers Peers { get; }
 
+    public TableDrop Drop { get; }
+
+    public DropGrants Grants { get; }
+
     /// <summary>Gets why the replica does not serve; null if it does. Thread-safe.</summary>
     public StorageCorruptedException? Damage => Engine.Store.Folder.Damage ?? _damage;
 
@@ -62,7 +71,8 @@ internal sealed class GroupRepair
     /// <summary>Gets how often damage was found since the start. Thread-safe.</summary>
     public int Count { get; private set; }
 
-    public Instant Deadline => IsActive ? Instant.Min(_announceAt, _recheckAt) : _scrub.Deadline;
+    public Instant Deadline =>
+        Instant.Min(Drop.Deadline, IsActive ? Instant.Min(_announceAt, _recheckAt) : _scrub.Deadline);
 
     private Instant Now => _group.Turn.Now;
 
@@ -85,8 +95,12 @@ internal sealed class GroupRepair
         _recheck = isRepeated ? _recheck : (damage.File, Peers.Interval);
         (_announceAt, _warnAt, _recheckAt) = (Now, Now + WarningInterval, isRepeated ? Now + _recheck.Delay : Now);
         (_damage, _isReadable, _hasRefusedEntries) = (damage, false, false);
-        Count++;
-        _group.Turn.Logger.ReplicaDamaged(_group.Name, damage.Message);
+        if (!Drop.IsDropped)
+        {
+            Count++;
+            _group.Turn.Logger.ReplicaDamaged(_group.Name, damage.Message);
+        }
+
         _applier.Halt();
         RaiseNeeded();
         _replica.Step(new LeadershipSuspended(_group.Raft.Self, Instant.Never));
@@ -105,8 +119,10 @@ internal sealed class GroupRepair
             Finish();
         }
 
+        Drop.Run();
         if (_damage is not { } damage)
         {
+            Grants.Run();
             _scrub.Run();
             return;
         }
@@ -129,16 +145,28 @@ internal sealed class GroupRepair
     public void Received(NodeId from, PeerMessage message)
     {
         Check();
-        Peers.Received(from, message, IsActive ? _needed : null);
+        if (message is not DropMessage drop)
+        {
+            Peers.Received(from, message, IsActive ? _needed : null);
+        }
+        else if (drop.Term == _replica.Raft.CurrentTerm && _group.Raft.IsLeader)
+        {
+            Grants.Received(from, drop);
+        }
+        else if (drop.Term == _replica.Raft.CurrentTerm && from == _replica.Raft.Leader)
+        {
+            Drop.Received(from, drop);
+        }
     }
 
     /// <summary>Tells whether new commands must be dropped. The log cannot shrink without checkpoints, and must not
-    /// take the disk from the other groups.</summary>
+    /// take the disk from the other groups, or from the state for which the tables were dropped.</summary>
     public bool RefusesCommands()
     {
         GroupSettings settings = _group.Settings;
+        bool isTight = _group.Turn.IsDiskFull || Drop.IsDropped;
         if (!_applier.IsHalted || Peers.AwaitsCommit
-            || (_log.Bytes <= (_group.Turn.IsDiskFull ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax)
+            || (_log.Bytes <= (isTight ? 2 * settings.CheckpointLogBytes : settings.LogBytesMax)
                 && !_group.Turn.Memory.MustShortenLog(_log.PositionBytes)))
         {
             return false;
@@ -166,7 +194,7 @@ internal sealed class GroupRepair
     // The error may have been transient, or an operator may have put the file back.
     private void TryOwnFiles(StorageCorruptedException damage)
     {
-        if (!_applier.IsHalted || _applier.CheckpointId.Index < _log.Base.Index)
+        if (!_applier.IsHalted || Drop.IsDropped || _applier.CheckpointId.Index < _log.Base.Index)
         {
             _recheckAt = Instant.Never;
         }
@@ -212,7 +240,8 @@ internal sealed class GroupRepair
         if (Now >= _warnAt)
         {
             _warnAt = Now + WarningInterval;
-            string obstacle = _group.Turn.IsDiskFull ? "A repair needs free disk space."
+            string obstacle = _group.Turn.IsDiskFull || _replica.Snapshots.RefusedBytes > 0
+                ? "A repair needs free disk space."
                 : Peers.Source.IsNone ? $"No healthy member of release 0.3 or later with entry {_needed} responds."
                 : $"It waits for the state of node {Peers.Source}.";
             _group.Turn.Logger.StillDamaged(_group.Name, _log.Bytes, obstacle, damage.Message);

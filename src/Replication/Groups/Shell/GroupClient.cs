@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Replication.Errors;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
+using Replication.Groups.Snapshots;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
@@ -32,6 +33,9 @@ internal abstract class GroupClient
 
     /// <inheritdoc cref="ReplicaGroup.Repair"/>
     public virtual GroupRepair? Repair => null;
+
+    /// <summary>Gets the group's transfers. Use only the members that are thread-safe.</summary>
+    public virtual GroupSnapshots? Snapshots => null;
 
     /// <inheritdoc cref="ReplicaGroup.Presence"/>
     public virtual ReplicaPresence? Presence => null;

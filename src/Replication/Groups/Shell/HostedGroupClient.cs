@@ -3,6 +3,7 @@ using Replication.Diagnostics;
 using Replication.Groups.Moving;
 using Replication.Groups.Repair;
 using Replication.Groups.Scheduling;
+using Replication.Groups.Snapshots;
 using Replication.Raft.Primitives;
 using Replication.Raft.Quorums;
 
@@ -47,6 +48,8 @@ internal sealed class HostedGroupClient : GroupClient
     public override bool IsWitness => _group.IsWitness;
 
     public override GroupRepair? Repair => _group.Repair;
+
+    public override GroupSnapshots? Snapshots => _group.Snapshots;
 
     public override ReplicaPresence? Presence => _group.Presence;
 

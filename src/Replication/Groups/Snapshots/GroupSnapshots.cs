@@ -57,6 +57,18 @@ internal sealed class GroupSnapshots : ISnapshotOwner
     /// <inheritdoc cref="SnapshotSender.CompactionLimit"/>
     public LogIndex CompactionLimit => _sender.CompactionLimit;
 
+    /// <inheritdoc cref="SnapshotSender.IsCopying"/>
+    public bool IsCopying => _sender.IsCopying;
+
+    /// <inheritdoc cref="SnapshotReceiver.RefusedBytes"/>
+    public long RefusedBytes => _receiver.RefusedBytes;
+
+    /// <summary>Gets about how large a snapshot of this replica is; 0 for a custom engine. Thread-safe.</summary>
+    public long StateBytes => _engine?.Store.FileBytes ?? _applier.Worker.Usage.CheckpointBytes;
+
+    /// <summary>Gets the disk space that receiving such a snapshot takes. Thread-safe.</summary>
+    public long CopyBytes => _engine?.PublishedMetadata?.Format >= GroupFormat.Upgraded ? StateBytes : 2 * StateBytes;
+
     /// <summary>Gets or sets the oldest state that may replace a damaged one. An installation clears it.</summary>
     public LogIndex? RepairFrom { get; set; }
 

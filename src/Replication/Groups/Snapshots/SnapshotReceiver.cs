@@ -26,6 +26,8 @@ internal sealed class SnapshotReceiver
     private readonly string _directory;
     private readonly ByteRate _rate;
     private IncomingSnapshot? _incoming;
+    private long _refusedBytes;
+    private (LogIndex Index, Instant Until) _refused;
 
     /// <param name="owner">The group.</param>
     /// <param name="turn">What the groups of an executor share.</param>
@@ -67,6 +69,10 @@ internal sealed class SnapshotReceiver
 
     public long ReceivedBytes => _incoming?.Window?.WrittenBytes ?? 0;
 
+    /// <summary>Gets the space above the reserve that a needed state takes, if it did not fit; otherwise 0.
+    /// Thread-safe.</summary>
+    public long RefusedBytes { get => Volatile.Read(ref _refusedBytes); private set => _refusedBytes = value; }
+
     /// <summary>A leader offers a snapshot.</summary>
     public void Received(NodeId from, SnapshotOffer offer)
     {
@@ -78,6 +84,7 @@ internal sealed class SnapshotReceiver
 
         if (_turn.IsDiskFull && _incoming is null)
         {
+            NoteRefused(offer.File, isShipment: offer.ManifestBytes > 0);
             return;
         }
 
@@ -132,6 +139,11 @@ internal sealed class SnapshotReceiver
     public void Run()
     {
         Deadline = Instant.Never;
+        if (RefusedBytes > 0 && (_refused.Index < _owner.NeededIndex || _turn.Now >= _refused.Until))
+        {
+            RefusedBytes = 0;
+        }
+
         if (_incoming is not { Stage: IncomingStage.Pulling or IncomingStage.Paused } incoming)
         {
             return;
@@ -140,6 +152,11 @@ internal sealed class SnapshotReceiver
         // The log came after all; or the half file takes room that the node needs to go on.
         if (incoming.File.Id.Index < _owner.NeededIndex || _turn.IsDiskFull)
         {
+            if (incoming is { Stage: IncomingStage.Pulling } && incoming.File.Id.Index >= _owner.NeededIndex)
+            {
+                NoteRefused(incoming.File, isShipment: incoming.Shipment is not null);
+            }
+
             Drop();
             return;
         }
@@ -183,6 +200,13 @@ internal sealed class SnapshotReceiver
 
     private void Forget() => _incoming = null;
 
+    // A logical snapshot is written again when it is installed.
+    private void NoteRefused(in SnapshotFileId file, bool isShipment)
+    {
+        RefusedBytes = isShipment ? file.LengthBytes : 2 * file.LengthBytes;
+        _refused = (file.Id.Index, _turn.Now + _settings.SilenceMax);
+    }
+
     private void Begin(in SnapshotFileId file)
     {
         var incoming = new IncomingSnapshot(file);
@@ -204,6 +228,7 @@ internal sealed class SnapshotReceiver
         if (offset is not { } begin)
         {
             _turn.Disk.CountRefusedCopy();
+            NoteRefused(incoming.File, isShipment: false);
             _turn.Logger.SnapshotHasNoRoom(_owner.Name, incoming.File.LengthBytes, _settings.DiskReserveBytes);
             _incoming = null;
             return;
@@ -211,6 +236,7 @@ internal sealed class SnapshotReceiver
 
         incoming.Stage = IncomingStage.Pulling;
         incoming.NotedBytes = begin;
+        RefusedBytes = 0;
         incoming.Window = new RangeWindow(
             incoming.File.LengthBytes, begin, _settings.ChunkBytes, _settings.ChunksInFlightMax);
         CheckIfComplete(incoming);
@@ -254,6 +280,7 @@ internal sealed class SnapshotReceiver
             {
                 long keptBytes = file.LengthBytes - shipment.ManifestBytes - shipment.MissingBytes;
                 _turn.Logger.ShipmentPlanned(_owner.Name, shipment.MissingBytes, keptBytes);
+                RefusedBytes = 0;
                 incoming.Stage = IncomingStage.Pulling;
                 incoming.Window = new RangeWindow(
                     file.LengthBytes, 0, _settings.ChunkBytes, _settings.ChunksInFlightMax, shipment.NextNeeded);
@@ -329,6 +356,7 @@ internal sealed class SnapshotReceiver
             else if (!hasSpace)
             {
                 _turn.Disk.CountRefusedCopy();
+                NoteRefused(incoming.File, isShipment: true);
                 _turn.Logger.ShipmentHasNoRoom(_owner.Name, incoming.File.LengthBytes, _settings.DiskReserveBytes);
                 Drop();
             }

@@ -35,6 +35,7 @@ internal sealed class SnapshotSender
     private Instant _heardAt;
     private Instant _readAt;
     private Instant _writeAt;
+    private bool _isFetched;
 
     /// <param name="owner">The group.</param>
     /// <param name="turn">What the groups of an executor share.</param>
@@ -59,6 +60,9 @@ internal sealed class SnapshotSender
     /// index if nobody does.</summary>
     public LogIndex CompactionLimit =>
         _followers.Count == 0 ? new LogIndex(long.MaxValue) : _writing ?? _file?.Id.Index ?? _owner.AppliedId.Index;
+
+    /// <summary>Gets whether a member has fetched data of the current file, and so has room for it.</summary>
+    public bool IsCopying => _isFetched && _file is not null;
 
     private bool IsDamaged => _owner.Store?.Folder.Damage is not null;
 
@@ -163,6 +167,7 @@ internal sealed class SnapshotSender
 
         // A receiver without space fetches the manifest again and again, which is no progress.
         _readAt = request.Offset + length > shipment?.ManifestBytes ? _turn.Now : _readAt;
+        _isFetched |= request.Offset + length > (shipment?.ManifestBytes ?? 0);
         _worker.Post(
             "Reading a snapshot to be sent",
             () =>
@@ -288,7 +293,7 @@ internal sealed class SnapshotSender
 
     private void Ready(SnapshotFileId file)
     {
-        (_file, _writing, _heardAt, _readAt) = (file, null, _turn.Now, _turn.Now);
+        (_file, _writing, _heardAt, _readAt, _isFetched) = (file, null, _turn.Now, _turn.Now, false);
         _turn.Logger.SnapshotOffered(_owner.Name, file.Id.Index.Value, file.LengthBytes);
         foreach (Follower follower in _followers)
         {

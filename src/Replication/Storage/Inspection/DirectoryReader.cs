@@ -112,7 +112,8 @@ internal sealed class DirectoryReader(IFileSystem files)
         }
         catch (StorageCorruptedException error)
         {
-            _findings.Add(new FileFinding(FileFindingKind.Damage, error.File, error.Offset, error.Message));
+            _findings.Add(
+                new(FileFindingKind.Damage, error.File, error.Offset, error.Message) { IsDropMark = error.IsDropMark });
         }
     }
 

@@ -5,7 +5,11 @@ namespace Replication.Storage.Inspection;
 /// <param name="File">The file, relative to the data directory.</param>
 /// <param name="Offset">Where in the file, in bytes.</param>
 /// <param name="Description">What is wrong there, with the values.</param>
-public sealed record FileFinding(FileFindingKind Kind, string File, long Offset, string Description);
+public sealed record FileFinding(FileFindingKind Kind, string File, long Offset, string Description)
+{
+    /// <inheritdoc cref="Errors.StorageCorruptedException.IsDropMark"/>
+    internal bool IsDropMark { get; init; }
+}
 
 /// <summary>How bad it is what an inspection found.</summary>
 public enum FileFindingKind

@@ -16,6 +16,8 @@ internal sealed class ManifestStore
     private volatile PinnedManifest _current;
     private Exception? _failure;
     private volatile string[]? _orphans;
+    private volatile DropMark? _mark;
+    private long _orphanBytes;
     private int _oldPins;
     private long _writtenBytes;
 
@@ -44,15 +46,26 @@ internal sealed class ManifestStore
     /// <summary>Gets whether an empty state stands in for a damaged manifest.</summary>
     public bool IsStandIn => _orphans is not null;
 
+    /// <summary>Gets the mark that is on disk in place of the manifest, if the tables were dropped.</summary>
+    public DropMark? Mark => _mark;
+
+    /// <summary>Gets the space that <see cref="Drop"/> would free.</summary>
+    public long DroppableBytes => _mark is not null ? 0 : IsStandIn ? _orphanBytes : FileBytes;
+
     /// <summary>Reads the manifest of a directory, and changes nothing.</summary>
     /// <returns>Null if the directory has no state of this engine.</returns>
     /// <exception cref="StorageCorruptedException">It is damaged or lost.</exception>
     public static Manifest? Read(TableFolder folder)
     {
         IReadOnlyList<string> names = folder.Files.List(folder.Directory);
-        return names.Contains(ManifestForm.FileName)
-            ? ManifestForm.Read(AtomicFile.Read(folder.Files, PathIn(folder), ManifestForm.Version), folder)
-            : !names.Any(IsTable) ? null
+        if (names.Contains(ManifestForm.FileName))
+        {
+            byte[] content = AtomicFile.Read(
+                folder.Files, PathIn(folder), out int version, ManifestForm.Version, DropMark.Version);
+            return version == DropMark.Version ? throw DropMark.ErrorOf(folder) : ManifestForm.Read(content, folder);
+        }
+
+        return !names.Any(IsTable) ? null
             : throw new StorageCorruptedException(
                 PathIn(folder), 0, $"the manifest is missing. {StorageCorruptedException.WhatToDo}");
     }
@@ -102,9 +115,18 @@ internal sealed class ManifestStore
         }
         catch (StorageCorruptedException)
         {
+            if (DropMark.Read(folder) is { } mark)
+            {
+                return OpenDropped(folder, mark);
+            }
+
             string[] names = [.. folder.Files.List(folder.Directory).Where(IsTable)];
             long generation = names.Select(GenerationOf).Append(0).Max();
-            ManifestStore store = new(folder, new Manifest { Generation = generation }) { _orphans = names };
+            ManifestStore store = new(folder, new Manifest { Generation = generation })
+            {
+                _orphans = names,
+                _orphanBytes = names.Sum(name => LengthOf(folder, name)),
+            };
             store.ReportLost();
             return store;
         }
@@ -116,6 +138,19 @@ internal sealed class ManifestStore
     /// <summary>Records as damage that this is not the state that was last committed.</summary>
     public void ReportLost() =>
         Folder.Report(Folder.Generation, new(PathIn(Folder), 0, "the manifest is damaged or missing."));
+
+    /// <summary>Durably replaces the manifest by a mark, and then deletes all tables, even pinned ones. The replica
+    /// must be out of service. Only an installation can commit afterwards.</summary>
+    public void Drop()
+    {
+        lock (_commit)
+        {
+            DropMark mark = new(Current.Generation, Current.Id.Index);
+            mark.Write(Folder);
+            _mark = mark;
+            DeleteTables(Folder);
+        }
+    }
 
     public PinnedManifest Pin()
     {
@@ -144,7 +179,7 @@ internal sealed class ManifestStore
             }
 
             PinnedManifest before = _current;
-            if (edit(before.Manifest) is not { } next)
+            if (edit(before.Manifest) is not { } next || next.Generation == _mark?.Generation)
             {
                 return false;
             }
@@ -164,6 +199,7 @@ internal sealed class ManifestStore
                     _orphans ?? [],
                     name => Folder.Discard(Folder.Register(), FilePath.Combine(Folder.Directory, name)));
                 _orphans = null;
+                _mark = null;
             }
 
             Interlocked.Increment(ref _oldPins);
@@ -178,6 +214,42 @@ internal sealed class ManifestStore
     private static string PathIn(TableFolder folder) => FilePath.Combine(folder.Directory, ManifestForm.FileName);
 
     private static bool IsTable(string name) => name.EndsWith(TableFolder.Extension, StringComparison.Ordinal);
+
+    private static ManifestStore OpenDropped(TableFolder folder, DropMark mark)
+    {
+        // The last process may have been killed before the mark was synced, or within the installation.
+        folder.Files.SyncDirectory(folder.Directory);
+        IReadOnlyList<string> names = folder.Files.List(folder.Directory);
+        StagedFiles.UndoInstall(folder, names, new(names.Where(IsTable), StringComparer.Ordinal));
+        DeleteTables(folder);
+        ManifestStore store = new(folder, new Manifest { Generation = mark.Generation }) { _mark = mark };
+        folder.Report(mark.Generation, DropMark.ErrorOf(folder));
+        return store;
+    }
+
+    private static void DeleteTables(TableFolder folder)
+    {
+        foreach (string name in folder.Files.List(folder.Directory).Where(IsTable))
+        {
+            folder.Files.Delete(FilePath.Combine(folder.Directory, name));
+        }
+
+        folder.CloseHandles();
+        folder.Files.SyncDirectory(folder.Directory);
+    }
+
+    private static long LengthOf(TableFolder folder, string name)
+    {
+        try
+        {
+            using IFile file = folder.Files.Open(FilePath.Combine(folder.Directory, name), FileOpenMode.Existing);
+            return file.Length;
+        }
+        catch (ReplicationException error) when (error is StorageFailedException or StorageCorruptedException)
+        {
+            return 0;
+        }
+    }
 
     private void Write(Manifest next, Manifest before)
     {

@@ -91,6 +91,15 @@ internal sealed class TableFolder(IFileSystem files, string directory, BlockCach
         lock (_lock)
         {
             _damage = null;
+            CloseHandles();
+        }
+    }
+
+    /// <summary>Has each file opened again by its next read. A deleted file keeps its space while it is open.</summary>
+    public void CloseHandles()
+    {
+        lock (_lock)
+        {
             foreach (CachedFile file in _known.Values)
             {
                 cache.OpenFiles.Reopen(file);

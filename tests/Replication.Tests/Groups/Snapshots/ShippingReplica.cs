@@ -16,9 +16,11 @@ internal sealed class ShippingReplica
     public const int ChunkBytes = 500;
 
     private static readonly Term Term = new(3);
+    private readonly bool _isRepairable;
 
-    public ShippingReplica(TransferNetwork network, int id, SimulatedDisk? disk = null)
+    public ShippingReplica(TransferNetwork network, int id, SimulatedDisk? disk = null, bool isRepairable = false)
     {
+        _isRepairable = isRepairable;
         Disk = disk ?? new SimulatedDisk((ulong)id);
         OpenEngine();
         Node = network.Add(id, Disk, new SnapshotSettings
@@ -95,5 +97,5 @@ internal sealed class ShippingReplica
     }
 
     private void OpenEngine() => Engine = (LsmEngine)new LsmEngineFactory(TableSizes.Tiny)
-        .Open(Disk, new SegmentRecordLogFactory(), "state", new KeyValueEngineOptions());
+        .Open(Disk, new SegmentRecordLogFactory(), "state", new() { IsRepairedByOwner = _isRepairable });
 }
