@@ -26,6 +26,7 @@ internal static class NodeCommands
             members,
             Define("inspect", "Verify the data directory of a stopped node.", offline, InspectCommand.InspectAsync),
             Define("repair", "Remove incomplete writes left by a crash.", offline, InspectCommand.RepairAsync),
+            SalvageCommand.Create(offline),
             new Command("recover-quorum", "UNSAFE: let one node continue alone after permanent loss of quorum.")
                 .WithSettings([.. offline, "AcceptDataLoss"]).With(EpochOption.Option).WithConfig().WithHiddenSettings()
                 .Runs(parsed => RecoverQuorumCommand.ExecuteAsync(

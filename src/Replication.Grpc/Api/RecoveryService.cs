@@ -80,6 +80,7 @@ internal sealed class RecoveryService(MembershipApi membership, ApiErrors errors
         {
             result.Replacements.SelectMany(each => each.Backup?.Choice.Warnings ?? []).Distinct(),
             result.Repeated.Select(group => $"The last recovery already replaced '{group}', so it keeps its data."),
+            result.Run.Damage,
             result.Run.Unchecked.Select(
                 group => $"No survivor has the code of '{group}', so it was not checked. Run 'replication recover' "
                     + "again when they have."),

@@ -50,6 +50,19 @@ internal static class RecoveryPlanner
         $"Node {node} has the log of '{group}', but not its code. Start that node with a version of the application "
         + "that defines the group.";
 
+    /// <summary>Says which groups a plan leaves unavailable because of damage, and what can still save them.</summary>
+    public static IEnumerable<string> ExplainDamage(Survivors survivors, RecoveryPlan plan) =>
+        from planned in plan.Groups
+        where planned.Source.IsNone
+        join held in survivors.Groups on planned.Id equals held.Id
+        from replica in held.Replicas
+        where replica.Is(ReplicaTraits.Damaged)
+        select $"'{planned.Name}' is not recovered, because its replica on node {replica.Node} is damaged. To keep "
+            + "what is intact in it, stop that node and run 'replication salvage' first."
+            + (held.ChooseSource() is { } older
+                ? $" To continue from the older replica on node {older.Node}, name node {replica.Node} as lost too."
+                : "");
+
     private static GroupPlan PlanGroup(Survivors survivors, SurvivingGroup group, Membership? earlier)
     {
         GroupPlan plan = new(group.Id, group.Record.Name, survivors.NextGenerationOf(group));
@@ -68,12 +81,11 @@ internal static class RecoveryPlanner
             throw RuleRefusal(group);
         }
 
-        // The other replicas of an unplaced group keep their state, so it must be part of the new history.
+        // The other replicas of an unplaced group keep their state, so it must be part of the new history. If only a
+        // damaged one has it, this group waits for the operator, and the others go on.
         if (!plan.IsPlaced && !source.Holds(group.Committed))
         {
-            throw Refusal(
-                $"Node {group.Replicas.First(each => each.Committed == group.Committed).Node} has the newest replica "
-                + $"of '{plan.Name}', but it is damaged. Stop that node, and name it as lost too.");
+            return plan;
         }
 
         // The catalog's uncommitted entries could contradict what a survivor has heard from a later leader.

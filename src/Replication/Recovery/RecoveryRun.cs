@@ -45,6 +45,9 @@ internal sealed class RecoveryRun
     /// <inheritdoc cref="Survivors.Unchecked"/>
     public IReadOnlyList<string> Unchecked { get; private set; } = [];
 
+    /// <inheritdoc cref="RecoveryPlanner.ExplainDamage"/>
+    public IReadOnlyList<string> Damage { get; private set; } = [];
+
     public ClusterException? Failure { get; private set; }
 
     public IReadOnlyCollection<NodeId> Nodes => _nodes.Keys;
@@ -183,6 +186,7 @@ internal sealed class RecoveryRun
         IsResumed = isUnfinished && survivors.LastPlan is { } last && last.Lost.SetEquals(survivors.Lost)
             && progress.All(node => node.Number == last.Number);
         Plan = IsResumed ? survivors.LastPlan! : RecoveryPlanner.Plan(survivors, survivors.NextNumber);
+        Damage = [.. RecoveryPlanner.ExplainDamage(survivors, Plan)];
         CheckNames(survivors);
         IsNeedless = !isUnfinished && survivors.Lost.IsSubsetOf(survivors.Placement.LostNodes)
             && Plan.Groups.All(group => group.Source.IsNone

@@ -49,6 +49,11 @@ public sealed partial class FolderLayerTests
             .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
             "Replication.Parsing", "Replication.Access.AccessDeniedException", "Replication.Placement.Planning",
         ],
+        ["Replication.Salvage"] =
+        [
+            .. Groups, "Replication.Kv", "Replication.Log", "Replication.Geo", "Replication.Catalog",
+            "Replication.Backup", "Replication.Placement",
+        ],
         ["Replication.Kv"] =
         [
             .. Groups, "Replication.IKeyValueReader", "Replication.IKeyValueHistory", "Replication.IKeyValueStore",

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Replication.Hosting;
 using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Identity;
 using Replication.Storage.Records;
@@ -29,6 +30,8 @@ internal sealed class HostCluster : IAsyncDisposable
     public Action<ReplicaHostDefinition> Define { get; init; } = _ => { };
 
     public Func<ITransport, ITransport> WrapTransport { get; init; } = transport => transport;
+
+    public IKeyValueEngineFactory Engines { get; init; } = new LsmEngineFactory();
 
     public TimeProvider Time { get; set; } = TimeProvider.System;
 
@@ -88,6 +91,7 @@ internal sealed class HostCluster : IAsyncDisposable
             Directory = DataDirectory.Open(disk ?? _disks[id], Id, new NodeId(id)),
             Records = new SegmentRecordLogFactory(),
             Transport = WrapTransport(Network.CreateTransport(new NodeId(id))),
+            Engines = Engines,
             TimeProvider = Time,
             LoggerFactory = Loggers,
         };

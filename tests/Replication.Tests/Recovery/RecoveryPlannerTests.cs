@@ -51,8 +51,21 @@ public sealed class RecoveryPlannerTests
         Assert.True(Plan(learner with { Traits = ReplicaTraits.None })!.Source.IsNone);
     }
 
+    [Fact]
+    public void A_group_whose_newest_replica_is_damaged_is_left_out_and_explained()
+    {
+        ReplicaFacts damaged = Replica(1, All, Id(1, 9)) with { Traits = Sound | ReplicaTraits.Damaged };
+        Survivors survivors = Survey([damaged, Replica(2, All, Id(1, 5))]);
+
+        RecoveryPlan plan = RecoveryPlanner.Plan(survivors, 1);
+
+        Assert.Equal([false, true], plan.Groups.Select(group => group.Source.IsNone));
+        Assert.Matches(
+            "node 1 is damaged.*salvage.*older replica on node 2",
+            Assert.Single(RecoveryPlanner.ExplainDamage(survivors, plan)));
+    }
+
     [Theory]
-    [InlineData((int)ReplicaTraits.Damaged, "it is damaged")]
     [InlineData((int)ReplicaTraits.UnableAlone, "commit rule")]
     public void A_group_that_could_not_continue_is_refused(int trait, string reason)
     {

@@ -125,6 +125,15 @@ public sealed class QuorumRecovery
             DescribeLoss(group, text);
         }
 
+        foreach (GroupInspection group in Found.Groups.Where(IsDamaged))
+        {
+            text.Append(CultureInfo.InvariantCulture, $"""
+
+                DAMAGED: group {group.Name} stays unavailable. Choose another node, or run 'replication salvage'.
+
+                """);
+        }
+
         if (LostGroups.Count > 0)
         {
             text.Append(CultureInfo.InvariantCulture, $"""
@@ -140,6 +149,11 @@ public sealed class QuorumRecovery
         return text.ToString();
     }
 
+    /// <summary>Tells whether a finding keeps the whole node from starting, and not only one group.</summary>
+    internal static bool StopsNode(FileFinding finding) => finding.Kind == FileFindingKind.Damage
+        && !finding.File.EndsWith(Tables.TableFolder.Extension, StringComparison.Ordinal)
+        && FilePath.Name(finding.File) != Manifests.ManifestForm.FileName;
+
     private static QuorumRecovery Plan(DataDirectory directory, IEnumerable<string> groupNames)
     {
         if (directory.Self.IsWitness)
@@ -150,11 +164,11 @@ public sealed class QuorumRecovery
         }
 
         DataDirectoryInspection found = DataDirectoryInspection.Read(directory, groupNames);
-        if (found.Findings.FirstOrDefault(finding => finding.Kind == FileFindingKind.Damage) is { } damage)
+        if (found.Findings.FirstOrDefault(StopsNode) is { } damage)
         {
             throw new DataDirectoryException(
                 $"Cannot recover from this directory because it is damaged: {damage.Description} Recover from another "
-                    + "node's directory.");
+                    + "node's directory, or save what is intact in this one with 'replication salvage'.");
         }
 
         if (found.IsRecoveryDue)
@@ -188,4 +202,7 @@ public sealed class QuorumRecovery
                 """);
         }
     }
+
+    private bool IsDamaged(GroupInspection group) => Found.Findings.Any(finding =>
+        finding.Kind == FileFindingKind.Damage && FilePath.Parent(finding.File) == DirectoryLayout.StateOf(group.Id));
 }

@@ -55,7 +55,7 @@ internal readonly record struct RecordLogCheck(long BeginAddress, long EndAddres
         SegmentRecordLog.Open(files, OptionsOf(directory, found), new NoVisitor(), out _).Dispose();
     }
 
-    private static RecordLogOptions OptionsOf(string directory, LogState? state) => state is not { } found
+    public static RecordLogOptions OptionsOf(string directory, LogState? state) => state is not { } found
         ? new RecordLogOptions { Directory = directory }
         : new RecordLogOptions
         {

@@ -1,0 +1,238 @@
+using Replication.Backup.Restoring;
+using Replication.Errors;
+using Replication.Primitives;
+using Replication.Raft.Members;
+using Replication.Raft.Primitives;
+using Replication.Storage.Engine;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Storage.Inspection;
+using Replication.Storage.Manifests;
+using Replication.Storage.Migration;
+using Replication.Storage.Records;
+using Replication.Storage.Snapshots;
+using Replication.Storage.Tables;
+using Replication.Storage.Wal;
+
+namespace Replication.Salvage;
+
+/// <summary>What the groups of one salvage share.</summary>
+/// <param name="Source">The damaged directory, decrypted.</param>
+/// <param name="OldLog">Its write-ahead log.</param>
+/// <param name="Target">The new directory.</param>
+/// <param name="NewLog">Its write-ahead log.</param>
+/// <param name="Alone">The node as the only member.</param>
+/// <param name="Warnings">Collects the report's warnings.</param>
+internal sealed record SalvageContext(
+    IFileSystem Source, DamagedWal OldLog, IFileSystem Target, WriteAheadLog NewLog, Membership Alone,
+    List<string> Warnings);
+
+/// <summary>Saves one group: by a copy if its files allow that, and otherwise by a rebuild.</summary>
+/// <param name="context">The directories.</param>
+/// <param name="record">The group. Its kind is null if no file records it.</param>
+internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
+{
+    private const int BufferBytes = 4 << 20;
+
+    // Versions and session ids are log indexes. Those of lost entries must not come back.
+    private const long IndexGap = 1L << 40;
+
+    private readonly string _folder = DirectoryLayout.StateOf(record.Id);
+    private readonly SurvivingLog _log = context.OldLog.Groups.GetValueOrDefault(record.Id) ?? new();
+    private readonly GroupReport _report = new(record.Name);
+
+    /// <param name="catalog">For the catalog, a snapshot that can take its place; otherwise null.</param>
+    public GroupReport Run(byte[]? catalog)
+    {
+        LogId? checkpoint = Verify();
+        RecordLocation[] tail = _log.After(checkpoint ?? LogId.Zero, out bool isWhole);
+        isWhole &= checkpoint is not null || tail.Length > 0;
+        bool mayLackEntries = context.OldLog.MayLackEntries(_log);
+        if (catalog is not null && (!isWhole || mayLackEntries))
+        {
+            ReplaceCatalog(catalog);
+            return _report;
+        }
+
+        if (mayLackEntries)
+        {
+            _report.Losses.Add(new(LossKind.Writes));
+        }
+
+        // A log that reaches back to its first entry needs no checkpoint.
+        bool isCopied = isWhole && (checkpoint is not null || !mayLackEntries);
+        if (isCopied || !IsRebuildable(checkpoint))
+        {
+            Copy(checkpoint, tail, isWhole);
+        }
+        else
+        {
+            Rebuild();
+        }
+
+        return _report;
+    }
+
+    private LogId EndAfter(LogId checkpoint) => new(
+        new Term(Math.Max(_log.Term.Value, checkpoint.Term.Value) + 1),
+        new LogIndex(Math.Max(_log.Last, checkpoint.Index.Value) + IndexGap));
+
+    // Returns the entry from which the files let the log continue; null if they are damaged.
+    private LogId? Verify()
+    {
+        DirectoryReader reader = new(context.Source);
+        LogId? checkpoint = reader.ReadState(record.Id);
+        FileFinding[] damage = [.. reader.Findings.Where(finding => finding.Kind == FileFindingKind.Damage)];
+        context.Warnings.AddRange(damage.Select(each => $"'{each.File}' of '{record.Name}' is damaged or missing."));
+        return damage.Length > 0 ? null : checkpoint ?? _log.Base;
+    }
+
+    // Only the application can apply entries to its own state machine or engine.
+    private bool IsRebuildable(LogId? checkpoint) =>
+        context.Source.List(_folder).Contains(ManifestForm.FileName)
+        || (record.Kind is GroupKind.KeyValueStore or GroupKind.ReplicatedLog
+            && (checkpoint is null || context.Source.List(_folder).Count == 0));
+
+    private void Copy(LogId? checkpoint, RecordLocation[] tail, bool isWhole)
+    {
+        if (checkpoint is not null)
+        {
+            Array.ForEach([.. ListFiles()], CopyFile);
+        }
+
+        LogId start = checkpoint ?? LogId.Zero;
+        WriteLog(
+            start, _log.Membership,
+            tail.Select(context.OldLog.Read).TakeWhile((entry, at) => entry.Id.Index - start.Index == at + 1));
+        if (!isWhole)
+        {
+            _report.Losses.Clear();
+            _report.Losses.Add(new(start == LogId.Zero && _log.Base != start ? LossKind.Missing : LossKind.Writes));
+        }
+    }
+
+    private IEnumerable<string> ListFiles()
+    {
+        IReadOnlyList<string> names = context.Source.List(_folder);
+        if (names.LastOrDefault(SnapshotFileFormat.IsSnapshot) is { } snapshot)
+        {
+            return [FilePath.Combine(_folder, snapshot)];
+        }
+
+        using StoredTables stored = new(context.Source, _folder);
+        return LegacyState.HasFiles(names) || stored.ReadManifest() is not { } manifest ? Below(_folder)
+            : manifest.AllTables.Where(table => !table.Info.IsInline).Select(table => table.Path)
+                .Append(FilePath.Combine(_folder, ManifestForm.FileName));
+
+        IEnumerable<string> Below(string folder) => context.Source.List(folder)
+            .Select(name => FilePath.Combine(folder, name)).SelectMany(path => Below(path).DefaultIfEmpty(path));
+    }
+
+    private void CopyFile(string path)
+    {
+        FilePath.CreateDurableDirectory(context.Target, FilePath.Parent(path));
+        using IFile source = context.Source.Open(path, FileOpenMode.Existing);
+        using IFile target = context.Target.Open(path, FileOpenMode.New);
+        byte[] buffer = new byte[Math.Min(BufferBytes, source.Length)];
+        for (long at = 0; source.Read(at, buffer) is > 0 and int count; at += count)
+        {
+            target.Write(at, buffer.AsSpan(0, count));
+        }
+
+        target.Sync();
+        context.Target.SyncDirectory(FilePath.Parent(path));
+    }
+
+    private void ReplaceCatalog(byte[] snapshot)
+    {
+        LogId end = EndAfter(LogId.Zero);
+        FilePath.CreateDurableDirectory(context.Target, _folder);
+        SnapshotFile.Write(
+            context.Target, FilePath.Combine(_folder, SnapshotFileFormat.NameOf(end)), end,
+            GroupRestore.AttachmentOf(context.Alone, default), state => state.Write(snapshot));
+        context.Target.SyncDirectory(_folder);
+        WriteLog(end, default, []);
+        _report.IsRebuilt = true;
+    }
+
+    private void Rebuild()
+    {
+        InMemoryFileSystem copy = new();
+        string path = FilePath.Combine(_folder, ManifestForm.FileName);
+        TableFolder folder = new LsmEngineFactory().FolderOf(context.Source, _folder, Options());
+        Manifest? manifest = DamagedFiles.TryCopySmall(context.Source, copy, path, context.Warnings)
+            ? ManifestForm.Read(AtomicFile.Read(copy, path, ManifestForm.Version), folder)
+            : null;
+        LogId checkpoint = manifest?.Id ?? LogId.Zero;
+        RecordLocation[] tail = _log.After(checkpoint, out bool isWhole);
+        _report.IsRebuilt = true;
+        try
+        {
+            Rebuild(manifest, tail, isWhole && manifest is not null ? 0 : Math.Max(1, _log.Last));
+        }
+        catch (Exception error) when (error is not (StorageFailedException or NewerFormatException
+            or OutOfMemoryException))
+        {
+            // The entries were made for another state, and one group must not keep the others from being saved.
+            context.Warnings.Add($"The log of '{record.Name}' does not apply to the rest of its data: {error.Message}");
+            context.Target.DeleteDirectory(_folder);
+            _report.Losses.Clear();
+            Rebuild(manifest, [], long.MaxValue);
+        }
+        finally
+        {
+            folder.Close();
+        }
+
+        WriteLog(EndAfter(checkpoint), default, []);
+    }
+
+    private void Rebuild(Manifest? manifest, RecordLocation[] tail, long last)
+    {
+        using DamagedTables? tables = manifest is null ? null : new(context.Source, manifest);
+        using var engine =
+            (LsmEngine)new LsmEngineFactory().Open(context.Target, new SegmentRecordLogFactory(), _folder, Options());
+        GroupKind kind = record.Kind
+            ?? (tables?.TreeOf(KeySpace.User).Bounds.Next > 0 ? GroupKind.ReplicatedLog : GroupKind.KeyValueStore);
+        GroupRebuild rebuild = kind == GroupKind.ReplicatedLog
+            ? new LogRebuild(engine, record with { Kind = kind }, _report)
+            : new StoreRebuild(engine, record with { Kind = kind }, _report);
+        rebuild.Run(
+            tables, tail.Select(context.OldLog.Read), last, EndAfter(manifest?.Id ?? LogId.Zero), context.Alone);
+    }
+
+    private static KeyValueEngineOptions Options() => new() { ValueCacheBytesMax = 32 << 20 };
+
+    private void WriteLog(LogId start, ReadOnlyMemory<byte> members, IEnumerable<LogEntry> entries)
+    {
+        WalBatch batch = new();
+        batch.SetHardState(record.Id, new HardState(start.Term > _log.Term ? start.Term : _log.Term, NodeId.None));
+        if (start != LogId.Zero)
+        {
+            batch.Install(record.Id, start, members.IsEmpty ? MembershipCodec.Write(context.Alone) : members);
+        }
+
+        foreach (LogEntry entry in entries)
+        {
+            if (batch.PayloadBytes > BufferBytes)
+            {
+                Flush(batch);
+                batch = new();
+            }
+
+            batch.Append(record.Id, entry);
+        }
+
+        Flush(batch);
+    }
+
+    private void Flush(WalBatch batch)
+    {
+        context.NewLog.Append(batch);
+        context.NewLog.Flush();
+        if (context.NewLog.Fault is { } fault)
+        {
+            throw new StorageFailedException($"The new write-ahead log failed: {fault.Message}", fault);
+        }
+    }
+}

@@ -1,0 +1,146 @@
+using Replication.Geo.State;
+using Replication.Kv;
+using Replication.Log;
+using Replication.Log.Links;
+using Replication.Log.Machine;
+using Replication.Primitives;
+using Replication.StateMachines;
+using Replication.Storage.Engine;
+using Replication.Storage.Identity;
+using Replication.Storage.Manifests;
+
+namespace Replication.Salvage;
+
+/// <summary>Rebuilds a log. A marked record takes the place of each lost one, so that positions stay valid.</summary>
+internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupReport report)
+    : GroupRebuild(engine, record, report)
+{
+    // Records with one timestamp are a batch, which a link sends in one message.
+    private const int RecordsPerTimestamp = 1024;
+
+    private static readonly byte[] LostHeader = [.. "replication-lost"u8, 255, .. "true"u8, 255];
+
+    private long? _exactThrough;
+
+    private LogBounds Bounds => Engine.TryGetApplied(LogKeys.Bounds.Span, out KeyValueRecord row)
+        ? LogBounds.Read(row.Value.Span)
+        : LogBounds.Empty;
+
+    protected override void Import(DamagedTables tables)
+    {
+        Manifest manifest = tables.Manifest;
+        LogHead? head = manifest.Metadata.IsEmpty ? null : LogHead.Decode(manifest.Metadata);
+        LogBounds bounds = head?.Bounds ?? ReadBounds(tables);
+        bounds = bounds with { FirstStored = bounds.First };
+        head?.Bounds = bounds;
+        head?.Size = new(bounds.First, Bytes: 0, NextOffset: 1);
+        byte[] encoded = new byte[LogKeys.BoundsBytes];
+        bounds.Write(encoded);
+        List<KeyRange> lostMetadata = [];
+        Install(manifest, head, ReadRecords(tables, bounds, head)
+            .Prepend(new(LogKeys.Bounds, encoded, manifest.Id.Index, manifest.Timestamp))
+            .Concat(tables.ReadMetadata(lostMetadata)));
+
+        // A link may be about to replace the records by its staged ones.
+        _exactThrough = lostMetadata.Count > 0 ? 0 : null;
+        Checkpoint(head);
+    }
+
+    protected override ICheckpointedStateMachine OpenMachine() =>
+        new LogStateMachine(Engine, Engine.Store.Folder.Files);
+
+    protected override void LoseEntries() => _exactThrough ??= Bounds.Next - 1;
+
+    protected override IEnumerable<byte[]> Prerequisites(IEnumerable<ReadOnlyMemory<byte>> commands) =>
+        Engine.Metadata is null ? [new LogUpkeep(1, Random.Shared.NextInt64()) { Upgrades = true }.ToPayload()] : [];
+
+    protected override GroupHead? Finish(in ApplyContext context)
+    {
+        long first = Bounds.First;
+        Losses.RemoveAll(loss => loss.Positions?.Last < first);
+        if (_exactThrough is long exact)
+        {
+            Losses.Add(new(LossKind.Writes) { Positions = (exact + 1, long.MaxValue) });
+        }
+
+        LogHead? head = Engine.CheckpointMetadata.IsEmpty ? null : LogHead.Decode(Engine.CheckpointMetadata);
+        if (head is null || Losses.Count == 0)
+        {
+            return head;
+        }
+
+        Unlink(head, _ => false);
+        head.RestartRetention();
+
+        // Later records may have moved, so their old cursors must fail, and consumers must get them again.
+        head.Revision = Math.Min(head.Revision, _exactThrough ?? long.MaxValue);
+        head.BeginEpoch(Random.Shared.NextInt64(), new HybridTimestamp(long.MaxValue));
+        long resume = Math.Max(head.Revision, first - 1);
+        head.Bounds = Bounds;
+        head.Settings = head.Settings with
+        {
+            Consumers = Array.ConvertAll(
+                head.Settings.Consumers,
+                each => new StoredConsumer(each.Name, CursorAt(Math.Min(each.Cursor.Position, resume)))),
+        };
+        return head;
+
+        LogCursor CursorAt(long position) => new(head.HistoryOf(position).Id, position, default);
+    }
+
+    private static LogBounds ReadBounds(DamagedTables tables)
+    {
+        List<KeyRange> lost = [];
+        Row row = tables.Rows(KeySpace.User, withStream: false, lost).FirstOrDefault();
+        return lost.Count == 0 && row.Key.Span.SequenceEqual(LogKeys.Bounds.Span) ? LogBounds.Read(row.Stored.Span)
+            : tables.TreeOf(KeySpace.User).Bounds is (> 0 and long first, long next) ? new(first, first, next)
+            : LogBounds.Empty;
+    }
+
+    // Offsets are counted again, because the size of a lost record is unknown.
+    private static KeyValueRecord Counted(KeyValueRecord record, LogHead? head) =>
+        record with { Revisions = record.Revisions with { Create = head?.TakeOffset(record.Value.Length) ?? 0 } };
+
+    private IEnumerable<KeyValueRecord> ReadRecords(DamagedTables tables, LogBounds bounds, LogHead? head)
+    {
+        Manifest manifest = tables.Manifest;
+        KeyValueRecord end = new(LogKeys.OfRecord(bounds.Next), default, manifest.Id.Index, manifest.Timestamp);
+        byte[] header = head is { IsUpgraded: true } ? LostHeader : [];
+        byte[] value = [.. header, .. "null"u8];
+        (long next, long earliest) = (bounds.First, 0);
+        foreach (KeyValueRecord record in Intact().Append(end))
+        {
+            (long position, long time) = (LogKeys.PositionOf(record.Key.Span), LogKeys.TimestampOf(record).Value);
+            if (position > next)
+            {
+                Losses.Add(new(LossKind.Missing) { Positions = (next, position - 1) });
+                head?.NoteHeaders(position - 1, header.Length);
+            }
+
+            for (; next < position; next++)
+            {
+                HybridTimestamp at = new(Math.Max(earliest, time - 1 - ((position - next) / RecordsPerTimestamp)));
+                KeyValueRecord lost = new(LogKeys.OfRecord(next), value, record.Version, at);
+                yield return Counted(lost with { Revisions = LogKeys.NumbersOf(0, header.Length) }, head);
+            }
+
+            if (position < bounds.Next)
+            {
+                (next, earliest) = (position + 1, time);
+                yield return Counted(record, head);
+            }
+        }
+
+        IEnumerable<KeyValueRecord> Intact()
+        {
+            StreamBounds kept = new(bounds.First, bounds.Next);
+            foreach (Row row in tables.Rows(KeySpace.User, withStream: true, lost: []))
+            {
+                if (kept.Contains(row.Key.Span) && tables.TryRead(row, out KeyValueRecord record))
+                {
+                    yield return record;
+                }
+            }
+        }
+    }
+}
