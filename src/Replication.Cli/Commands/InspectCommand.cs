@@ -2,8 +2,6 @@ using Replication.Cli.Output;
 using Replication.Cli.Settings;
 using Replication.Storage.Files;
 using Replication.Storage.Inspection;
-using Replication.Storage.Manifests;
-using Replication.Storage.Tables;
 
 namespace Replication.Cli.Commands;
 
@@ -29,10 +27,6 @@ internal static class InspectCommand
         return ExitCode.Stopped;
     }
 
-    private static bool IsRepairable(FileFinding finding) =>
-        Path.GetExtension(finding.File) == TableFolder.Extension
-        || Path.GetFileName(finding.File) == ManifestForm.FileName;
-
     private static void Report(DataDirectoryInspection found)
     {
         DirectoryReport.Inspected(found);
@@ -44,13 +38,14 @@ internal static class InspectCommand
                     + "Start the node, and it copies the group from another member.");
         }
 
-        if (found.IsDamaged && found.Findings.All(each => each.Kind != FileFindingKind.Damage || IsRepairable(each)))
+        if (found.IsDamaged && !found.Findings.Any(QuorumRecovery.StopsNode))
         {
             throw new NodeException(
                 ExitCode.Corrupted,
                 "Stored data is corrupted (see above); nothing was changed. Check the disk, then start the node. It "
                     + "rebuilds a damaged group from a healthy member when a read or its scrub meets the damage; "
-                    + "--scrub-interval 1m makes that sooner. Without a healthy member, restore a backup.");
+                    + "--scrub-interval 1m makes that sooner. Without a healthy member, restore a backup, or save "
+                    + "what is intact with 'replication salvage'.");
         }
 
         if (found.IsDamaged)
@@ -61,7 +56,8 @@ internal static class InspectCommand
                 $"Durable data is corrupted (see above); nothing was changed. The node cannot start, and "
                     + $"only the other members have the lost data. Keep the directory for analysis, start an "
                     + $"empty node ({Tool.Name} run --wait-for-bootstrap true --cluster-id {found.Identity.ClusterId} "
-                    + $"--listen …), and run 'replication node replace {node} ADDRESS'.");
+                    + $"--listen …), and run 'replication node replace {node} ADDRESS'. Without another member, save "
+                    + "what is intact with 'replication salvage'.");
         }
     }
 }

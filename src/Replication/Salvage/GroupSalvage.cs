@@ -161,8 +161,10 @@ internal sealed class GroupSalvage(SalvageContext context, GroupRecord record)
         string path = FilePath.Combine(_folder, ManifestForm.FileName);
         TableFolder folder = new LsmEngineFactory().FolderOf(context.Source, _folder, Options());
         Manifest? manifest = DamagedFiles.TryCopySmall(context.Source, copy, path, context.Warnings)
-            ? ManifestForm.Read(AtomicFile.Read(copy, path, ManifestForm.Version), folder)
-            : null;
+            && AtomicFile.Read(copy, path, out int version, ManifestForm.Version, DropMark.Version) is var content
+            && version == ManifestForm.Version
+                ? ManifestForm.Read(content, folder)
+                : null;
         LogId checkpoint = manifest?.Id ?? LogId.Zero;
         RecordLocation[] tail = _log.After(checkpoint, out bool isWhole);
         _report.IsRebuilt = true;
