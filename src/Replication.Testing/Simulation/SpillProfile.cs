@@ -1,4 +1,5 @@
 using Replication.Testing.Simulation.Encrypting;
+using Replication.Testing.Simulation.Links;
 using Replication.Testing.Simulation.Randomness;
 using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Revisions;
@@ -11,6 +12,11 @@ internal static class SpillProfile
     public static SimulationConfig Draw(ulong seed)
     {
         RandomStream random = new(seed, RandomPurpose.Spills);
+        if (seed % 16 is 14 or 15)
+        {
+            return (seed % 2 == 0 ? GeoProfile.Draw(seed) : GeoProfile.DrawMesh(seed)) with { Spills = true };
+        }
+
         SimulationConfig config = random.Below(8) switch
         {
             0 or 1 => RevisionProfiles.History(seed),

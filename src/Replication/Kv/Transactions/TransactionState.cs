@@ -142,6 +142,8 @@ internal sealed class TransactionState(IRevisionEngine engine, StoreHead head)
                     yield return new(added.Dequeue(), null);
                 }
 
+                // The caller may keep the key, to sort or to return it.
+                engine.Limiter.Use(row.Key.Length);
                 DeletedRun? run = head.IsRecorded ? _runs?.Find(row.Key.Span) : null;
                 yield return new(row.Key, row);
                 if (run is { HasPuts: false })
