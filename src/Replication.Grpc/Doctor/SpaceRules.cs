@@ -69,6 +69,6 @@ internal static class SpaceRules
     {
         Member[] voters = [.. Survey.MembersOf(group).Where(member => member.Role != Member.Types.Role.Learner)];
         return group.AllowsDroppingTables
-            && 2 * voters.Count(voter => voter.NodeId != node && voter.Role != Member.Types.Role.Witness) > voters.Length;
+            && 2 * voters.Count(each => each.NodeId != node && each.Role != Member.Types.Role.Witness) > voters.Length;
     }
 }

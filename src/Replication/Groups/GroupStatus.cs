@@ -33,6 +33,9 @@ public sealed record GroupStatus
     /// repaired, the replica neither serves nor leads.</summary>
     public string? Damage { get; init; }
 
+    /// <summary>Gets the part of <see cref="LogBytes"/> that counts toward the log's limit.</summary>
+    internal long LogQuotaBytes { get; init; }
+
     internal CopyRule CommitRule { get; init; } = CopyRule.Majority;
 
     /// <inheritdoc cref="Storage.Identity.GroupRecord.IsPlaced"/>

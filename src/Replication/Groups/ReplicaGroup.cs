@@ -477,6 +477,7 @@ internal sealed class ReplicaGroup : IDisposable
                 AppliedTimestamp = _applier.AppliedTimestamp,
                 CheckpointId = CheckpointId,
                 LogBytes = _log.Bytes,
+                LogQuotaBytes = Math.Max(0, _log.Bytes - _compactor.ExemptBytes),
                 IsInTransit = Presence is { IsInTransit: true },
                 IsPlaced = Presence is not null,
                 DataBytes = Presence is null ? 0 : Snapshots.DataBytes,

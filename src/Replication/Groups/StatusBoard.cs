@@ -71,6 +71,7 @@ internal sealed class StatusBoard
                     AppliedTimestamp = fields.AppliedTimestamp,
                     CheckpointId = fields.CheckpointId,
                     LogBytes = fields.LogBytes,
+                    LogQuotaBytes = fields.LogQuotaBytes,
                     Damage = damage,
                     IsPlaced = fields.IsPlaced,
                     DataBytes = fields.DataBytes,
@@ -88,6 +89,7 @@ internal sealed class StatusBoard
         public HybridTimestamp AppliedTimestamp;
         public LogId CheckpointId;
         public long LogBytes;
+        public long LogQuotaBytes;
         public int PeerCount;
         public bool IsInTransit;
         public bool IsPlaced;

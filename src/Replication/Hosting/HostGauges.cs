@@ -33,7 +33,8 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
             diskBytes);
         PerNode(MetricNames.DiskReserve, "The available disk space below which writes are rejected.",
             () => options.DiskReserveBytes);
-        PerQuota(MetricNames.QuotaUsage, "Use of a quota.", () => memory.Keys.Bytes, g => g.Client.Status.LogBytes);
+        PerQuota(MetricNames.QuotaUsage, "Use of a quota.", () => memory.Keys.Bytes,
+            group => group.Client.Status.LogQuotaBytes);
         PerQuota(MetricNames.QuotaLimit, "The use at which writes are rejected.",
             () => memory.Keys.MaxBytes, _ => options.LogBytesMax);
     }

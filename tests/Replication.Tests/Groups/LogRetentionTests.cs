@@ -87,6 +87,7 @@ public sealed class LogRetentionTests
         Write(10 * Limit);
 
         Assert.Equal(isSoft && hasSpace, _leader.Status.Raft.CompactedIndex <= sent);
+        Assert.InRange(_leader.Status.LogQuotaBytes, 0, 3 * Limit);
         _cluster.Loses = (_, _, _) => false;
         Assert.True(_cluster.RunUntil(() => _behind.Status.AppliedId == _leader.Status.AppliedId, 60));
         Assert.True(_cluster.RunUntil(() => _leader.Status.LogBytes < Limit, 60));

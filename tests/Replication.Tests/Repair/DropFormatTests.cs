@@ -50,7 +50,8 @@ public sealed class DropFormatTests
         Assert.False(replica.Engine.Store.Commit(current => current));
         Assert.Equal("manifest", Assert.Single(replica.Disk.List("state")));
         Assert.Equal(
-            "00000000000000001000000000000000", Convert.ToHexString(AtomicFile.Read(replica.Disk, "state/manifest", 2)));
+            "00000000000000001000000000000000",
+            Convert.ToHexString(AtomicFile.Read(replica.Disk, "state/manifest", 2)));
     }
 
     [Fact]
@@ -92,5 +93,6 @@ public sealed class DropFormatTests
         }
     }
 
-    private static byte[] Entry(CommandKind kind, DropGrant grant) => CommandEnvelope.ForGrant(kind, grant).ToPayload([]);
+    private static byte[] Entry(CommandKind kind, DropGrant grant) =>
+        CommandEnvelope.ForGrant(kind, grant).ToPayload([]);
 }

@@ -40,11 +40,6 @@ internal sealed class GroupReplica
         Subject = of.IsCatalog
             ? new SimulatedCatalog(this, files)
             : node.Cluster.Subject.Open(this, config, files, records);
-        if (config.HasTightDisks)
-        {
-            (Subject.Duties?.Gate.Level ?? Subject.LogDuties?.Level)?.Recorded = Primitives.ClusterLevel.Record;
-        }
-
         SessionedStateMachine sessioned = new(Subject.Machine);
         _sessions = () => sessioned.Sessions;
         _tables = (sessioned.Compaction as EngineCompaction)?.Engine;

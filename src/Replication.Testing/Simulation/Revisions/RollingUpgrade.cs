@@ -33,7 +33,7 @@ internal sealed class RollingUpgrade : SimulationActor
     /// a third has it as soon as all nodes agree, and in the rest a node learns of it when it restarts.</summary>
     public NodeLevel LevelOf(SimulatedNode node)
     {
-        ulong mode = _cluster.Config.Seed / 4 % 3;
+        ulong mode = _cluster.Config.HasTightDisks ? 1 : _cluster.Config.Seed / 4 % 3;
         if (mode == 0 || (mode == 2 && node.Boots == 0)
             || _cluster.Nodes.Any(each => !HasEnabled(each.Number) || Holds(each)))
         {

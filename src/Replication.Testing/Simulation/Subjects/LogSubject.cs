@@ -38,6 +38,7 @@ internal sealed class LogSubject : SimulationSubject
         if (Links?.Invoke(replica.Process) is not { } environment)
         {
             LogDuties? gate = config.HasTightDisks ? new(machine, new(replica.Process.Node.Number), () => 1, 1) : null;
+            gate?.Level.Recorded = Primitives.ClusterLevel.Record;
             return new Replica(
                 replica, machine, new(client, machine, LogCommandCodec.RecordBytesMax, sessionTimeout), gate);
         }

@@ -16,6 +16,9 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
     private bool _isFull;
     private (LogIndex After, LogIndex Last, long Bytes) _covered;
 
+    /// <summary>Gets the payload bytes that did not count toward the limit at the last check.</summary>
+    public long ExemptBytes { get; private set; }
+
     // The log takes at most half of the space that is left once the reserve is set aside twice.
     private bool HasSpace => group.Turn.Disk.AvailableBytes is var free
         && (free < 0 || (free - log.RecordBytes) / 2 >= group.Settings.Snapshots.DiskReserveBytes);
@@ -31,8 +34,8 @@ internal sealed class LogCompactor(GroupContext group, GroupLog log, bool isWitn
         // once another follows it, so one as large as the limit would close the log for good.
         long limit = group.Settings.LogBytesMax;
         bool wasFull = _isFull;
-        long excess = log.GivableBytes - (wasFull ? limit / 10 * 9 : limit);
-        _isFull = excess > 0 && !(group.Settings.IsLogLimitSoft && excess <= CountCovered(checkpoint));
+        ExemptBytes = group.Settings.IsLogLimitSoft && log.Bytes > limit / 2 ? CountCovered(checkpoint) : 0;
+        _isFull = log.GivableBytes - ExemptBytes > (wasFull ? limit / 10 * 9 : limit);
         if (_isFull && !wasFull)
         {
             group.Turn.Logger.LogIsFull(group.Name, log.Bytes, limit, checkpoint.Value);

@@ -102,7 +102,8 @@ internal sealed class TableDrop(ReplicaGroup replica, GroupContext group, GroupA
         repair.Check();
 
         // The next transfer uses the same queue, so none of its files is deleted.
-        new SnapshotWorker(replica.Snapshots, group.Turn).Post("Deleting the tables", Delete, () => _isDeleting = false);
+        new SnapshotWorker(replica.Snapshots, group.Turn)
+            .Post("Deleting the tables", Delete, () => _isDeleting = false);
     }
 
     private void Delete()
