@@ -97,6 +97,11 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
             : LogBounds.Empty;
     }
 
+    // The cursor of a record that is younger than the end of its history would be refused.
+    private static long EndOfHistoryAt(long position, LogHead? head) => (head?.Epochs ?? [])
+        .Where(epoch => epoch.AfterRevision >= position).Select(epoch => epoch.AfterTimestamp.Value)
+        .Append(long.MaxValue).Min();
+
     // Offsets are counted again, because the size of a lost record is unknown.
     private static KeyValueRecord Counted(KeyValueRecord record, LogHead? head) =>
         record with { Revisions = record.Revisions with { Create = head?.TakeOffset(record.Value.Length) ?? 0 } };
@@ -119,7 +124,8 @@ internal sealed class LogRebuild(LsmEngine engine, GroupRecord record, GroupRepo
 
             for (; next < position; next++)
             {
-                HybridTimestamp at = new(Math.Max(earliest, time - 1 - ((position - next) / RecordsPerTimestamp)));
+                long latest = Math.Min(time - 1, EndOfHistoryAt(next, head));
+                HybridTimestamp at = new(Math.Max(earliest, latest - ((position - next) / RecordsPerTimestamp)));
                 KeyValueRecord lost = new(LogKeys.OfRecord(next), value, record.Version, at);
                 yield return Counted(lost with { Revisions = LogKeys.NumbersOf(0, header.Length) }, head);
             }
