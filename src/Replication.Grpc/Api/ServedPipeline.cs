@@ -69,11 +69,16 @@ internal sealed class ServedPipeline
         {
             while (await ReadAsync(calls, ending).ConfigureAwait(false))
             {
-                begun += (ulong)calls.Count;
-                Begin(calls);
-                calls.Clear();
-                await WaitUntilAsync(_memory.MaxCalls).WaitAsync(ending).ConfigureAwait(false);
-                await _answers.WaitForRoomAsync().WaitAsync(ending).ConfigureAwait(false);
+                while (calls.Count > 0)
+                {
+                    int count = Math.Min(calls.Count, _memory.MaxCalls);
+                    begun += (ulong)count;
+                    Begin(CollectionsMarshal.AsSpan(calls)[..count]);
+                    calls.RemoveRange(0, count);
+                    await WaitUntilAsync(_memory.MaxCalls).WaitAsync(ending).ConfigureAwait(false);
+                    Task room = _memory.IsShort ? _answers.WhenWritten() : _answers.WaitForRoomAsync();
+                    await room.WaitAsync(ending).ConfigureAwait(false);
+                }
             }
 
             await WaitUntilAsync(0).WaitAsync(ending).ConfigureAwait(false);
@@ -84,6 +89,12 @@ internal sealed class ServedPipeline
             await EndAllAsync().ConfigureAwait(false);
             _answers.Add([new PipelinedAnswer { Begun = begun }]);
             await LingerAsync().ConfigureAwait(false);
+        }
+        catch (RpcException e) when (ErrorDetails.Find(e) is { Outcome: WriteOutcome.Rejected })
+        {
+            // A message was refused. The status stands for all calls without an answer, so the others finish first.
+            await WaitUntilAsync(0).WaitAsync(ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            throw;
         }
         finally
         {
@@ -159,16 +170,20 @@ internal sealed class ServedPipeline
         }
     }
 
-    private void Begin(List<PipelinedCall> calls)
+    private void Begin(ReadOnlySpan<PipelinedCall> calls)
     {
-        calls.ForEach(static call => call.ReceivedBytes = call.CalculateSize());
-        lock (_lock)
+        foreach (PipelinedCall call in calls)
         {
-            _underWay += calls.Count;
-            _requestBytes += BytesOf(CollectionsMarshal.AsSpan(calls));
+            call.ReceivedBytes = call.CalculateSize();
         }
 
-        if (!_memory.TryBegin(CollectionsMarshal.AsSpan(calls)))
+        lock (_lock)
+        {
+            _underWay += calls.Length;
+            _requestBytes += BytesOf(calls);
+        }
+
+        if (!_memory.TryBegin(calls))
         {
             PipelinedCall[] refused = [.. calls];
             Answer(refused, Fail(refused, ErrorDetails.ToFailure(MemoryRefusals.TooManyCalls())), memory: null);
@@ -176,7 +191,7 @@ internal sealed class ServedPipeline
         }
 
         using HeldCalls held = ReplicaHost.HoldCalls();
-        for (ReadOnlySpan<PipelinedCall> rest = CollectionsMarshal.AsSpan(calls); !rest.IsEmpty;)
+        for (ReadOnlySpan<PipelinedCall> rest = calls; !rest.IsEmpty;)
         {
             CancellationToken deadline = _deadlines.After(rest[0].TimeoutMs);
             int count = _api.SharesGets ? CountAlike(rest) : 1;

@@ -14,7 +14,7 @@ namespace Replication.Grpc.Budgeting;
 internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, ResponseDrain drain)
 {
     /// <summary>The HTTP server's and gRPC's state for an open call.</summary>
-    public const int CallBytes = 14 << 10;
+    private const int CallBytes = 14 << 10;
 
     // Clients may repeat a refused stream by themselves, so a call that can write never gets that code.
     private const int InternalError = 2, RefusedStream = 7;
@@ -36,8 +36,6 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
 
     public string Path { get; private set; } = "";
 
-    public bool IsGrpc { get; private set; }
-
     public MemoryUse RequestUse => IsForwarded ? MemoryUse.ForwardedRequest : MemoryUse.Request;
 
     public MemoryUse ResponseUse => IsForwarded ? MemoryUse.ForwardedResponse : MemoryUse.Response;
@@ -46,6 +44,8 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
     public MemoryReservation Response => _response ??= new(Budget, ResponseUse);
 
     public bool HoldsResponse => _response is { Bytes: > 0 };
+
+    private bool IsGrpc { get; set; }
 
     // The claim is not verified yet, but it only chooses among lanes.
     private bool IsForwarded => http.Request.Headers.ContainsKey(RoutingHeaders.Forwarded);
@@ -65,6 +65,20 @@ internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, 
 
         return TryCharge(CallBytes, Budget.Calls.IsHalfFull ? CallTraits.PriorityOf(Path) : CallPriority.Ordinary);
     }
+
+    /// <summary>Refuses a call that was not admitted.</summary>
+    public async Task RefuseAsync()
+    {
+        if (IsGrpc && MustDiscardBody())
+        {
+            await _reader!.DiscardAsync().ConfigureAwait(false);
+        }
+
+        await MemoryRefusals.WriteAsync(http.Response, IsGrpc).ConfigureAwait(false);
+    }
+
+    /// <summary>Decides whether a refused request is read to its end first.</summary>
+    public bool MustDiscardBody() => !CallTraits.IsDuplex(Path) && !connection.TryAbandonStream();
 
     /// <summary>Adds to the fixed cost of this call.</summary>
     public bool TryCharge(long bytes, CallPriority priority)

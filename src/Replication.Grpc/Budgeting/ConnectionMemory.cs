@@ -13,8 +13,12 @@ internal sealed class ConnectionMemory(PortMemory port, ConnectionContext connec
     private const int StepBlocks = 8;
     private const int Closed = int.MinValue / 2;
     private const int CrowdingBytes = 256 << 10;
+    private const int MaxAbandoned = 100;
+    private static readonly TimeSpan AbandonInterval = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan CrowdedPause = TimeSpan.FromMilliseconds(10);
 
+    private readonly LastEvent _abandonedSince = new(TimeProvider.System);
+    private int _abandoned;
     private StallMeter _sending;
     private int _blocks;
 
@@ -52,6 +56,19 @@ internal sealed class ConnectionMemory(PortMemory port, ConnectionContext connec
 
         Abort();
         return true;
+    }
+
+    /// <summary>Counts a stream that ends before its request, unless there have been many lately. Kestrel remembers
+    /// each for about 5 s. With a few hundred it resets new streams, and then closes the connection.</summary>
+    public bool TryAbandonStream()
+    {
+        if (!_abandonedSince.IsWithin(AbandonInterval))
+        {
+            _abandonedSince.Record();
+            Volatile.Write(ref _abandoned, 0);
+        }
+
+        return Interlocked.Increment(ref _abandoned) <= MaxAbandoned;
     }
 
     public void Abort() => connection.Abort(new("The node needs the memory that this connection holds."));

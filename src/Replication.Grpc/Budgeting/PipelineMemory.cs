@@ -19,8 +19,11 @@ internal sealed class PipelineMemory(RequestMemory budget) : IDisposable
     public PipelineMemory(CallMemory stream)
         : this(stream.Budget) => (_stream, _requests, _responses) = (stream, stream.RequestUse, stream.ResponseUse);
 
+    /// <summary>Gets whether streams must stay shallow, to leave room for other clients.</summary>
+    public bool IsShort => budget.Calls.IsHalfFull;
+
     /// <summary>Gets the number of calls in flight at which the stream pauses.</summary>
-    public int MaxCalls => budget.Calls.IsHalfFull ? 256 : 4096;
+    public int MaxCalls => IsShort ? 64 : 4096;
 
     /// <summary>Gets their size at which it pauses. One client alone is slowed down, and not refused.</summary>
     public long MaxRequestBytes { get; } = Math.Min(32 << 20, budget.LimitBytes / 48);

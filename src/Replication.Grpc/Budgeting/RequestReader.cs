@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
+using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Replication.Groups.Resources;
 using Replication.Grpc.Wire;
@@ -17,6 +18,8 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
 
     // Above the batches of the .NET client. The handlers of streams count the calls and watches in them.
     private const int FreeStreamBytes = 80 << 10;
+
+    private static readonly TimeSpan MaxDiscardTime = TimeSpan.FromSeconds(5);
 
     private PipeReader _body = null!;
     private MemoryReservation? _held;
@@ -70,8 +73,8 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
         {
             ReadResult read = await _body.ReadAsync(cancellationToken).ConfigureAwait(false);
             (bool isCompressed, long length) = HeaderOf(read.Buffer);
-            bool isFree = !isCompressed
-                && (length <= FreeBytes || (length <= FreeStreamBytes && CallTraits.IsDuplex(call.Path)));
+            bool isFree = !isCompressed && (length <= FreeBytes
+                || (length <= FreeStreamBytes && CallTraits.IsDuplex(call.Path) && !call.Budget.Calls.IsHalfFull));
 
             // gRPC refuses an oversized message by its header.
             return isFree || read.IsCanceled || _held is not null || _hasEnded || length > BoundedGzip.MaxMessageBytes
@@ -82,6 +85,13 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
         {
             (_awaited, _isReading) = (0, false);
         }
+    }
+
+    /// <summary>Reads a refused request to its end, without keeping it.</summary>
+    public async Task DiscardAsync()
+    {
+        using CancellationTokenSource limit = new(MaxDiscardTime);
+        await _body.CopyToAsync(Stream.Null, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     public override bool TryRead(out ReadResult result)
@@ -140,6 +150,17 @@ internal sealed class RequestReader(CallMemory call, RequestCosts costs) : PipeR
             }
 
             return read;
+        }
+        catch (RpcException) when (!read.IsCompleted && !_hasEnded)
+        {
+            memory.Dispose();
+            if (call.MustDiscardBody())
+            {
+                _body.AdvanceTo(read.Buffer.End);
+                await DiscardAsync().ConfigureAwait(false);
+            }
+
+            throw;
         }
         finally
         {

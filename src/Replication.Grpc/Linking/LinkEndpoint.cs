@@ -20,7 +20,7 @@ internal sealed class LinkEndpoint : IDisposable
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(5);
 
     // Allows 80 MiB/s of compressed data at a round trip of 200 ms.
-    private const int StreamWindowBytes = 16 << 20;
+    private static readonly int StreamWindowBytes = 8 * StreamWindow.Bytes;
 
     // Registering a link makes the other node call back, and call the arbiter.
     private const int SilencesPerCall = 4;

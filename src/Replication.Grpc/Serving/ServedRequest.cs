@@ -43,7 +43,7 @@ internal sealed class ServedRequest : IServiceProvidersFeature
     {
         if (!Memory.TryBegin(costs))
         {
-            await MemoryRefusals.WriteAsync(_http.Response, Memory.IsGrpc).ConfigureAwait(false);
+            await Memory.RefuseAsync().ConfigureAwait(false);
             return;
         }
 

@@ -22,6 +22,8 @@ public sealed class SteppedCodeTests
         "Replication.Log.LogProducer", "Replication.Log.LogProducerOptions",
         "Replication.Log.LogConsumer", "Replication.Log.LogConsumerOptions", "Replication.Log.ILogHandler",
         "Replication.Sessions.ClientSession",
+        "Replication.Groups.Resources.RequestMemory", "Replication.Groups.Resources.MemoryLane",
+        "Replication.Groups.Resources.MemoryReservation",
         "Replication.Storage.Identity.DataDirectory", "Replication.Storage.Identity.EncryptedDirectory",
 
         // It holds a date that the caller gives, and reads no clock.

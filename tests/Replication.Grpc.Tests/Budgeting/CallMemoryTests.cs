@@ -122,6 +122,32 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task Hundreds_of_refusals_do_not_break_their_connection()
+    {
+        using MemoryReservation full = Fill(MemoryUse.Request), queue = Fill(MemoryUse.Receiving);
+
+        await Parallel.ForAsync(0, 600, async (_, token) => await RejectedAsync(
+            RejectReason.Overloaded,
+            Kv.PutAsync(new() { Group = Group, Key = Key, Value = Large }, cancellationToken: token).ResponseAsync));
+    }
+
+    [Fact]
+    public async Task A_deep_pipeline_is_slowed_down_and_not_refused()
+    {
+        long others = Memory.Calls.LimitBytes / 8 * (int)CallPriority.Stream;
+        Memory.Calls.Add(others);
+        using var stream = Kv.PipelineMany();
+        PipelinedCall put = new() { Put = new() { Group = Group, Key = Other } };
+
+        await stream.RequestStream.WriteAsync(new() { Calls = { Enumerable.Repeat(put, 3000) } });
+        await stream.RequestStream.CompleteAsync();
+
+        var answers = stream.ResponseStream.ReadAllAsync().SelectMany(batch => batch.Answers);
+        Assert.Equal(3000, await answers.CountAsync(answer => answer.Write is not null));
+        Memory.Calls.Remove(others);
+    }
+
+    [Fact]
     public async Task A_write_without_room_is_rejected_before_its_deadline()
     {
         using MemoryReservation full = Fill(MemoryUse.Response);
