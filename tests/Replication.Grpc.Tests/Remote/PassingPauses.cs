@@ -7,7 +7,7 @@ namespace Replication.Grpc.Tests.Remote;
 internal sealed class PassingPauses : FakeTimeProvider
 {
     /// <summary>No pause is longer; deadlines are, until the last of them.</summary>
-    private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(200);
+    public TimeSpan PauseMax { get; init; } = TimeSpan.FromMilliseconds(200);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {

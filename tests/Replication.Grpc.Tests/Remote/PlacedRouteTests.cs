@@ -18,7 +18,7 @@ public sealed class PlacedRouteTests
     private const int Nodes = 64;
 
     private readonly ConcurrentDictionary<string, bool> _dialed = [];
-    private readonly PassingPauses _clock = new();
+    private readonly PassingPauses _clock = new() { PauseMax = TimeSpan.FromSeconds(1) };
 
     [Fact]
     public Task Only_the_replicas_of_a_used_route_are_dialed() => RunAsync(async (endpoints, caller) =>
