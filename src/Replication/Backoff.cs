@@ -9,6 +9,9 @@ internal sealed class Backoff(int firstMilliseconds = 20, int maxMilliseconds = 
 {
     // Stopping is brief if it comes from a leader that is being replaced, and final if it comes from this process.
     private const int MaxStoppingRetries = 6;
+    private const int MaxAttemptsPerPause = 16;
+
+    private static readonly TimeSpan MaxConflictSpread = TimeSpan.FromSeconds(10);
 
     private readonly RetrySchedule _schedule =
         new(TimeSpan.FromMilliseconds(firstMilliseconds), TimeSpan.FromMilliseconds(maxMilliseconds));
@@ -30,6 +33,15 @@ internal sealed class Backoff(int firstMilliseconds = 20, int maxMilliseconds = 
 
     public Task DelayAsync(CancellationToken cancellationToken) =>
         Task.Delay(_schedule.DelayOf(_retries++), time ?? TimeProvider.System, cancellationToken);
+
+    /// <summary>Draws the pause after a lost race, which also grows with the time that the attempt took.</summary>
+    /// <remarks>One contender wins per round trip, and the losers' retries lengthen the round trip. With a fixed limit
+    /// on pauses, a crowd would keep the store saturated and hardly shrink.</remarks>
+    public TimeSpan NextConflictDelay(TimeSpan attempt)
+    {
+        long spread = Math.Min(attempt.Ticks * Math.Min(_retries, MaxAttemptsPerPause), MaxConflictSpread.Ticks);
+        return _schedule.DelayOf(_retries++) + TimeSpan.FromTicks(Random.Shared.NextInt64(spread));
+    }
 
     /// <summary>Repeats an idempotent call after transient errors. Once <paramref name="giveUp"/> is canceled, the next
     /// error is thrown.</summary>

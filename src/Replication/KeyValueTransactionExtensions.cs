@@ -68,8 +68,10 @@ public static class KeyValueTransactionExtensions
         ArgumentNullException.ThrowIfNull(store);
         ArgumentNullException.ThrowIfNull(update);
         byte[] bytes = Encode(key);
-        for (Backoff backoff = new(2, 200); ; await backoff.DelayAsync(cancellationToken).ConfigureAwait(false))
+        Backoff backoff = new(2, 200);
+        while (true)
         {
+            long start = TimeProvider.System.GetTimestamp();
             KeyValueReadResult read =
                 await store.GetAsync(bytes, ReadConsistency.Linearizable, cancellationToken).ConfigureAwait(false);
             T? value = update(read.Found ? decode(read.Value) : default);
@@ -88,6 +90,9 @@ public static class KeyValueTransactionExtensions
             {
                 return value;
             }
+
+            await Task.Delay(backoff.NextConflictDelay(TimeProvider.System.GetElapsedTime(start)), cancellationToken)
+                .ConfigureAwait(false);
         }
     }
 }

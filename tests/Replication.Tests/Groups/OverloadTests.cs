@@ -119,6 +119,15 @@ public sealed class OverloadTests
         Assert.DoesNotContain(burst, read => read.Position is null);
     }
 
+    [Theory, InlineData(1, 100, 216), InlineData(1000, 5000, 10_200)]
+    public void Pauses_after_conflicts_grow_with_the_time_of_an_attempt(int attempt, int min, int max)
+    {
+        Backoff backoff = new(2, 200);
+        TimeSpan longest =
+            Enumerable.Range(0, 200).Max(_ => backoff.NextConflictDelay(TimeSpan.FromMilliseconds(attempt)));
+        Assert.InRange(longest.TotalMilliseconds, min, max);
+    }
+
     private static SteppedCluster Start(GroupSettings settings, int nodes = 3, long waitingBytes = long.MaxValue)
     {
         SteppedCluster cluster =
