@@ -3,6 +3,7 @@ using System.CommandLine.Help;
 using Replication.Cli.Commands;
 using Replication.Cli.Gateway;
 using Replication.Cli.Output;
+using Replication.Cli.Runtime;
 using Replication.Cli.Settings;
 using Replication.Cli.Transfer;
 using Replication.Errors;
@@ -79,6 +80,7 @@ internal static class Tool
         Array.ForEach(commands, root.Subcommands.Add);
         try
         {
+            NativeStartup.Apply();
             ArgumentEncoding.Check(args);
 
             // The commands handle signals themselves.

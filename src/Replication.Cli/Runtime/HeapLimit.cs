@@ -22,15 +22,8 @@ internal static class HeapLimit
         if (processBytes > 0 && Environment.Is64BitProcess
             && For(processBytes) < GC.GetGCMemoryInfo().TotalAvailableMemoryBytes)
         {
-            Set(For(processBytes));
+            AppContext.SetData("GCHeapHardLimit", (ulong)For(processBytes));
+            GC.RefreshMemoryLimit();
         }
-    }
-
-    /// <summary>Sets the heap limit.</summary>
-    /// <exception cref="InvalidOperationException">The heap has committed more memory than that.</exception>
-    public static void Set(long heapBytes)
-    {
-        AppContext.SetData("GCHeapHardLimit", (ulong)heapBytes);
-        GC.RefreshMemoryLimit();
     }
 }
