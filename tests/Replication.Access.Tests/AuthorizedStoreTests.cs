@@ -109,6 +109,27 @@ public sealed class AuthorizedStoreTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task One_key_at_the_edge_of_a_prefix_decides_about_its_own_lease_only()
+    {
+        string[] writable = ["drop/", "own/", "own/~"];
+        Dictionary<string, long> leases = [];
+        foreach (string key in new[] { "\0", "drop/", "\0\0", "drop0", "masked/", "own/", "own", "own0", "~", "own/~" })
+        {
+            long lease = leases[key] = (await Real.GrantLeaseAsync(TimeSpan.FromHours(1))).Id;
+            await Real.CommitAsync(Txn(TxnOperation.Put(key, "", leaseId: lease))
+                .Then(TxnOperation.Put($"own/{lease}", "", leaseId: lease)));
+        }
+
+        foreach ((string key, long lease) in leases)
+        {
+            Exception? error = await Record.ExceptionAsync(() => Store.KeepAliveAsync(lease).AsTask());
+            Assert.Equal((key, writable.Contains(key) ? null : typeof(AccessDeniedException)), (key, error?.GetType()));
+        }
+
+        Assert.NotNull(await Store.GetLeaseAsync(leases["masked/"]));
+    }
+
+    [Fact]
     public async Task Expiry_needs_rights_on_the_key_and_a_listing_on_all_keys()
     {
         DateTimeOffset due = new(2999, 1, 1, 0, 0, 0, TimeSpan.Zero);

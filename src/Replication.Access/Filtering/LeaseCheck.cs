@@ -3,6 +3,7 @@ using Replication.Errors;
 using Replication.Kv;
 using Replication.Kv.History;
 using Replication.Primitives;
+using Replication.Storage.Engine;
 using Replication.Storage.Engine.Snapshots;
 
 namespace Replication.Access.Filtering;
@@ -32,8 +33,7 @@ internal static class LeaseCheck
         await replica.Group.LeaveStepAsync();
         foreach (long lease in leases.Where(id => !hasAllKeys && id is > 0 and < long.MaxValue))
         {
-            if (replica.Read(lease, (state, id) => ((EngineSnapshot)state).Rows(SystemTable.LeasedKeys, id, id + 1)
-                .Any(row => (check.Rights.At(row.Key.Span[SystemRows.PrefixBytes..]).Rights & rights) == 0)))
+            if (replica.Read(lease, (state, id) => HasForbiddenKey((EngineSnapshot)state, id, check.Rights, rights)))
             {
                 throw check.Deny($"lease {lease}", "the lease has keys outside the caller's rights");
             }
@@ -56,4 +56,22 @@ internal static class LeaseCheck
     }
 
     public static void ThrowIfRejected(TransactionResult? rejection) => rejection?.EnsureCommitted();
+
+    // The keys of a lease are sorted, so one seek for each forbidden range is enough, however many keys there are.
+    private static bool HasForbiddenKey(EngineSnapshot state, long lease, StoreRights granted, AccessRights rights)
+    {
+        foreach (Segment segment in granted.Within(KeyRange.All))
+        {
+            if ((segment.Rights & rights) == 0 && HasKeyIn(state, lease, segment.Range))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private static bool HasKeyIn(EngineSnapshot state, long lease, KeyRange range) => state.Rows(
+        KeySpace.System, SystemRows.KeyOf(SystemTable.LeasedKeys, lease, range.From.Span),
+        SystemRows.KeyOf(SystemTable.LeasedKeys, range.To.IsEmpty ? lease + 1 : lease, range.To.Span)).Any();
 }
