@@ -8,8 +8,9 @@ namespace Replication.Grpc.Serving;
 /// <param name="Source">The limit that determines <paramref name="Clients"/>, for messages.</param>
 internal sealed record ConnectionBudget(int Clients, int Spare, string Source)
 {
-    /// <summary>An allowance for the buffers and HTTP/2 state of an idle connection.</summary>
-    private const int BytesPerConnection = 128 << 10;
+    /// <summary>The heap of an idle HTTP/2 connection that has served a call, measured as 66 KiB. TLS takes about
+    /// 90 KiB more outside the heap, from the part of the memory limit that is left to the runtime.</summary>
+    private const int BytesPerConnection = 68 << 10;
 
     /// <summary>Gives connections half of the available descriptors and an eighth of the memory.</summary>
     /// <param name="configured">The user's limit, which replaces the one from memory; 0 for none.</param>

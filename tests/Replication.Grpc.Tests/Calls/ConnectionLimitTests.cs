@@ -22,8 +22,9 @@ public class ConnectionLimitTests
     [InlineData(0, 1024, 8192, 309, 103, "open-file limit of 1024")]
     [InlineData(5000, 1024, 8192, 309, 103, "open-file limit of 1024")]
     [InlineData(0, 200, 8192, 1, 8, "open-file limit of 200")]
-    [InlineData(0, 65536, 192, 144, 48, "memory limit of 192 MiB")]
-    [InlineData(500, 65536, 192, 500, 48, "MaxClientConnections")]
+    [InlineData(0, 65536, 192, 271, 90, "memory limit of 192 MiB")]
+    [InlineData(0, 65536, 768, 1189, 256, "memory limit of 768 MiB")]
+    [InlineData(500, 65536, 192, 500, 90, "MaxClientConnections")]
     public void The_budget_follows_the_tightest_limit(
         int configured, int files, long mebibytes, int clients, int spare, string source)
     {
