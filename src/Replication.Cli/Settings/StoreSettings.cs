@@ -24,7 +24,8 @@ internal static class StoreSettings
         new("MaxHeldHistoryBytes", "SIZE", "history kept per store while a scan holds it (4GiB)",
             (o, t) => o.MaxHeldHistoryBytes = Size(t)),
         new("MaxLeases", "NUMBER", "maximum leases per store (1000000)", (o, t) => o.MaxLeases = Count(t)),
-        new("MaxWatchers", "NUMBER", "maximum watches per store and node (10000)", (o, t) => o.MaxWatchers = Count(t)),
+        new("MaxWatchers", "NUMBER", "maximum watches per store and node (1000000)",
+            (o, t) => o.MaxWatchers = Count(t)),
     ];
 
     public static IReadOnlyList<Setting> All { get; } =

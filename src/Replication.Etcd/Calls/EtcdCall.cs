@@ -1,6 +1,8 @@
+using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Replication.Access.Rules;
 using Replication.Grpc.Authorization;
+using Replication.Kv.Shell;
 
 namespace Replication.Etcd.Calls;
 
@@ -11,9 +13,23 @@ namespace Replication.Etcd.Calls;
 /// <param name="Token">Fires when the call is canceled; for writes and gets, only when the connection ends.</param>
 internal readonly record struct EtcdCall(string Store, string Operation, Caller? Caller, CancellationToken Token)
 {
+    // A result exists as data and in the server's output buffer. JSON adds a protobuf copy and the base64 text.
+    private const int GrpcCopies = 2;
+    private const int JsonCopies = 5;
+    private const int ObjectBytesPerItem = 256;
+
+    /// <summary>Gets the context of a unary gRPC call.</summary>
+    public ServerCallContext? Grpc { get; init; }
+
+    public bool IsJson { get; init; }
+
     /// <summary>Gets the response of a unary call.</summary>
     public HttpResponse? Response { get; init; }
 
     /// <summary>Gets the checks of the current policy, which audit and throw a denial; null without a policy.</summary>
     public AccessCheck? Access => Caller is null ? null : new(Caller.Access, Caller.Principal, Store, Operation);
+
+    /// <summary>Gets the memory that it takes to send a result to this caller.</summary>
+    public long CostOf(ResultSize size) =>
+        (size.Bytes * (IsJson ? JsonCopies : GrpcCopies)) + (size.Items * ObjectBytesPerItem);
 }

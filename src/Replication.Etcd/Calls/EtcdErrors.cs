@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Replication.Access;
 using Replication.Errors;
+using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Primitives;
 
@@ -67,6 +68,8 @@ internal static class EtcdErrors
     public static RpcException? From(Exception error) => error switch
     {
         RpcException known => known,
+        RequestMemoryException { CanRetry: true } => TooManyRequests(),
+        RequestMemoryException => Of(StatusCode.ResourceExhausted, error.Message),
         AccessDeniedException => PermissionDenied(),
         WriteFailedException { Outcome: WriteOutcome.Indeterminate } => TimedOut(),
         WriteFailedException { Outcome: WriteOutcome.Rejected } write => From(write.Reason, error),

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Replication.Etcd.Protocol;
+using Replication.Groups.Resources;
 using Replication.Kv;
 using Replication.Kv.EtcdMode.Shell;
 using Replication.Kv.History;
@@ -14,6 +15,8 @@ internal sealed class EtcdStore(KeyValueStore store, TimeProvider time, ILogger 
     public KeyValueStore Store => store;
 
     public LocalReplica Replica => store.Replica;
+
+    public RequestMemory Memory => Replica.Environment.Requests;
 
     public TimeProvider Time => time;
 

@@ -5,4 +5,7 @@ namespace Replication.Etcd.Calls;
 /// <param name="WriteAsync">Sends a response.</param>
 internal sealed record EtcdStream<TRequest, TResponse>(
     Func<CancellationToken, ValueTask<TRequest?>> ReadAsync, Func<TResponse, Task> WriteAsync)
-    where TRequest : class;
+    where TRequest : class
+{
+    public bool IsJson { get; init; }
+}

@@ -17,24 +17,23 @@ internal static class JsonGateway
     private const string ContentType = "application/json";
 
     public static async Task UnaryAsync<TRequest, TResponse>(
-        HttpContext http, long maxResponseBytes, Func<TRequest, Task<TResponse>> run)
+        HttpContext http, EtcdStore store, long maxResponseBytes, Func<TRequest, Task<TResponse>> run)
         where TRequest : class, IMessage, new()
         where TResponse : IMessage
     {
         try
         {
-            RefuseBrowser(http);
-            TRequest? request = await JsonRequests.ReadAsync<TRequest>(http.Request.BodyReader, http.RequestAborted)
-                .ConfigureAwait(false);
-            TResponse response = await run(request ?? new()).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            if (response.CalculateSize() > maxResponseBytes)
+            TResponse response = await ExecuteAsync(Open(http, store), run, http.RequestAborted).ConfigureAwait(false);
+            int size = response.CalculateSize();
+            if (size > maxResponseBytes)
             {
                 throw EtcdErrors.Of(
                     StatusCode.ResourceExhausted,
                     $"the response exceeds the JSON limit of {maxResponseBytes} bytes. Read in pages, or use gRPC.");
             }
 
-            await WriteAsync(http, 200, isStream: false, json => ProtoJson.Write(json, response)).ConfigureAwait(false);
+            await WriteAsync(http, 200, isStream: false, json => ProtoJson.Write(json, response), size)
+                .ConfigureAwait(false);
         }
         catch (RpcException e)
         {
@@ -43,15 +42,17 @@ internal static class JsonGateway
     }
 
     public static async Task StreamAsync<TRequest, TResponse>(
-        HttpContext http, Func<EtcdStream<TRequest, TResponse>, Task> run)
+        HttpContext http, EtcdStore store, Func<EtcdStream<TRequest, TResponse>, Task> run)
         where TRequest : class, IMessage, new()
         where TResponse : IMessage
     {
         try
         {
-            RefuseBrowser(http);
-            await run(new(token => JsonRequests.ReadAsync<TRequest>(http.Request.BodyReader, token), WriteResultAsync))
-                .ConfigureAwait(false);
+            JsonRequests requests = Open(http, store);
+            await using (requests.ConfigureAwait(false))
+            {
+                await run(new(requests.ReadAsync<TRequest>, WriteResultAsync) { IsJson = true }).ConfigureAwait(false);
+            }
         }
         catch (RpcException e)
         {
@@ -74,7 +75,7 @@ internal static class JsonGateway
             json.WritePropertyName("result");
             ProtoJson.Write(json, response);
             json.WriteEndObject();
-        });
+        }, response.CalculateSize());
     }
 
     public static Task FailAsync(HttpContext http, Status status) => SendAsync(
@@ -84,18 +85,34 @@ internal static class JsonGateway
     public static Task SendAsync(HttpContext http, int status, JsonObject body) =>
         WriteAsync(http, status, isStream: false, json => body.WriteTo(json));
 
-    // The content type is ignored, so any web page could otherwise post a write to a port on its reader's machine.
-    private static void RefuseBrowser(HttpContext http)
+    // The request is released before the response is sent.
+    private static async Task<TResponse> ExecuteAsync<TRequest, TResponse>(
+        JsonRequests requests, Func<TRequest, Task<TResponse>> run, CancellationToken cancellationToken)
+        where TRequest : class, IMessage, new()
     {
+        await using (requests.ConfigureAwait(false))
+        {
+            TRequest? request = await requests.ReadAsync<TRequest>(cancellationToken).ConfigureAwait(false);
+            return await run(request ?? new()).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+    }
+
+    private static JsonRequests Open(HttpContext http, EtcdStore store)
+    {
+        // The content type is ignored, so any web page could otherwise post a write to a port on its reader's machine.
         if (http.Request.Headers.Origin.Count > 0)
         {
             throw EtcdErrors.Of(StatusCode.PermissionDenied, "requests with an Origin header are not accepted");
         }
+
+        return new(http.Request.BodyReader, http.Request.ContentLength, store.Memory, store.Time);
     }
 
-    private static async Task WriteAsync(HttpContext http, int status, bool isStream, Action<Utf8JsonWriter> write)
+    private static async Task WriteAsync(
+        HttpContext http, int status, bool isStream, Action<Utf8JsonWriter> write, int protobufBytes = 0)
     {
-        ArrayBufferWriter<byte> body = new();
+        // Enough for large values in base64, so that the buffer does not double.
+        ArrayBufferWriter<byte> body = new(512 + protobufBytes + (protobufBytes / 2));
         using (Utf8JsonWriter json = new(body, new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
         {
             write(json);

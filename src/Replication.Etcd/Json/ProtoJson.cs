@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Replication.Storage.Tables;
 
 namespace Replication.Etcd.Json;
 
@@ -22,7 +23,7 @@ internal static class ProtoJson
     }
 
     public static void Write(Utf8JsonWriter json, IMessage message) =>
-        Write(json, message.ToByteString(), message.Descriptor);
+        Write(json, message.ToByteArray(), message.Descriptor);
 
     private static ByteString Encode(JsonElement json, MessageDescriptor type)
     {
@@ -57,8 +58,9 @@ internal static class ProtoJson
         {
             FieldType.Message => Encode(value, field.MessageType),
             FieldType.String => ByteString.CopyFromUtf8(value.GetString()),
-            FieldType.Bytes => UnsafeByteOperations.UnsafeWrap(
-                Base64Url.DecodeFromChars(value.GetString()!.Replace('+', '-').Replace('/', '_'))),
+            FieldType.Bytes => UnsafeByteOperations.UnsafeWrap(value.TryGetBytesFromBase64(out byte[]? standard)
+                ? standard
+                : Base64Url.DecodeFromChars(value.GetString()!.Replace('+', '-').Replace('/', '_'))),
             _ => null,
         };
         if (bytes is not null)
@@ -82,52 +84,61 @@ internal static class ProtoJson
     }
 
     // The wire format already omits defaults, and keeps the items of a list together.
-    private static void Write(Utf8JsonWriter json, ByteString message, MessageDescriptor type)
+    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> message, MessageDescriptor type)
     {
-        using CodedInputStream input = message.CreateCodedInput();
         json.WriteStartObject();
-        for (uint tag = input.ReadTag(); tag != 0; tag = input.ReadTag())
+        while (!message.IsEmpty)
         {
-            FieldDescriptor field = type.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag));
+            long tag = PeekTag(message);
+            FieldDescriptor field = type.FindFieldByNumber(WireFormat.GetTagFieldNumber((uint)tag));
             json.WritePropertyName(field.Name);
             if (!field.IsRepeated)
             {
-                Write(json, input, field);
+                Write(json, ref message, field);
                 continue;
             }
 
             json.WriteStartArray();
-            do
+            while (PeekTag(message) == tag)
             {
-                Write(json, input, field);
+                Write(json, ref message, field);
             }
-            while (input.MaybeConsumeTag(tag));
+
             json.WriteEndArray();
         }
 
         json.WriteEndObject();
     }
 
-    private static void Write(Utf8JsonWriter json, CodedInputStream input, FieldDescriptor field)
+    private static long PeekTag(ReadOnlySpan<byte> input) => input.IsEmpty ? 0 : Varint.Read(ref input);
+
+    // Protobuf's reader would copy a value once for each message that encloses it.
+    private static void Write(Utf8JsonWriter json, ref ReadOnlySpan<byte> input, FieldDescriptor field)
     {
+        WireFormat.WireType wire = WireFormat.GetTagWireType((uint)Varint.Read(ref input));
+        long number = Varint.Read(ref input);
+        ReadOnlySpan<byte> bytes = wire == WireFormat.WireType.LengthDelimited ? input[..(int)number] : [];
+        input = input[bytes.Length..];
         switch (field.FieldType)
         {
             case FieldType.Message:
-                Write(json, input.ReadBytes(), field.MessageType);
+                Write(json, bytes, field.MessageType);
                 break;
             case FieldType.Bytes:
-                json.WriteBase64StringValue(input.ReadBytes().Span);
+                json.WriteBase64StringValue(bytes);
+                break;
+            case FieldType.String:
+                json.WriteStringValue(bytes);
                 break;
             case FieldType.Bool:
-                json.WriteBooleanValue(input.ReadBool());
+                json.WriteBooleanValue(number != 0);
                 break;
             default:
                 json.WriteStringValue(field.FieldType switch
                 {
-                    FieldType.String => input.ReadString(),
-                    FieldType.Enum => field.EnumType.FindValueByNumber(input.ReadEnum()).Name,
-                    FieldType.UInt64 => input.ReadUInt64().ToString(CultureInfo.InvariantCulture),
-                    _ => input.ReadInt64().ToString(CultureInfo.InvariantCulture),
+                    FieldType.Enum => field.EnumType.FindValueByNumber((int)number).Name,
+                    FieldType.UInt64 => ((ulong)number).ToString(CultureInfo.InvariantCulture),
+                    _ => number.ToString(CultureInfo.InvariantCulture),
                 });
                 break;
         }

@@ -4,7 +4,6 @@ using Replication.Access;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Protocol;
 using Replication.Kv;
-using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode;
 
 namespace Replication.Etcd.Kv;
@@ -12,6 +11,8 @@ namespace Replication.Etcd.Kv;
 /// <summary>etcd's KV service. Thread-safe.</summary>
 internal sealed class KvService(EtcdStore store)
 {
+    private readonly KvExecutor _executor = new(store);
+
     // The default of BatchOperationsMax gives etcd's default of 128.
     private int MaxOperations => Math.Clamp(store.Store.Limits.BatchOperationsMax / 8, 2, EtcdCodec.MaxParts);
 
@@ -57,21 +58,18 @@ internal sealed class KvService(EtcdStore store)
             await KvAccess.DemandAsync(check, store.Store, operation, call.Token).ConfigureAwait(false);
         }
 
-        ResponseBudget.Share? memory = null;
-        if (operation is not EtcdRange { Keys.IsSingle: true } && operation.IsReadOnly)
+        EtcdResult? result = null;
+        if (operation is EtcdPut { ReturnsPrevious: false } or EtcdDelete { ReturnsPrevious: false }
+            or EtcdRange { Keys.IsSingle: true, Revision: <= 0, IsSerializable: false })
         {
-            memory = new(store.Replica.Environment.Responses);
-            call.Response!.RegisterForDispose(memory);
+            // These seldom need a reservation. The writes never do, so only a get can run again below.
+            result = await store.Store.Etcd.ExecuteAsync(operation, call.Token).ConfigureAwait(false);
+            result = operation is not EtcdRange || _executor.TryKeep(result, call) ? result : null;
         }
 
-        // A call starts on a socket thread, which must not scan or wait for the disk.
-        if (operation is not EtcdRange { Keys.IsSingle: true, Revision: <= 0, IsSerializable: false }
-            && operation.IsReadOnly)
-        {
-            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        }
-
-        EtcdResult result = await store.Store.Etcd.ExecuteAsync(operation, memory, call.Token).ConfigureAwait(false);
+        result ??= operation.IsReadOnly
+            ? await _executor.ReadAsync(operation, call).ConfigureAwait(false)
+            : await _executor.WriteAsync(operation, call).ConfigureAwait(false);
         return result.Refusal == EtcdRefusal.None
             ? respond(operation, result, store.Header(result.Revision))
             : throw ErrorOf(result.Refusal, operation);
@@ -84,12 +82,11 @@ internal sealed class KvService(EtcdStore store)
         EtcdRefusal.LeaseNotFound => EtcdErrors.LeaseNotFound(),
         EtcdRefusal.KeyNotFound => EtcdErrors.KeyNotFound(),
         EtcdRefusal.RequestTooLarge => EtcdErrors.RequestTooLarge(),
-        EtcdRefusal.Busy => EtcdErrors.TooManyRequests(),
         EtcdRefusal.PastReadInWrite => EtcdErrors.Unsupported(
             "a transaction that writes cannot read a past revision. Send that range as a request of its own."),
         _ when operation.IsReadOnly => EtcdErrors.Of(
             StatusCode.ResourceExhausted,
-            "the response would exceed 1 GiB or a quarter of the node's memory. Set a limit, and read in pages."),
+            "the response would exceed 1 GiB. Set a limit, and read in pages."),
         _ => EtcdErrors.Of(StatusCode.InvalidArgument, EtcdWriteRunner.ExplainLimits(store.Replica.Head!)),
     };
 }

@@ -66,25 +66,49 @@ internal sealed class LeaseService(EtcdStore store)
                 .ConfigureAwait(false);
         }
 
-        (LeaseInfo? found, List<ReadOnlyMemory<byte>> keys, long revision) =
-            await Reader.InspectAsync(request.ID, request.Keys, call.Token).ConfigureAwait(false);
-        keys.ForEach(key => access?.Key(AccessRights.Read, key.Span));
-        return new()
+        using ResponseMemory memory = new(store.Memory, call);
+        while (true)
         {
-            Header = store.Header(revision),
-            ID = request.ID,
-            TTL = (long?)found?.Remaining.TotalSeconds ?? -1,
-            GrantedTTL = (long?)found?.Ttl.TotalSeconds ?? 0,
-            Keys = { keys.Select(UnsafeByteOperations.UnsafeWrap) },
-        };
+            if (await Reader.InspectAsync(request.ID, request.Keys, memory.TryHold, call.Token).ConfigureAwait(false)
+                is (var found, { } keys, var size, var revision))
+            {
+                keys.ForEach(key => access?.Key(AccessRights.Read, key.Span));
+                memory.KeepUntilSent(size);
+                return new()
+                {
+                    Header = store.Header(revision),
+                    ID = request.ID,
+                    TTL = (long?)found?.Remaining.TotalSeconds ?? -1,
+                    GrantedTTL = (long?)found?.Ttl.TotalSeconds ?? 0,
+                    Keys = { keys.Select(UnsafeByteOperations.UnsafeWrap) },
+                };
+            }
+
+            await WaitAsync(memory).ConfigureAwait(false);
+        }
     }
 
     public async ValueTask<LeaseLeasesResponse> LeasesAsync(LeaseLeasesRequest _, EtcdCall call)
     {
         call.Access?.All(AccessRights.Read, KeyRange.All);
-        (List<long> ids, long revision) = await Reader.ListIdsAsync(call.Token).ConfigureAwait(false);
-        return new() { Header = store.Header(revision), Leases = { ids.Select(id => new LeaseStatus { ID = id }) } };
+        using ResponseMemory memory = new(store.Memory, call);
+        while (true)
+        {
+            if (await Reader.ListIdsAsync(memory.TryHold, call.Token).ConfigureAwait(false)
+                is ({ } ids, var size, var revision))
+            {
+                memory.KeepUntilSent(size);
+                IEnumerable<LeaseStatus> leases = ids.Select(id => new LeaseStatus { ID = id });
+                return new() { Header = store.Header(revision), Leases = { leases } };
+            }
+
+            await WaitAsync(memory).ConfigureAwait(false);
+        }
     }
+
+    // The list may grow meanwhile.
+    private static ValueTask WaitAsync(ResponseMemory memory) =>
+        memory.WaitAsync(memory.WantedBytes, memory.WantedBytes + (memory.WantedBytes / 4));
 
     // An owner is checked before a write is proposed, which is safe only if an id is never granted twice.
     private static OwnerId? DemandGrant(in AccessCheck check, long id)

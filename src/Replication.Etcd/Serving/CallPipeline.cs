@@ -9,6 +9,7 @@ using Replication.Etcd.Authentication;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Members;
 using Replication.Etcd.Protocol;
+using Replication.Groups.Resources;
 using Replication.Grpc.Authorization;
 using Replication.Grpc.Serving;
 
@@ -60,7 +61,12 @@ internal sealed class CallPipeline(
                 && http.Features.Get<GatheredOutput>() is { } connection
                 ? connection.Ended
                 : grpc?.CancellationToken ?? http.RequestAborted;
-            EtcdCall call = new(store.Store.Name, route.Operation, caller, token) { Response = http.Response };
+            EtcdCall call = new(store.Store.Name, route.Operation, caller, token)
+            {
+                Response = http.Response,
+                Grpc = grpc,
+                IsJson = grpc is null,
+            };
             DateTime? deadline = grpc?.Deadline;
             while (true)
             {
@@ -129,7 +135,7 @@ internal sealed class CallPipeline(
 
             history = store.RequireServing().HistoryId;
             Check();
-            EtcdCall call = new(store.Store.Name, operation, caller, ended.Token);
+            EtcdCall call = new(store.Store.Name, operation, caller, ended.Token) { IsJson = stream.IsJson };
             running = [handler(stream with { WriteAsync = WriteAsync }, call), GuardAsync()];
             await Task.WhenAny(running).Unwrap().ConfigureAwait(false);
         }
@@ -142,7 +148,13 @@ internal sealed class CallPipeline(
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
-            throw Translate(aborted.IsCancellationRequested ? new OperationCanceledException() : e, operation);
+            RpcException failure =
+                Translate(aborted.IsCancellationRequested ? new OperationCanceledException() : e, operation);
+
+            // Go's client resumes a stream that is unavailable, but gives up one whose resources are exhausted.
+            throw e is RequestMemoryException { CanRetry: true }
+                ? new RpcException(new Status(StatusCode.Unavailable, failure.Status.Detail))
+                : failure;
         }
         finally
         {

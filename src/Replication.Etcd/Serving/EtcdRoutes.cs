@@ -21,6 +21,7 @@ internal sealed class EtcdRoutes
     private const string Package = "etcdserverpb.";
 
     private readonly CallPipeline _pipeline;
+    private readonly EtcdStore _store;
     private readonly MaintenanceService _maintenance;
     private readonly GrpcMethods _grpc = new();
     private readonly Dictionary<string, RequestDelegate> _posts = [];
@@ -30,7 +31,7 @@ internal sealed class EtcdRoutes
         CallPipeline pipeline, EtcdStore store, EtcdAuthenticator authenticator, MemberDirectory members,
         MaintenanceService maintenance)
     {
-        (_pipeline, _maintenance) = (pipeline, maintenance);
+        (_pipeline, _store, _maintenance) = (pipeline, store, maintenance);
 
         // Encoding takes several copies. The minimum exceeds the result of any write.
         _maxJsonBytes = Math.Clamp(store.Replica.Environment.MemoryLimitBytes / 32, 8 << 20, 256 << 20);
@@ -40,8 +41,9 @@ internal sealed class EtcdRoutes
         Unary<DeleteRangeRequest, DeleteRangeResponse>("KV/DeleteRange", ["kv/deleterange"], kv.DeleteRangeAsync);
         Unary<TxnRequest, TxnResponse>("KV/Txn", ["kv/txn"], kv.TxnAsync);
         Unary<CompactionRequest, CompactionResponse>("KV/Compact", ["kv/compaction"], kv.CompactAsync);
+        WatchTurns turns = new(store.Memory);
         Duplex<WatchRequest, WatchResponse>(
-            "Watch/Watch", "watch", (stream, call) => new WatchSession(store, stream, call).RunAsync());
+            "Watch/Watch", "watch", (stream, call) => new WatchSession(store, turns, stream, call).RunAsync());
 
         LeaseService leases = new(store);
         Unary<LeaseGrantRequest, LeaseGrantResponse>("Lease/LeaseGrant", ["lease/grant"], leases.GrantAsync);
@@ -130,7 +132,7 @@ internal sealed class EtcdRoutes
         MapJson(paths, ServeJsonAsync);
 
         Task ServeJsonAsync(HttpContext http) => JsonGateway.UnaryAsync<TRequest, TResponse>(
-            http, _maxJsonBytes, request => _pipeline.UnaryAsync(route, request, http, grpc: null));
+            http, _store, _maxJsonBytes, request => _pipeline.UnaryAsync(route, request, http, grpc: null));
     }
 
     private void Duplex<TRequest, TResponse>(
@@ -142,7 +144,7 @@ internal sealed class EtcdRoutes
         _grpc.AddDuplex<TRequest, TResponse>(
             operation, (stream, http, aborted) => _pipeline.StreamAsync(operation, handler, stream, http, aborted));
         MapJson([path], http => JsonGateway.StreamAsync<TRequest, TResponse>(
-            http, stream => _pipeline.StreamAsync(operation, handler, stream, http, http.RequestAborted)));
+            http, _store, stream => _pipeline.StreamAsync(operation, handler, stream, http, http.RequestAborted)));
     }
 
     // Some clients still default to the prefixes of older etcd releases.

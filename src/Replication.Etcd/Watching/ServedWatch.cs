@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Replication.Access;
 using Replication.Etcd.Kv;
 using Replication.Etcd.Protocol;
@@ -35,19 +34,22 @@ internal sealed class ServedWatch(long id, WatchCreateRequest request, KeyRange 
 
     public AccessPolicy? AllowedBy { get; set; }
 
-    /// <summary>Builds the responses for whole revisions: none, one, or fragments if the client accepts them.</summary>
-    public IEnumerable<WatchResponse> ResponsesOf(IReadOnlyList<KeyValueChange> changes, ResponseHeader header)
+    public bool Wants(KeyValueChange change) => !(change.IsDelete ? _skipsDeletes : _skipsPuts);
+
+    /// <summary>Builds the response for whole revisions, or its fragments if the client accepts them.</summary>
+    public void AddResponses(
+        Queue<WatchResponse> responses, IReadOnlyList<KeyValueChange> changes, ResponseHeader header, bool copies)
     {
         WatchResponse response = new() { Header = header, WatchId = id };
         int bytes = 0;
-        foreach (KeyValueChange change in changes.Where(change => !(change.IsDelete ? _skipsDeletes : _skipsPuts)))
+        foreach (KeyValueChange change in changes.Where(Wants))
         {
-            Event next = EventOf(change);
+            Event next = EventOf(change, copies);
             int size = _fragments ? next.CalculateSize() : 0;
             if (bytes > 0 && bytes + size > FragmentBytes)
             {
                 response.Fragment = true;
-                yield return response;
+                responses.Enqueue(response);
                 (response, bytes) = (new() { Header = header, WatchId = id }, 0);
             }
 
@@ -55,18 +57,16 @@ internal sealed class ServedWatch(long id, WatchCreateRequest request, KeyRange 
             bytes += size;
         }
 
-        if (response.Events.Count > 0)
-        {
-            yield return response;
-        }
+        responses.Enqueue(response);
     }
 
-    private static Event EventOf(KeyValueChange change) => new()
+    private static Event EventOf(KeyValueChange change, bool copies) => new()
     {
         Type = change.IsDelete ? Event.Types.EventType.Delete : Event.Types.EventType.Put,
-        Kv = change.IsDelete
-            ? new() { Key = UnsafeByteOperations.UnsafeWrap(change.Item.Key), ModRevision = change.Revision }
-            : KvResponses.Of(change.Item),
-        PrevKv = change.Previous is { } previous ? KvResponses.Of(previous) : null,
+        Kv = KeyValueOf(change.Item, copies),
+        PrevKv = change.Previous is { } previous ? KeyValueOf(previous, copies) : null,
     };
+
+    private static KeyValue KeyValueOf(in KeyValueItem item, bool copies) =>
+        KvResponses.Of(copies ? item with { Key = item.Key.ToArray(), Value = item.Value.ToArray() } : item);
 }

@@ -7,6 +7,7 @@ using Replication.Errors;
 using Replication.Etcd.Calls;
 using Replication.Etcd.Members;
 using Replication.Etcd.Protocol;
+using Replication.Groups.Resources;
 using Replication.Groups.Shell;
 using Replication.Kv;
 using Replication.Kv.History;
@@ -16,15 +17,17 @@ namespace Replication.Etcd.Watching;
 /// <summary>Serves the watches of one stream.</summary>
 /// <remarks>One loop reads the history and sends every response, without a queue in between. In each round, no watch
 /// reads beyond that round's head. So a progress notification can neither overtake an event nor fall behind one, and a
-/// slow client costs no memory.</remarks>
-internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, WatchResponse> stream, EtcdCall call)
+/// slow client holds one batch at most.</remarks>
+internal sealed class WatchSession(
+    EtcdStore store, WatchTurns turns, EtcdStream<WatchRequest, WatchResponse> stream, EtcdCall call)
 {
     private const long NoWatch = -1;
     private const int MaxQueuedRequests = 16;
+    private const int MaxFreeRequestBytes = 512;
 
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
 
-    private readonly Channel<WatchRequest> _requests = Channel.CreateBounded<WatchRequest>(MaxQueuedRequests);
+    private readonly Channel<Queued> _requests = Channel.CreateBounded<Queued>(MaxQueuedRequests);
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(1);
     private readonly ConcurrentQueue<long> _woken = new();
     private volatile Exception? _readFailure;
@@ -33,6 +36,7 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
     // Only the loop uses these.
     private readonly Dictionary<long, ServedWatch> _watches = [];
     private readonly HashSet<ServedWatch> _awake = [];
+    private readonly EventSender _events = new(store, turns, stream.WriteAsync, call);
     private long _nextId;
     private long _progressRequests;
 
@@ -92,13 +96,21 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
         {
             while (await stream.ReadAsync(cancellationToken).ConfigureAwait(false) is { } request)
             {
-                if (request.CreateRequest is not null && LeaderMonitor.HasLeader(store))
+                // A request counts until it has left the queue. The stream's own cost covers small ones.
+                int bytes = request.CalculateSize() is > MaxFreeRequestBytes and int size ? size : 0;
+                if (bytes > 0 && !store.Memory.Calls.TryAdd(bytes, CallPriority.Ordinary))
                 {
-                    await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                    throw new RequestMemoryException($"A watch request of {bytes} bytes does not fit.", canRetry: true);
                 }
 
-                await _requests.Writer.WriteAsync(request, cancellationToken).ConfigureAwait(false);
-                Signal();
+                try
+                {
+                    await EnqueueAsync(request, awaitsExecution: bytes > 0, cancellationToken).ConfigureAwait(false);
+                }
+                finally
+                {
+                    store.Memory.Calls.Remove(bytes);
+                }
             }
         }
         catch (Exception e)
@@ -106,6 +118,19 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
             _readFailure = e;
             Signal();
         }
+    }
+
+    private async Task EnqueueAsync(WatchRequest request, bool awaitsExecution, CancellationToken cancellationToken)
+    {
+        if (request.CreateRequest is not null && LeaderMonitor.HasLeader(store))
+        {
+            await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        TaskCompletionSource? done = awaitsExecution ? new(TaskCreationOptions.RunContinuationsAsynchronously) : null;
+        await _requests.Writer.WriteAsync(new(request, done), cancellationToken).ConfigureAwait(false);
+        Signal();
+        await (done?.Task.WaitAsync(cancellationToken) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 
     // A follower may not have applied the client's own last write or compaction yet.
@@ -124,15 +149,15 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
     private async Task RunRoundAsync()
     {
         // A progress request is answered before later requests run, unless a watch is far behind.
-        for (int i = 0; i < MaxQueuedRequests && _requests.Reader.TryRead(out WatchRequest? request); i++)
+        for (int i = 0; i < MaxQueuedRequests && _requests.Reader.TryRead(out Queued next); i++)
         {
-            if (request.ProgressRequest is not null)
+            await ExecuteAsync(next.Request).ConfigureAwait(false);
+            next.Done?.SetResult();
+            if (next.Request.ProgressRequest is not null)
             {
                 _progressRequests++;
                 break;
             }
-
-            await ExecuteAsync(request).ConfigureAwait(false);
         }
 
         CollectAwake();
@@ -274,11 +299,12 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
 
     private async Task AdvanceAsync(ServedWatch watch, StoreHead head)
     {
-        (IReadOnlyList<KeyValueChange> changes, long revision) = watch.Cursor.Read(head);
-        foreach (WatchResponse response in changes.Count > 0 ? watch.ResponsesOf(changes, store.Header(revision)) : [])
+        (long revision, string? refusal) = await _events.SendAsync(watch, head).ConfigureAwait(false);
+        if (refusal is not null)
         {
-            (watch.IsQuiet, watch.IsProgressDue) = (false, false);
-            await stream.WriteAsync(response).ConfigureAwait(false);
+            // Clients recover from a compaction by reading the keys again.
+            await CancelAsync(watch, refusal, compactRevision: revision + 1).ConfigureAwait(false);
+            return;
         }
 
         if (revision < head.Revision)
@@ -319,4 +345,6 @@ internal sealed class WatchSession(EtcdStore store, EtcdStream<WatchRequest, Wat
         _awake.Remove(watch);
         watch.Cursor.Dispose();
     }
+
+    private readonly record struct Queued(WatchRequest Request, TaskCompletionSource? Done);
 }

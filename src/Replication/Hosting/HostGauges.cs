@@ -27,7 +27,7 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
         PerGroup(MetricNames.DamageFound, "{event}", "How often damage was found since the start.",
             group => group.Client.Repair?.Count);
         PerGroup(MetricNames.WatcherLimit, "{watch}", "The most watches that a store accepts.",
-            group => group.Store?.Replica.Options.MaxWatchers);
+            group => group.Store?.Watches.Slots.Limit);
         PerNode(MetricNames.LogSpan, "Disk that the write-ahead log of all groups takes.", () => log.RetainedBytes);
         PerNode(MetricNames.DiskAvailable, "Free disk space, less what the next checkpoints need.",
             diskBytes);

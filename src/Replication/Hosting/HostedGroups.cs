@@ -19,7 +19,6 @@ internal sealed class HostedGroups : IDisposable
 {
     private readonly ReplicaHostDefinition _definition;
     private readonly MemoryBudget _memory;
-    private readonly ResponseBudget _responses;
     private readonly KeyValueEngineOptions _engineOptions;
     private readonly SegmentRecordLogFactory _values = new();
     private readonly ConcurrentDictionary<string, HostedGroup> _groups = new(StringComparer.Ordinal);
@@ -40,7 +39,6 @@ internal sealed class HostedGroups : IDisposable
         Floors = EpochFloors.Read(definition.Directory.Files);
         Upgraded = new UpgradedNodes(_groups.Select(named => named.Value), definition.Transport);
         _memory = new MemoryBudget(definition.Options);
-        _responses = new ResponseBudget(_memory.LimitBytes);
         _engineOptions = _memory.CreateEngineOptions(definition.Engines);
         _engineOptions.IsRepairedByOwner = definition.Engines is LsmEngineFactory;
         (Level.Promised, Level.Recorded) = (catalog.Vote.Level, catalog.Saved.Catalog.Level);
@@ -266,7 +264,6 @@ internal sealed class HostedGroups : IDisposable
             Requests = _memory.Requests,
             MemoryLimitBytes = _memory.LimitBytes,
             HistoryCaches = _memory.HistoryCaches,
-            Responses = _responses,
         };
         StoreDuties duties = new(
             store, options.StoreOverrides.TryGetValue(name, out var own) ? own : options.StoreDefaults, environment);

@@ -37,8 +37,9 @@ public sealed class KeyValueStoreOptions
     public int MaxLeases { get; set; } = 1_000_000;
 
     /// <summary>Gets or sets the most watches on each node.</summary>
-    /// <value>The default value is 10,000. At least 0.</value>
-    public int MaxWatchers { get; set; } = 10_000;
+    /// <remarks>The node's memory limit also bounds the watches of all its stores together.</remarks>
+    /// <value>The default value is 1,000,000. At least 0.</value>
+    public int MaxWatchers { get; set; } = 1_000_000;
 
     /// <summary>Gets the history limit in etcd mode. Kubernetes needs ten minutes of history.</summary>
     internal long MaxEtcdHistoryBytes => MaxHistoryBytes == DefaultHistoryBytes ? 2L << 30 : MaxHistoryBytes;

@@ -64,7 +64,8 @@ public enum StoreError
     /// <summary>The store has reached MaxLeases.</summary>
     TooManyLeases = 12,
 
-    /// <summary>The store has reached MaxWatchers on this node.</summary>
+    /// <summary>The store has reached MaxWatchers on this node, or the node has no memory for more watches.
+    /// </summary>
     TooManyWatchers = 13,
 
     /// <summary>The store has reached its limit of history holds.</summary>

@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Replication.Etcd.Json;
 using Replication.Etcd.Protocol;
+using Replication.Groups.Resources;
 
 namespace Replication.Grpc.Tests.Etcd;
 
@@ -105,7 +106,10 @@ public sealed class EtcdGatewayTests
         static PipeReader Open(byte[] bytes) =>
             PipeReader.Create(new MemoryStream(bytes), new(bufferSize: 16, minimumReadSize: 1));
 
-        static Task<TxnRequest?> ReadAsync(PipeReader body) =>
-            JsonRequests.ReadAsync<TxnRequest>(body, default).AsTask();
+        static async Task<TxnRequest?> ReadAsync(PipeReader body)
+        {
+            await using JsonRequests requests = new(body, null, RequestMemory.Unlimited, TimeProvider.System);
+            return await requests.ReadAsync<TxnRequest>(default);
+        }
     }
 }

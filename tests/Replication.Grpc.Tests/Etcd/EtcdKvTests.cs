@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Replication.Etcd.Kv;
 using Replication.Etcd.Protocol;
-using Replication.Kv.Duties;
 using Replication.Kv.EtcdMode;
 using static Replication.Etcd.Protocol.Compare.Types;
 using static Replication.Etcd.Protocol.RangeRequest.Types;
@@ -123,33 +122,6 @@ public sealed class EtcdKvTests
 
         await FailsAsync("mvcc: required revision has been compacted", kv.CompactAsync(new() { Revision = 2 }));
         Assert.Equal(3, (await kv.TxnAsync(Txn([.. Enumerable.Repeat(Get("b", revision: -1), 128)]))).Header.Revision);
-    }
-
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_large_response_holds_shared_memory_until_it_is_read_or_abandoned(bool isRead)
-    {
-        await using EtcdCluster cluster =
-            await EtcdCluster.StartAsync(define: node => node.Options.MemoryLimitBytes = 64 << 20);
-        (KV.KVClient kv, ResponseBudget budget) = (cluster.Kv(), cluster.Store().Replica.Environment.Responses);
-        await cluster.PutAsync("a", new string('v', 1 << 20));
-        TxnRequest large = Txn([.. Enumerable.Repeat(Get("a", "b"), 12)]);
-
-        // As a stream, the response is not read until the test asks for it.
-        Marshaller<byte[]> raw = new(bytes => bytes, bytes => bytes);
-        Method<byte[], byte[]> method = new(MethodType.ServerStreaming, "etcdserverpb.KV", "Txn", raw, raw);
-        CallInvoker invoker = cluster.Channel().CreateCallInvoker();
-        using (var slow = invoker.AsyncServerStreamingCall(method, null, default, large.ToByteArray()))
-        {
-            await slow.ResponseHeadersAsync;
-            Assert.Single((await kv.RangeAsync(Get("a", "b").RequestRange)).Kvs);
-            await FailsAsync("too many requests", kv.TxnAsync(large));
-            Assert.True(!isRead || (await slow.ResponseStream.MoveNext() && !await slow.ResponseStream.MoveNext()));
-        }
-
-        await LoopbackCluster.UntilAsync(() => Task.FromResult(budget.UsedBytes == 0));
-        Assert.Equal(12, (await kv.TxnAsync(large)).Responses.Count);
     }
 
     [Fact]

@@ -136,6 +136,9 @@ public sealed class RemoteWatchTests : SingleNodeTest
     protected override void Configure(GrpcTransportOptions options) =>
         (options.MaxClientConnections, options.StopGrace) = (1, StopGrace);
 
-    protected override void Define(ReplicaHostDefinition definition) =>
+    protected override void Define(ReplicaHostDefinition definition)
+    {
+        definition.Options.StoreDefaults.MaxWatchers = MaxWatchers;
         (definition.Options.KeyValue.ValueBytesMax, definition.Options.KeyValue.BatchBytesMax) = (2 << 20, 3 << 20);
+    }
 }

@@ -37,8 +37,6 @@ internal sealed record StoreEnvironment(NodeId Node, long Entropy)
 
     public HistoryCacheBudget? HistoryCaches { get; init; }
 
-    public ResponseBudget Responses { get; init; } = new(long.MaxValue);
-
     /// <summary>Gets a number that rises with each recovery of the cluster, or of a group that is in a term.</summary>
     public long IncarnationIn(Term term) => Incarnation() + RecoveryTerms.NumberOf(term);
 }

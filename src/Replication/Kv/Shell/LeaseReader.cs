@@ -10,6 +10,7 @@ internal readonly struct LeaseReader(LocalReplica replica)
 {
     private const int MaxPageLeases = 1000;
     private const int MaxPageKeyBytes = 1 << 20;
+    private const int ListedIdBytes = 36;
 
     /// <summary>Describes a lease that has just been granted or renewed.</summary>
     public LeaseInfo Renewed(long id, long ttl)
@@ -39,22 +40,30 @@ internal readonly struct LeaseReader(LocalReplica replica)
     }
 
     /// <summary>Reads a lease, optionally its keys, and the revision, all from one state.</summary>
-    public ValueTask<(LeaseInfo? Lease, List<ReadOnlyMemory<byte>> Keys, long Revision)> InspectAsync(
-        long id, bool withKeys, CancellationToken cancellationToken) => ReadAsync(
+    /// <returns>No list if the caller declines to hold its size.</returns>
+    public ValueTask<(LeaseInfo? Lease, List<ReadOnlyMemory<byte>>? Keys, ResultSize Size, long Revision)> InspectAsync(
+        long id, bool withKeys, Func<ResultSize, bool> tryHold, CancellationToken cancellationToken) => ReadAsync(
         (state, reader) =>
         {
             LeaseInfo? lease = reader.Find(state, id);
-            List<ReadOnlyMemory<byte>> keys = lease is not null && withKeys
-                ? [.. state.Rows(SystemTable.LeasedKeys, id, id + 1).Select(row => row.Key[SystemRows.PrefixBytes..])]
+            IEnumerable<ReadOnlyMemory<byte>> keys = lease is not null && withKeys
+                ? state.Rows(SystemTable.LeasedKeys, id, id + 1).Select(row => row.Key[SystemRows.PrefixBytes..])
                 : [];
-            return (lease, keys, ((StoreHead)state.Metadata!).Revision);
+            ResultSize size = new(keys.Sum(key => (long)key.Length + KeyValuePage.ItemOverheadBytes), 0);
+            return (lease, tryHold(size) ? keys.ToList() : null, size, ((StoreHead)state.Metadata!).Revision);
         },
         cancellationToken);
 
     /// <summary>Reads the ids of all leases and the revision from one state.</summary>
-    public ValueTask<(List<long> Ids, long Revision)> ListIdsAsync(CancellationToken cancellationToken) => ReadAsync(
-        static (state, _) => (
-            state.Rows(SystemTable.Leases).Select(SystemRows.NumberOf).ToList(), ((StoreHead)state.Metadata!).Revision),
+    /// <returns>No list if the caller declines to hold its size.</returns>
+    public ValueTask<(List<long>? Ids, ResultSize Size, long Revision)> ListIdsAsync(
+        Func<ResultSize, bool> tryHold, CancellationToken cancellationToken) => ReadAsync(
+        (state, _) =>
+        {
+            IEnumerable<long> ids = state.Rows(SystemTable.Leases).Select(SystemRows.NumberOf);
+            ResultSize size = new(ids.LongCount() * ListedIdBytes, 0);
+            return (tryHold(size) ? ids.ToList() : null, size, ((StoreHead)state.Metadata!).Revision);
+        },
         cancellationToken);
 
     private async ValueTask<T> ReadAsync<T>(Func<EngineSnapshot, LeaseReader, T> read, CancellationToken token)

@@ -17,22 +17,19 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
     private static readonly TimeSpan LeaderCheckInterval = TimeSpan.FromSeconds(1);
 
     private readonly RecentChanges _recent = new();
-    private int _count;
 
     public IdleWatchers Idle { get; } = new(replica, feed);
 
-    public int Count => Volatile.Read(ref _count);
+    public WatchSlots Slots { get; } = new(replica);
+
+    public int Count => Slots.Count;
 
     public async IAsyncEnumerable<ChangeBatch> WatchAsync(
         ChangeQuery query, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
+        int bytes = Slots.Take(query.Range, WatchSlots.IteratorBytes);
         try
         {
-            if (Interlocked.Increment(ref _count) > replica.Options.MaxWatchers)
-            {
-                throw StoreErrors.Of(replica.Name, StoreError.TooManyWatchers, replica.Options.MaxWatchers);
-            }
-
             HistoryMark position = await feed.SeekAsync(query, cancellationToken).ConfigureAwait(false);
             yield return feed.BatchOf([], position, replica.Head!);
 
@@ -69,23 +66,12 @@ internal sealed class StoreWatches(LocalReplica replica, ChangeFeed feed)
         }
         finally
         {
-            Interlocked.Decrement(ref _count);
+            Slots.Release(bytes);
         }
     }
 
     /// <summary>Opens a watch that its owner drives. It counts against the limit until it is disposed.</summary>
-    public WatchCursor Open(ChangeQuery query, Action wake)
-    {
-        if (Interlocked.Increment(ref _count) > replica.Options.MaxWatchers)
-        {
-            Release();
-            throw StoreErrors.Of(replica.Name, StoreError.TooManyWatchers, replica.Options.MaxWatchers);
-        }
-
-        return new WatchCursor(this, feed, _recent, query, wake);
-    }
-
-    public void Release() => Interlocked.Decrement(ref _count);
+    public WatchCursor Open(ChangeQuery query, Action wake) => new(this, feed, _recent, query, wake);
 
     private Instant After(TimeSpan? delay) => delay is { } time ? replica.Group.Now + time : Instant.Never;
 

@@ -12,26 +12,41 @@ namespace Replication.Kv.Shell;
 internal sealed class WatchCursor(
     StoreWatches watches, ChangeFeed feed, RecentChanges recent, ChangeQuery query, Action wake) : IDisposable
 {
+    private readonly int _bytes = watches.Slots.Take(query.Range, WatchSlots.CursorBytes);
     private readonly WatchedKeys _keys = new(query.Range);
     private HistoryMark? _position;
+    private HistoryMark _start;
     private IdleWatchers.Waiter? _waiter;
+
+    /// <summary>Gets how much history the last read has passed.</summary>
+    public long LastReadBytes => _position!.Value.Offset - _start.Offset;
+
+    /// <summary>Ends a wait, and tells how many bytes of history lie between the position and a head.</summary>
+    /// <exception cref="KeyValueStoreException">They have been compacted.</exception>
+    public long Seek(StoreHead head)
+    {
+        EndWait();
+        long before = query.FromRevision - 1;
+        _position = _start = _position is { } known && known.Revision >= before
+            ? known
+            : feed.Find(Math.Min(before, head.Revision), head);
+
+        // A wait may have moved the position past the head, but never past a change of the keys.
+        return Math.Max(0, head.EndOffset - _start.Offset);
+    }
 
     /// <summary>Reads the next whole revisions, and tells through which one every change has been returned.</summary>
     /// <exception cref="KeyValueStoreException">They have been compacted.</exception>
     public (IReadOnlyList<KeyValueChange> Changes, long Revision) Read(StoreHead head)
     {
-        EndWait();
-        long before = query.FromRevision - 1;
-        HistoryMark position = _position is { } known && known.Revision >= before
-            ? known
-            : feed.Find(Math.Min(before, head.Revision), head);
-
-        // A wait may have moved the position past the head, but never past a change of the keys.
-        int bytes = (int)Math.Clamp(head.EndOffset - position.Offset, 0, query.MaxBytes);
-        (ChangeBatch batch, position) = feed.Read(position, query with { MaxBytes = bytes }, recent);
+        int bytes = (int)Math.Min(Seek(head), query.MaxBytes);
+        (ChangeBatch batch, HistoryMark position) = feed.Read(_start, query with { MaxBytes = bytes }, recent);
         _position = position;
         return (batch.Changes, position.Offset >= head.EndOffset ? head.Revision : position.Revision);
     }
+
+    /// <summary>Goes back to before the last read, which must be the last call.</summary>
+    public void UndoRead() => _position = _start;
 
     /// <summary>Waits for a change after the last read. The next read ends the wait.</summary>
     public void BeginWait()
@@ -42,7 +57,7 @@ internal sealed class WatchCursor(
 
     public void Dispose()
     {
-        watches.Release();
+        watches.Slots.Release(_bytes);
         if (_waiter is not null)
         {
             watches.Idle.Abandon(_waiter);

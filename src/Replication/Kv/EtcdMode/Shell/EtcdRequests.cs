@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
 using Replication.Codecs;
 using Replication.Groups.Shell;
-using Replication.Kv.Duties;
 using Replication.Kv.Machine;
 using Replication.Kv.Shell;
+using Replication.Kv.Transactions;
 using Replication.Primitives;
 using Replication.StateMachines;
 using Replication.Storage.Engine.Snapshots;
@@ -57,17 +57,18 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
     /// <summary>Runs a request. It must name no empty key, and must not put a key that it also puts or deletes.
     /// </summary>
     public ValueTask<EtcdResult> ExecuteAsync(EtcdOperation operation, CancellationToken cancellationToken) =>
-        ExecuteAsync(operation, memory: null, cancellationToken);
+        ExecuteAsync(operation, tryHold: null, cancellationToken);
 
-    /// <summary>Runs such a request, and charges the result of a read to the caller's share of memory.</summary>
+    /// <summary>Runs such a request, and asks to hold the result of a read as it grows. If the caller declines, the
+    /// read is refused as <see cref="EtcdRefusal.Busy"/>.</summary>
     public ValueTask<EtcdResult> ExecuteAsync(
-        EtcdOperation operation, ResponseBudget.Share? memory, CancellationToken cancellationToken)
+        EtcdOperation operation, Func<ResultSize, bool>? tryHold, CancellationToken cancellationToken)
     {
         RequireEnabled();
         if (operation is EtcdRange { Keys.IsSingle: true, Revision: <= 0 } get
             && get.Keys.Key.Length <= store.Limits.KeyBytesMax)
         {
-            return GetAsync(get, cancellationToken);
+            return GetAsync(get, tryHold, cancellationToken);
         }
 
         if (EtcdCosts.Exceeds(operation, store.Limits))
@@ -77,8 +78,8 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
 
         return operation.IsReadOnly
             ? store.Requests.Run(
-                "scan", RequestTags.Of(LevelOf(operation).Level), (self: this, operation, memory, cancellationToken),
-                static call => call.self.ReadAsync(call.operation, call.memory, call.cancellationToken), OutcomeOf)
+                "scan", RequestTags.Of(LevelOf(operation).Level), (self: this, operation, tryHold, cancellationToken),
+                static call => call.self.ReadAsync(call.operation, call.tryHold, call.cancellationToken), OutcomeOf)
             : store.Requests.Run(
                 operation is EtcdTransaction ? "txn" : "write", RequestTags.Quorum,
                 (self: this, operation, cancellationToken),
@@ -142,19 +143,24 @@ internal sealed class EtcdRequests(KeyValueStore store, StoreWriter writer, Read
     }
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<EtcdResult> GetAsync(EtcdRange range, CancellationToken token)
+    private async ValueTask<EtcdResult> GetAsync(
+        EtcdRange range, Func<ResultSize, bool>? tryHold, CancellationToken token)
     {
         KeyValueReadResult read = await store.GetAsync(range.Keys.Key, LevelOf(range), token).ConfigureAwait(false);
-        return EtcdEvaluator.SelectOne(range, EtcdSnapshotReader.ItemOf(range.Keys.Key, read), read.Position.Revision);
+        EtcdResult result =
+            EtcdEvaluator.SelectOne(range, EtcdSnapshotReader.ItemOf(range.Keys.Key, read), read.Position.Revision);
+        return tryHold is not null && result.Items is [var item] && !tryHold(new(TransactionRunner.SizeOf(item), 1))
+            ? new() { Refusal = EtcdRefusal.Busy }
+            : result;
     }
 
     private async ValueTask<EtcdResult> ReadAsync(
-        EtcdOperation operation, ResponseBudget.Share? memory, CancellationToken token)
+        EtcdOperation operation, Func<ResultSize, bool>? tryHold, CancellationToken token)
     {
         ReadGrant grant = await barrier.GrantAsync(LevelOf(operation), token).ConfigureAwait(false);
         await StepLoop.LeaveAsync();
         return Replica.Read(operation, (state, read) =>
-            new EtcdSnapshotReader(Replica, (EngineSnapshot)state, grant, Counts, memory, token).Evaluate(read));
+            new EtcdSnapshotReader(Replica, (EngineSnapshot)state, grant, Counts, tryHold, token).Evaluate(read));
     }
 
     private ValueTask<EtcdResult> WriteAsync(EtcdOperation operation, CancellationToken token)

@@ -1,4 +1,3 @@
-using Replication.Kv.Duties;
 using Replication.Kv.History;
 using Replication.Kv.Shell;
 using Replication.Storage.Engine;
@@ -9,11 +8,12 @@ namespace Replication.Kv.EtcdMode.Shell;
 
 /// <summary>Runs one range or read-only transaction on an open snapshot. May read the disk.</summary>
 internal sealed class EtcdSnapshotReader(
-    LocalReplica replica, EngineSnapshot state, ReadGrant grant, RangeCounts counts, ResponseBudget.Share? memory,
+    LocalReplica replica, EngineSnapshot state, ReadGrant grant, RangeCounts counts, Func<ResultSize, bool>? tryHold,
     CancellationToken token)
-    : EtcdEvaluator((StoreHead)state.Metadata!, Math.Min(replica.Environment.Responses.LimitBytes, 1 << 30))
+    : EtcdEvaluator((StoreHead)state.Metadata!, maxResultBytes: 1 << 30)
 {
     private (long Revision, StoreView View) _last;
+    private ResultSize _held;
 
     public static KeyValueItem? ItemOf(ReadOnlyMemory<byte> key, in KeyValueReadResult read) => read.Found
         ? KeyValueItem.Of(
@@ -47,7 +47,12 @@ internal sealed class EtcdSnapshotReader(
     protected override long CountRest(KeyRange range, long passed, KeyRange rest, long revision) =>
         counts.CountRest((Head.HistoryId, revision), range, passed, rest, part => Count(part, revision));
 
-    protected override bool TryReserve(long bytes) => memory?.TryGrow(bytes) ?? true;
+    protected override bool TryReserve(long bytes)
+    {
+        // The total grows by one key at a time.
+        _held = bytes > _held.Bytes ? new(bytes, _held.Items + 1) : _held;
+        return tryHold?.Invoke(_held) ?? true;
+    }
 
     private StoreView ViewAt(long revision)
     {
