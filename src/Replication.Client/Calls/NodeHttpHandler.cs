@@ -68,12 +68,9 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
         base.Dispose(disposing);
     }
 
-    private HttpMessageInvoker CreateInvoker(NodeChannelOptions options) => new(options.AllowsManyConnections
-        ? new UrgentLane(CreateHandler(options), CreateHandler(options), options.Time)
-        : CreateHandler(options));
-
-    private SocketsHttpHandler CreateHandler(NodeChannelOptions options) =>
-        new()
+    private HttpMessageInvoker CreateInvoker(NodeChannelOptions options)
+    {
+        SocketsHttpHandler handler = new()
         {
             UseProxy = false,
             UseCookies = false,
@@ -90,6 +87,8 @@ internal sealed class NodeHttpHandler : HttpMessageHandler
             ConnectCallback = ConnectAsync,
             PlaintextStreamFilter = static (context, _) => new(new GreetingStream(context.PlaintextStream)),
         };
+        return new HttpMessageInvoker(handler, disposeHandler: true);
+    }
 
     private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context,
         CancellationToken cancellationToken)
