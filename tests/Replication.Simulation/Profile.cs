@@ -92,6 +92,7 @@ internal sealed record Profile(string Name, Func<ulong, SimulationConfig> Draw)
         (new("repair", TableFaults.Draw), 2),
         (new("space", TightDisks.Draw), 1),
         (new("streams", StreamRun.Draw), 1),
+        (new("log-rot", RottingLog.Draw), 2),
         (new("encryption", SimulatedEncryption.Draw), 2),
         (new("placement", PlacementProfile.Draw), 2),
         (new("nodes", PlacementProfile.DrawNodes), 1),

@@ -19,6 +19,7 @@ internal enum FindingKind
 {
     DataMismatch,
     DamagedData,
+    InaccessibleFile,
     NoLeader,
     UnreachableNode,
     NoFaultTolerance,

@@ -19,6 +19,7 @@ internal static class NodeRules
     public static IEnumerable<Finding> Check(Survey before, Survey after, IReadOnlyList<GroupHealth> groups) =>
         after.Nodes
             .SelectMany(node => Running(node, after).Concat(Disk(node)).Concat(Certificates(node)).Concat(Jump(node))
+                .Concat(FileRules.Check(node))
                 .Select(finding => finding with { Nodes = [node.Id] }))
             .Concat(Clocks(before, after)).Concat(Versions(after, groups)).Concat(Outsiders(before, after))
             .Concat(MixedEncryption(after));

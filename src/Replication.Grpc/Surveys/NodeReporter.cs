@@ -51,6 +51,8 @@ internal sealed class NodeReporter(
             UnixTimeMs = vitals.UtcNow.ToUnixTimeMilliseconds(),
             UptimeMs = (long)host.Uptime.TotalMilliseconds,
             Fault = host.Fault?.Message ?? "",
+            DamagedFile = host.Scrub.DamagedFile ?? "",
+            FileAccessProblem = host.Scrub.AccessProblem ?? "",
             Members = { Members.OrderBy(member => member.NodeId).Select(Describe) },
             Flushes = new()
             {

@@ -215,6 +215,9 @@ internal sealed record SimulationConfig
     /// <summary>Gets whether members that need the group's state lack the room for a second copy.</summary>
     public bool HasTightDisks { get; init; }
 
+    /// <summary>Gets the mean time between two flipped bits in a node's log, in milliseconds; 0 for none.</summary>
+    public long LogDamageMilliseconds { get; init; }
+
     /// <summary>Gets whether most nodes encrypt their files.</summary>
     public bool HasEncryption { get; init; }
 

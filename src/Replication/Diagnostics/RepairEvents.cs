@@ -29,4 +29,17 @@ internal static partial class RepairEvents
     [LoggerMessage(3685, LogLevel.Warning,
         "Group {GroupName}: the manifest on disk was damaged, and was written again from memory. Check the disk.")]
     public static partial void ManifestRewritten(this ILogger logger, string groupName);
+
+    [LoggerMessage(3686, LogLevel.Error,
+        "The file '{File}' is damaged or missing. Keep the node running until it has repaired the file, because it may "
+        + "not start with it. Check the disk.")]
+    public static partial void FileDamaged(this ILogger logger, string file);
+
+    [LoggerMessage(3687, LogLevel.Information, "The file '{File}' is repaired, or no longer needed.")]
+    public static partial void FileRepaired(this ILogger logger, string file);
+
+    [LoggerMessage(3688, LogLevel.Warning,
+        "Cannot access {Problem} Work that needs the file waits, and reads of it fail. Check the permissions, the "
+        + "open-file limit and the free memory. No restart is needed.")]
+    public static partial void FileInaccessible(this ILogger logger, string problem);
 }

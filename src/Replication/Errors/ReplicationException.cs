@@ -26,6 +26,12 @@ public sealed class StorageFailedException : ReplicationException
         : base(message, innerException)
     {
     }
+
+    /// <summary>Gets whether only this read failed, because the node lacked a file descriptor, memory or a permission.
+    /// The node then keeps running.</summary>
+    public override bool IsSafeToRetry => IsRefusedRead;
+
+    internal bool IsRefusedRead { get; init; }
 }
 
 /// <summary>A file holds something else than what was written durably. If it holds the state of a store or

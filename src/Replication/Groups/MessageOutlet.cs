@@ -43,7 +43,10 @@ internal sealed class MessageOutlet
         for (int i = 0; i < output.Messages.Count; i++)
         {
             OutgoingMessage message = output.Messages[i];
-            _messages.Send(message.To, Fill(message));
+            if (Fill(message) is { } filled)
+            {
+                _messages.Send(message.To, filled);
+            }
         }
     }
 
@@ -55,7 +58,10 @@ internal sealed class MessageOutlet
         for (int i = 0; i < output.MessagesAfterPersist.Count; i++)
         {
             OutgoingMessage message = output.MessagesAfterPersist[i];
-            _held.Enqueue(new Held(Fill(message), message.To, output.PersistSequence));
+            if (Fill(message) is { } filled)
+            {
+                _held.Enqueue(new Held(filled, message.To, output.PersistSequence));
+            }
         }
 
         if (output.PersistSequence <= durable)
@@ -101,10 +107,11 @@ internal sealed class MessageOutlet
         && later.Message is AppendEntriesReply { Success: true } second
         && first.To == second.To && first.Term == second.Term && first.MatchIndex <= second.MatchIndex;
 
-    private RaftPeerMessage Fill(in OutgoingMessage message) =>
+    // Null if an entry is damaged. To the core, the message is then lost.
+    private RaftPeerMessage? Fill(in OutgoingMessage message) =>
         message.NamesEntries ? FillEntries(message) : new RaftPeerMessage(_group, message.ToMessage(), NoEntries);
 
-    private RaftPeerMessage FillEntries(in OutgoingMessage append)
+    private RaftPeerMessage? FillEntries(in OutgoingMessage append)
     {
         int count = append.MayShorten
             ? _log.Measure(append.FirstIndex, append.LastIndex, _bytesMax).Count
@@ -117,7 +124,12 @@ internal sealed class MessageOutlet
             _lastHeaders = new EntryHeader[count];
             for (int i = 0; i < count; i++)
             {
-                LogEntry entry = _log.Get(append.FirstIndex + i);
+                if (!_log.TryGet(append.FirstIndex + i, out LogEntry entry))
+                {
+                    Forget();
+                    return null;
+                }
+
                 _lastEntries[i] = append.IsForWitness ? entry.ForWitness() : entry;
                 _lastHeaders[i] = _lastEntries[i].Header;
             }

@@ -224,6 +224,11 @@ internal sealed class ReplicaGroup : IDisposable
             Step(new Compacted(compacted));
         }
 
+        if (_log.Unreadable > _log.Base.Index)
+        {
+            UnreadableEntries.Drop(this, _raft, _log, _turn);
+        }
+
         _outlet.Forget();
     }
 

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Replication.Diagnostics;
 using Replication.Groups;
 using Replication.Groups.Resources;
+using Replication.Hosting.Scrubbing;
 using Replication.Raft;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -15,7 +16,8 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
     private static readonly KeyValuePair<string, object?> MemoryQuota = new(MetricNames.QuotaName, "memory");
     private static readonly KeyValuePair<string, object?> LogQuota = new(MetricNames.QuotaName, "log");
 
-    public void Register(ReplicaHostOptions options, WriteAheadLog log, NodeMemory memory, Func<long?> diskBytes)
+    public void Register(
+        ReplicaHostOptions options, WriteAheadLog log, NodeMemory memory, Func<long?> diskBytes, Func<HostScrub?> scrub)
     {
         RegisterConsensus();
         RegisterRequests(memory.Requests);
@@ -23,9 +25,11 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
         new LogGauges(groups).Register(metrics);
         PerGroup(MetricNames.LogSize, "By", "Payload bytes of the retained log.", g => g.Client.Status.LogBytes);
         PerGroup(MetricNames.Watchers, "{watch}", "Open watches.", group => group.Store?.WatchCount);
-        PerStatus(MetricNames.Damaged, null, "1 while this replica is damaged.", s => s.Damage is null ? 0 : 1);
+        PerGroup(MetricNames.Damaged, null, "1 while this replica, or another file of the node, is damaged.",
+            group => group.Client.Status.Damage is null ? 0 : 1,
+            () => scrub() is { Count: > 0 } found ? found.DamagedFile is null ? 0 : 1 : null);
         PerGroup(MetricNames.DamageFound, "{event}", "How often damage was found since the start.",
-            group => group.Client.Repair?.Count);
+            group => group.Client.Repair?.Count, () => scrub() is { Count: > 0 } found ? found.Count : null);
         PerGroup(MetricNames.WatcherLimit, "{watch}", "The most watches that a store accepts.",
             group => group.Store?.Watches.Slots.Limit);
         PerNode(MetricNames.LogSpan, "Disk that the write-ahead log of all groups takes.", () => log.RetainedBytes);
@@ -97,12 +101,14 @@ internal sealed class HostGauges(ReplicationMetrics metrics, Func<IEnumerable<Ho
     private void PerStatus(string name, string? unit, string description, Func<GroupStatus, long?> read) =>
         PerGroup(name, unit, description, group => read(group.Client.Status));
 
-    private void PerGroup(string name, string? unit, string description, Func<HostedGroup, long?> read) =>
-        metrics.Observe(name, unit, description, () =>
+    private void PerGroup(
+        string name, string? unit, string description, Func<HostedGroup, long?> read, Func<long?>? ofNode = null) =>
+        metrics.Observe(name, unit, description, () => (
             from hosted in groups().OrderBy(each => each.Name, StringComparer.Ordinal)
             let value = read(hosted)
             where value is not null
-            select new Measurement<long>(value.Value, Instruments.Group(hosted.Name)));
+            select new Measurement<long>(value.Value, Instruments.Group(hosted.Name)))
+            .Concat(ofNode?.Invoke() is { } own ? [new Measurement<long>(own, Instruments.Group("(node)"))] : []));
 
     // Leaves out the target of a move, which is expected to be behind.
     private void PerPeer(string name, string? unit, string description, Func<GroupStatus, PeerStatus, long> read) =>

@@ -9,6 +9,7 @@ using Replication.Groups.Repair;
 using Replication.Groups.Resources;
 using Replication.Groups.Scheduling;
 using Replication.Groups.Shell;
+using Replication.Hosting.Scrubbing;
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
@@ -124,6 +125,8 @@ internal sealed class HostRuntime : IAsyncDisposable
 
     public DormantGroups Dormant { get; }
 
+    public HostScrub? Scrub { get; private set; }
+
     public HostLinks Links => _links;
 
     public HostClock WallClock { get; }
@@ -171,10 +174,16 @@ internal sealed class HostRuntime : IAsyncDisposable
         }
 
         new HostGauges(Metrics, () => _places.Values.Select(place => place.Hosted).Where(g => Metrics.Shows(g.Name)))
-            .Register(_parts.Options, _log, _executors[0].Executor.Turn.Memory, () => _disk.AvailableBytes);
+            .Register(_parts.Options, _log, _memory, () => _disk.AvailableBytes, () => Scrub);
         await _parts.Transport.StartAsync(Router, cancellationToken).ConfigureAwait(false);
         _links.Start();
         Encryption?.Start(Failed, Faulted);
+    }
+
+    public void StartScrub(NodeFiles files)
+    {
+        Scrub = new(this, _parts, files, _log.Repair, _scrubs, _logger);
+        Scrub.Start(_clock, _logLoop.Inbox);
     }
 
     public GroupPlace? FindPlace(GroupId group) => _places.GetValueOrDefault(group);
@@ -330,6 +339,7 @@ internal sealed class HostRuntime : IAsyncDisposable
             await Encryption.DisposeAsync().ConfigureAwait(false);
         }
 
+        await (Scrub?.StopAsync() ?? Task.CompletedTask).ConfigureAwait(false);
         await Dormant.StopAsync().ConfigureAwait(false);
         await _workers.StopAsync().ConfigureAwait(false);
         await _backgroundLoop.StopAsync().ConfigureAwait(false);

@@ -1,4 +1,7 @@
 using Replication.Diagnostics;
+using Replication.Hosting.Scrubbing;
+using Replication.Storage.Encrypting;
+using Replication.Storage.Files;
 using Replication.Storage.Identity;
 
 namespace Replication.Hosting;
@@ -25,6 +28,17 @@ internal static class HostStartup
         }
 
         definition.Directory.RequireLogOfKnownNode(DirectoryLayout.Log);
+    }
+
+    /// <summary>Has all parts of the host reach the disk through one <see cref="NodeFiles"/>.</summary>
+    public static NodeFiles WrapFiles(ReplicaHostDefinition definition)
+    {
+        IFileSystem given = definition.Directory.Files;
+        NodeFiles files = new(
+            (given as EncryptedFileSystem)?.Stored ?? given, definition.LoggerFactory.CreateLogger("Replication"));
+        files.Copies = definition.Options.ScrubInterval > TimeSpan.Zero ? new(files) : null;
+        definition.Directory.UseView(files);
+        return files;
     }
 
     public static HostRuntime CreateRuntime(

@@ -10,6 +10,7 @@ using Replication.Groups;
 using Replication.Groups.Resources;
 using Replication.Groups.Shell;
 using Replication.Hosting.Cataloging;
+using Replication.Hosting.Scrubbing;
 using Replication.Kv;
 using Replication.Log;
 using Replication.Partitioning;
@@ -106,6 +107,7 @@ public sealed class ReplicaHost : IAsyncDisposable
         try
         {
             HostStartup.Check(definition);
+            NodeFiles files = HostStartup.WrapFiles(definition);
             HostEncryption? encryption = await HostEncryption.OpenAsync(
                 definition, new StorageConversion(definition, cancellationToken).RunAsync, cancellationToken)
                 .ConfigureAwait(false);
@@ -131,6 +133,8 @@ public sealed class ReplicaHost : IAsyncDisposable
                 host._backups = new(definition, host.NodeFor(definition.Options.Backup), runtime);
             }
 
+            files.MayWait = () => !host.IsStopping && host.Fault is null;
+            runtime.StartScrub(files);
             host._catalog.Start();
             return host;
         }
@@ -388,6 +392,8 @@ public sealed class ReplicaHost : IAsyncDisposable
     internal RequestMemory RequestMemory => _groups.Memory.Requests;
 
     internal HostVitals Vitals => _runtime.Vitals;
+
+    internal HostScrub Scrub => _runtime.Scrub!;
 
     internal Transport.ITransport Network => _definition.Transport;
 

@@ -53,6 +53,7 @@ public sealed class RegionScenarios
     [Theory]
     [InlineData("regions")]
     [InlineData("drift")]
+    [InlineData("log-rot")]
     public void The_first_seeds_of_a_profile_that_mixed_lacks_pass(string profile)
     {
         for (ulong seed = 1; seed <= 6; seed++)

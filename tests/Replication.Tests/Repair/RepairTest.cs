@@ -23,6 +23,8 @@ public abstract class RepairTest : IAsyncLifetime
 
     protected Action<ReplicaHostOptions> Configure { get; set; } = _ => { };
 
+    protected Action<ReplicaHostDefinition> Define { get; set; } = _ => { };
+
     protected Func<ITransport, ITransport> WrapTransport { get; set; } = transport => transport;
 
     private protected HostCluster Cluster { get; private set; } = null!;
@@ -38,6 +40,7 @@ public abstract class RepairTest : IAsyncLifetime
         Cluster = new()
         {
             Configure = Configure + (options => options.ScrubInterval = ScrubInterval),
+            Define = Define,
             WrapTransport = WrapTransport,
         };
         ClusterMember[] members = [.. Enumerable.Range(1, nodes).Select(Member)];

@@ -81,6 +81,9 @@ internal sealed class NodeDisk
         _disk.CapacityBytes = _disk.CapacityBytes - _disk.GetFreeBytes() + bytes;
     }
 
+    /// <summary>Notes a fault above the disk, for which the node may stop.</summary>
+    public void ExpectTrouble() => HasTrouble = true;
+
     /// <summary>Fails the next call of a kind, once.</summary>
     public void FailNext(DiskFault fault)
     {

@@ -15,6 +15,7 @@ using Replication.Storage.Wal;
 using Replication.Testing.Simulation.Declaring;
 using Replication.Testing.Simulation.Placing;
 using Replication.Testing.Simulation.Probes;
+using Replication.Testing.Simulation.Repair;
 using Replication.Testing.Simulation.Subjects;
 using Replication.Transport;
 
@@ -45,7 +46,8 @@ internal sealed class NodeProcess : ITransport
         LogInbox = new SimulatedInbox(node.WakeLog) { Posting = Submitted };
         Background = new SimulatedInbox(node.WakeBackground);
         int syncers = config.LogFlushesMax > 1 ? config.LogFlushesMax : 0;
-        Log = WriteAheadLog.Open(_records, files, Options(config, LogDirectory, syncers));
+        Rot = config.LogDamageMilliseconds > 0 ? new(this, files) : null;
+        Log = WriteAheadLog.Open(_records, Rot ?? files, Options(config, LogDirectory, syncers));
         Syncers = [.. Enumerable.Range(0, syncers).Select(number => new SimulatedInbox(() => node.WakeSyncer(number)))];
         Writer = new WalWriter(Log, LogInbox, Syncers);
         TurnContext turn = new()
@@ -73,6 +75,7 @@ internal sealed class NodeProcess : ITransport
 
         Controller = config.IsPlaced || config.SelfHealing != SelfHealingMode.Off ? new(this, files) : null;
         Recorder = node.Cluster.Deployments is null ? null : new SimulatedRecorder(this, files);
+        Rot?.Start();
     }
 
     public SimulatedInbox Home { get; }
@@ -86,6 +89,8 @@ internal sealed class NodeProcess : ITransport
     public BlockCache Cache { get; }
 
     public WriteAheadLog Log { get; }
+
+    public RottingLog? Rot { get; }
 
     public WalWriter Writer { get; }
 

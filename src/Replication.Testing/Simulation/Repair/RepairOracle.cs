@@ -62,6 +62,11 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
     {
         int node = replica.Process.Node.Number;
         Drops?.TurnEnded(replica);
+        if (replica.Process.Log.Repair.Count > 0 && !replica.Process.Node.Disk.HasTrouble)
+        {
+            replica.Of.Oracle.Violate("unexpected-damage", $"node {node} cannot read its log back");
+        }
+
         if (replica.Group.Repair is { IsActive: true } repair)
         {
             CheckDamaged(replica, repair);
@@ -84,7 +89,7 @@ internal sealed class RepairOracle(SimulatedCluster cluster)
         IEnumerable<SimulatedNode> damaged = cluster.Nodes.Where(node => !node.IsLost
             && (cluster.Config.TableDamageMilliseconds > 0 || node.Disk.HasTrouble)
             && !cluster.Groups.Any(group => !group.IsPlaced && cluster.Healing.WasReplaced(group, node))
-            && !IsIntact(node));
+            && (!IsIntact(node) || node.Process!.Rot is { IsRotten: true }));
         for (int seconds = 0; cluster.Violation is null && damaged.FirstOrDefault() is { } node; seconds++)
         {
             if (seconds == MaxRepairSeconds)

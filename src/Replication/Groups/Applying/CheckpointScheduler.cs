@@ -16,6 +16,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
     private readonly WriteLoad _load = new();
     private Instant _reclaimAt;
     private LogIndex _requested;
+    private bool _mustRewrite;
 
     /// <summary>Gets when a checkpoint that frees disk space is due.</summary>
     public Instant Deadline => CanReclaim ? ReclaimAt : Instant.Never;
@@ -37,6 +38,17 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
     public void Request()
     {
         _requested = applier.AppliedId.Index;
+        group.Slot.Wake();
+    }
+
+    /// <summary>Asks for a checkpoint that includes an applied entry. Call it in a turn; it is harmless to repeat.
+    /// </summary>
+    public void Require(LogIndex index) => _requested = LogIndex.Max(_requested, index);
+
+    /// <summary>Asks for a checkpoint even if nothing has changed, because the last one is damaged.</summary>
+    public void Rewrite()
+    {
+        _mustRewrite = true;
         group.Slot.Wake();
     }
 
@@ -65,7 +77,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
             Start(Math.Max(0, lateness) % logBytes);
         }
         else if ((CanReclaim && turn.Now >= ReclaimAt)
-            || (_requested > applier.CheckpointId.Index && !applier.IsMachineBusy))
+            || ((_mustRewrite || _requested > applier.CheckpointId.Index) && !applier.IsMachineBusy))
         {
             _reclaimAt = turn.Now + ReclaimInterval;
             Start(CheckpointPhase.HeadStart(group.Id, group.Raft.Self, logBytes));
@@ -81,6 +93,7 @@ internal sealed class CheckpointScheduler(GroupContext group, GroupApplier appli
 
     private void Completed()
     {
+        _mustRewrite = false;
         applier.CheckpointCompleted();
         compactor.CheckpointCompleted();
         group.Slot.Wake();

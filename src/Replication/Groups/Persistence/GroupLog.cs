@@ -1,6 +1,7 @@
 using Replication.Errors;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
+using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Wal;
 
@@ -51,6 +52,9 @@ internal sealed class GroupLog
     public LogId Base { get; private set; }
 
     public LogIndex LastIndex => _places.Last;
+
+    /// <summary>Gets the last entry that <see cref="TryGet"/> could not read. It matters only after the base.</summary>
+    public LogIndex Unreadable { get; private set; }
 
     /// <summary>Gets the payload bytes of the retained entries.</summary>
     public long Bytes { get; private set; }
@@ -109,6 +113,7 @@ internal sealed class GroupLog
         }
 
         _inOrderFrom = LogIndex.Min(_inOrderFrom, from);
+        Unreadable = Unreadable < from ? Unreadable : LogIndex.Zero;
     }
 
     /// <summary>Begins anew behind the last entry of a snapshot.</summary>
@@ -124,6 +129,7 @@ internal sealed class GroupLog
         _places = new EntryPlaces(newBase.Index.Next());
         _inOrderFrom = _places.First;
         Bytes = 0;
+        Unreadable = LogIndex.Zero;
         Base = newBase;
     }
 
@@ -215,6 +221,21 @@ internal sealed class GroupLog
 
         readBack = Get(index);
         return ref readBack;
+    }
+
+    /// <summary>Gets an entry for a caller that can do without it if its record is damaged.</summary>
+    public bool TryGet(LogIndex index, out LogEntry entry)
+    {
+        try
+        {
+            entry = Get(index);
+            return true;
+        }
+        catch (Exception error) when (FileErrors.IsDamage(error))
+        {
+            (entry, Unreadable) = (default, LogIndex.Max(Unreadable, index));
+            return false;
+        }
     }
 
     public int PayloadBytes(LogIndex index) => _places[index].PayloadBytes;

@@ -133,7 +133,7 @@ internal sealed class GroupLogWriter(GroupContext group, GroupLog log)
     /// can be deleted.</summary>
     /// <param name="below">The address.</param>
     /// <param name="from">The first entry to consider; afterwards, the one after the copied entry.</param>
-    /// <returns>The bytes copied; 0 if no entry is left.</returns>
+    /// <returns>The bytes copied; 0 if no entry is left, or the next one is damaged.</returns>
     public int CopyNext(long below, ref LogIndex from)
     {
         from = log.FindBelow(from, below);
@@ -142,7 +142,13 @@ internal sealed class GroupLogWriter(GroupContext group, GroupLog log)
             return 0;
         }
 
-        LogEntry entry = log.Get(from);
+        if (!log.TryGet(from, out LogEntry entry))
+        {
+            // Release keeps its segment until the group has dropped the entry.
+            group.Slot.Wake();
+            return 0;
+        }
+
         group.Turn.Batch.Wal.Copy(group.Id, entry, log.AddressOf(from));
         group.Turn.Batch.AddSegment(this, sequence: 0, count: 1);
         from = from.Next();

@@ -29,6 +29,9 @@ internal sealed class PersistBatch : ExecutorItem
     /// <summary>Gets or sets whether the disk is so slow that its flush should not keep the next one waiting.</summary>
     public bool MayOverlap { get; set; }
 
+    /// <summary>Creates a batch that only makes the writer flush, and does not come back.</summary>
+    public static PersistBatch Empty(IInbox writer) => new(writer) { Wal = new WalBatch() };
+
     /// <summary>Notes what a step wants persisted; its entries are the last operations of the batch.</summary>
     /// <param name="writer">The writer of the step's group.</param>
     /// <param name="sequence">The step's persist sequence.</param>

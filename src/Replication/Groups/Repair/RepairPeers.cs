@@ -145,7 +145,12 @@ internal sealed class RepairPeers(ReplicaGroup replica, GroupContext group, Grou
                 break;
             }
 
-            entries.Add(log.Get(index));
+            if (!log.TryGet(index, out LogEntry entry))
+            {
+                break;
+            }
+
+            entries.Add(entry);
         }
 
         LogId previous = new(group.Raft.TermAt(after), after);

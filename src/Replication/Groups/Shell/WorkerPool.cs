@@ -17,6 +17,10 @@ internal sealed class WorkerPool
     private bool _isWaking;
     private bool _isStopping;
 
+    /// <summary>Gets whether the calling thread belongs to a pool.</summary>
+    [field: ThreadStatic]
+    public static bool IsOwnThread { get; private set; }
+
     /// <summary>Creates a queue for <see cref="BackgroundItem"/>s.</summary>
     public IInbox CreateQueue() => new SerialQueue(this);
 
@@ -67,6 +71,7 @@ internal sealed class WorkerPool
 
     private void Run()
     {
+        IsOwnThread = true;
         SerialQueue? queue = null;
         while (Take(ref queue) is { } item)
         {

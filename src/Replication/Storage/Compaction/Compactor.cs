@@ -1,4 +1,5 @@
 using Replication.Errors;
+using Replication.Storage.Files;
 using Replication.Storage.Manifests;
 using Replication.Storage.Tables;
 
@@ -93,6 +94,8 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         (_running, _blocked) = (default, default);
         try
         {
+            // The node's other groups share this thread.
+            using FileErrors.Scope scope = FileErrors.FailFast();
             if (job is null && !isLow && !IsBehind && Indexer?.TryStep(pinned, CheckSpace) == true)
             {
                 return true;
@@ -120,6 +123,12 @@ internal sealed class Compactor(ManifestStore store, double deadRatio, long rese
         catch (OperationCanceledException)
         {
             (_blocked, _dependsOnSpace) = ((manifest, freeBytes), true);
+            return false;
+        }
+        catch (StorageFailedException error) when (error.IsRefusedRead)
+        {
+            // The next poll tries again, whatever the free space is.
+            (_blocked, _dependsOnSpace) = ((manifest, long.MinValue), true);
             return false;
         }
         catch (StorageCorruptedException)

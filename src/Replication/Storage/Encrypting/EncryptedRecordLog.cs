@@ -27,6 +27,9 @@ internal sealed class EncryptedRecordLog : IRecordLog
     /// <summary>Gets the address at which the plain segments end.</summary>
     public long PlainBelow { get; }
 
+    /// <summary>Gets the log of the ciphertext.</summary>
+    public RecordLog Stored => _log;
+
     public long BeginAddress => _log.BeginAddress;
 
     public long TailAddress => _log.TailAddress;

@@ -11,7 +11,9 @@ namespace Replication.Storage.Files;
 /// and the
 /// system's error; after a failed sync nothing about the file may be trusted. The directory entry of a created, renamed
 /// or deleted
-/// file is durable only after <see cref="SyncDirectory"/>.
+/// file is durable only after <see cref="SyncDirectory"/>. If the inner exception is the framework's for denied
+/// access, or for a lack of descriptors or memory, a running node repeats the call. It never repeats a file's write or
+/// sync.
 /// </remarks>
 public interface IFileSystem
 {

@@ -39,8 +39,7 @@ public sealed class PhysicalFileSystem : IFileSystem
             FileOpenMode.New => FileMode.CreateNew,
             _ => FileMode.OpenOrCreate,
         };
-        return new PhysicalFile(full, Guard("open", full, () => File.OpenHandle(
-            full, fileMode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete)));
+        return new PhysicalFile(full, Guard("open", full, () => OpenHandle(full, fileMode)));
     }
 
     /// <inheritdoc/>
@@ -49,7 +48,7 @@ public sealed class PhysicalFileSystem : IFileSystem
     public IReadOnlyList<string> List(string directory)
     {
         string full = Full(directory);
-        return Guard<IReadOnlyList<string>>("list directory", full, () => Directory.Exists(full)
+        return Guard<IReadOnlyList<string>>("list directory", full, () => IsDirectory(full)
             ? [.. Directory.EnumerateFileSystemEntries(full)
                 .Select(entry => Path.GetFileName(entry))
                 .Where(name => !VolumeEntries.Contains(name))
@@ -159,7 +158,27 @@ public sealed class PhysicalFileSystem : IFileSystem
 
     internal static StorageFailedException Failure(string operation, string path, Exception exception) => new(
         $"Could not {operation} '{path}': {exception.Message} "
-            + $"{Advice((exception.HResult & 0xFFFF) is NoSpace or 112 or 39)}", exception);
+            + (FileErrors.IsTemporaryCause(exception)
+            ? "Check the permissions, the open-file limit and the free memory, then start the node again."
+            : Advice((exception.HResult & 0xFFFF) is NoSpace or 112 or 39)),
+        exception);
+
+    private static SafeFileHandle OpenHandle(string full, FileMode mode)
+    {
+        try
+        {
+            return File.OpenHandle(full, mode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        }
+        catch (UnauthorizedAccessException) when (Directory.Exists(full))
+        {
+            throw new IOException("It is a directory.");
+        }
+    }
+
+    // Directory.Exists hides errors, so a directory that may not be searched would look empty.
+    private static bool IsDirectory(string full) => Directory.Exists(full)
+        || (new DirectoryInfo(full).Attributes is not (FileAttributes)(-1) and var found
+            && found.HasFlag(FileAttributes.Directory));
 
     private static void CreateDurably(string directory)
     {
@@ -200,10 +219,15 @@ public sealed class PhysicalFileSystem : IFileSystem
 
     private static void Sync(string operation, string full)
     {
-        int error = SystemCalls.SyncDirectory(full);
+        int error = SystemCalls.SyncDirectory(full, out bool wasOpened);
         if (error != 0)
         {
-            throw Failure(operation, full, error);
+            // Without a cause, a failed flush never counts as temporary.
+            throw wasOpened
+                ? Failure(operation, full, error)
+                : Failure(
+                    operation, full,
+                    new IOException($"{Marshal.GetPInvokeErrorMessage(error)} (error {error}).", error));
         }
     }
 

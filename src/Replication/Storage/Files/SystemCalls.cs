@@ -41,8 +41,9 @@ internal static partial class SystemCalls
     /// file's flush.
     /// </summary>
     /// <returns>0, or the system's error number.</returns>
-    public static int SyncDirectory(string path)
+    public static int SyncDirectory(string path, out bool wasOpened)
     {
+        wasOpened = false;
         if (OperatingSystem.IsWindows())
         {
             return 0;
@@ -54,6 +55,7 @@ internal static partial class SystemCalls
             return error;
         }
 
+        wasOpened = true;
         using SafeFileHandle directory = handle;
         return Retry(directory, OperatingSystem.IsMacOS() ? static open => Fcntl(open, FullSync) : Fsync);
     }

@@ -210,6 +210,9 @@ public sealed class DataDirectory : IDisposable
 
     internal bool IsEncrypted => Files is EncryptedFileSystem;
 
+    /// <summary>Continues with a host's view of the stored files. Call it before <see cref="Encrypt"/>.</summary>
+    internal void UseView(IFileSystem files) => Files = files;
+
     /// <summary>Continues with the encrypted view, and durably makes earlier releases refuse the directory.</summary>
     internal void Encrypt(EncryptedFileSystem files)
     {

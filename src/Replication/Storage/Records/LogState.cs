@@ -86,11 +86,12 @@ internal sealed class LogStateFile : IDisposable
 
     private readonly IFile _file;
     private long _turn;
+    private long _begunTurn;
 
     private LogStateFile(IFile file, LogState state, long turn)
     {
         _file = file;
-        _turn = turn;
+        _turn = _begunTurn = turn;
         State = state;
     }
 
@@ -162,9 +163,10 @@ internal sealed class LogStateFile : IDisposable
         Span<byte> slot = stackalloc byte[LogState.Bytes];
         long turn = _turn + 1;
         state.Write(slot, turn);
+        Interlocked.Exchange(ref _begunTurn, turn);
         _file.Write((turn & 1) * SlotDistance, slot);
         _file.Sync();
-        _turn = turn;
+        Volatile.Write(ref _turn, turn);
         State = state;
     }
 
@@ -173,6 +175,32 @@ internal sealed class LogStateFile : IDisposable
     {
         Write(state);
         Write(state);
+    }
+
+    /// <summary>Tells whether the disk lacks one of the last two writes. Callable from any thread.</summary>
+    public bool IsDamaged(IFileSystem files, string directory)
+    {
+        long last = Volatile.Read(ref _turn);
+        try
+        {
+            using FileErrors.Scope scope = FileErrors.FailFast();
+            using IFile file = files.Open(FilePath.Combine(directory, Name), FileOpenMode.Existing);
+            file.DropCache();
+
+            // A write during the check explains any difference.
+            return !(Holds(file, last) && Holds(file, last - 1)) && Volatile.Read(ref _begunTurn) == last;
+        }
+        catch (StorageFailedException error)
+        {
+            return FileErrors.IsDamage(error);
+        }
+
+        static bool Holds(IFile file, long wanted)
+        {
+            Span<byte> slot = stackalloc byte[LogState.Bytes];
+            return file.Read((wanted & 1) * SlotDistance, slot) == slot.Length
+                && LogState.TryRead(slot, out _, out _, out long found) && found == wanted;
+        }
     }
 
     public void Dispose() => _file.Dispose();

@@ -10,8 +10,8 @@ namespace Replication.Storage.Records;
 /// </summary>
 internal abstract class RecordLog : IRecordLog
 {
-    private readonly LogStateFile _state;
     private readonly int _begunFlushesMax;
+    private volatile LogStateFile _state;
     private volatile Exception? _fault;
     private bool _disposed;
     private long _beginAddress;
@@ -77,6 +77,24 @@ internal abstract class RecordLog : IRecordLog
         {
             Segments.Cut(TailAddress);
             Segments.Sync();
+        }
+        catch (Exception exception)
+        {
+            throw Faulted(exception);
+        }
+
+        FillSegment();
+        Flush();
+        WriteHint();
+        return Segments.Geometry.SegmentOf(TailAddress);
+    }
+
+    /// <summary>Flushes, and appends fillers up to the end of the last segment.</summary>
+    public void FillSegment()
+    {
+        Flush();
+        try
+        {
             while (TailAddress > RecordGeometry.FirstAddress && Segments.Geometry.OffsetInSegment(TailAddress) > 0)
             {
                 AppendFrame(Appender.HalfPageFiller(), default, default);
@@ -86,14 +104,29 @@ internal abstract class RecordLog : IRecordLog
         {
             throw Faulted(exception);
         }
+    }
 
-        Flush();
-        WriteHint();
-        return Segments.Geometry.SegmentOf(TailAddress);
+    /// <inheritdoc cref="LogStateFile.IsDamaged"/>
+    public bool IsStateDamaged(IFileSystem files, string directory) => _state.IsDamaged(files, directory);
+
+    /// <summary>Replaces the state file atomically with a new one of the same content.</summary>
+    public void RewriteState(IFileSystem files, string directory)
+    {
+        ThrowIfUnusable();
+        try
+        {
+            // Windows does not replace an open file.
+            _state.Dispose();
+            _state = LogStateFile.Create(files, directory, _state.State);
+        }
+        catch (Exception exception)
+        {
+            throw Faulted(exception);
+        }
     }
 
     /// <summary>Has earlier segments deleted when they are given up, instead of kept as spares.</summary>
-    public void NeverRecycleBefore(long segment) => Segments.FirstReusable = segment;
+    public void NeverRecycleBefore(long segment) => Segments.FirstReusable = Math.Max(Segments.FirstReusable, segment);
 
     public void Flush()
     {

@@ -24,7 +24,7 @@ internal readonly record struct ScrubPosition(long Verified, long End, long Susp
                     ? new(LittleEndian.At(content, 0), LittleEndian.At(content, 1), LittleEndian.At(content, 2))
                     : default;
         }
-        catch (ReplicationException)
+        catch (ReplicationException error) when (!FileErrors.IsTemporary(error))
         {
             return default;
         }

@@ -58,12 +58,40 @@ internal sealed class Scrubber(ManifestStore store)
                 rewrote = HasSpace && store.Commit(current => IsManifestIntact() ? null : current);
             }
 
-            if (Verify(next, reads: true))
+            if (Verify(next, reads: true) != false)
             {
                 Save(new ScrubPosition(next.Info.Number, _position.End, 0));
             }
 
             return (next.Info.Length, rewrote);
+        }
+    }
+
+    /// <summary>Verifies a manifest that lists no file, and so gets no <see cref="Step"/>. A damaged one is written
+    /// again if there is space.</summary>
+    /// <returns>Whether it was damaged.</returns>
+    /// <exception cref="StorageFailedException">A write failed.</exception>
+    public bool CheckManifest()
+    {
+        lock (_step)
+        {
+            bool isDamaged = false;
+            if (!_isStopped && store.FileBytes == 0 && Folder.Damage is null)
+            {
+                store.Commit(current =>
+                {
+                    isDamaged = !IsManifestIntact();
+                    if (!isDamaged || !HasSpace)
+                    {
+                        return null;
+                    }
+
+                    FilePath.CreateDurableDirectory(Folder.Files, Folder.Directory);
+                    return current;
+                });
+            }
+
+            return isDamaged;
         }
     }
 
@@ -81,7 +109,7 @@ internal sealed class Scrubber(ManifestStore store)
 
             using PinnedManifest pinned = store.Pin();
             Table? suspect = FilesOf(pinned.Manifest).FirstOrDefault(table => table.Path == path);
-            if (suspect is not null && !Verify(suspect, reads: true))
+            if (suspect is not null && Verify(suspect, reads: true) != true)
             {
                 Save(_position with { Suspect = suspect.Info.Number });
                 return false;
@@ -117,13 +145,15 @@ internal sealed class Scrubber(ManifestStore store)
         return hash.GetCurrentHashAsUInt64();
     }
 
-    private bool VerifyAll(IEnumerable<Table> tables, bool reads) => tables.All(table => Verify(table, reads));
+    private bool VerifyAll(IEnumerable<Table> tables, bool reads) => tables.All(each => Verify(each, reads) != false);
 
     // A handle of its own also notices a file that was deleted or replaced while readers keep it open.
-    private bool Verify(Table table, bool reads)
+    // Null means that the file is inaccessible for now.
+    private bool? Verify(Table table, bool reads)
     {
         try
         {
+            using FileErrors.Scope scope = FileErrors.FailFast();
             using IFile file = Folder.Files.Open(table.Path, FileOpenMode.Existing);
             if (file.Length != table.Info.Length)
             {
@@ -137,6 +167,10 @@ internal sealed class Scrubber(ManifestStore store)
             {
                 return true;
             }
+        }
+        catch (StorageFailedException error) when (FileErrors.IsTemporary(error))
+        {
+            return null;
         }
         catch (StorageFailedException error)
         {
@@ -155,14 +189,15 @@ internal sealed class Scrubber(ManifestStore store)
         string path = FilePath.Combine(Folder.Directory, ManifestForm.FileName);
         try
         {
+            using FileErrors.Scope scope = FileErrors.FailFast();
             using IFile file = Folder.Files.Open(path, FileOpenMode.Existing);
             file.DropCache();
             _ = AtomicFile.Read(Folder.Files, path, ManifestForm.Version);
             return true;
         }
-        catch (ReplicationException)
+        catch (ReplicationException error)
         {
-            return false;
+            return FileErrors.IsTemporary(error);
         }
     }
 

@@ -123,7 +123,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
 
     /// <summary>Records an I/O error as damage, and returns the error to throw.</summary>
     public StorageCorruptedException Unreadable(long offset, StorageFailedException error) =>
-        Damaged(offset, $"the file cannot be read: {(error.InnerException ?? error).Message.TrimEnd('.')}");
+        Damaged(offset, $"the file cannot be read: {FileErrors.CauseOf(error)}");
 
     /// <summary>Builds a <see cref="HashIndex"/> if the cache has room for it. Call it before the first read.</summary>
     public void AddHashIndex(ReadOnlySpan<ulong> hashes, List<(BlockHandle Handle, int Rows)> blocks)
@@ -190,7 +190,7 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
         {
             return folder.Cache.OpenFiles.Read(file, _open ??= Open, offset, destination);
         }
-        catch (StorageFailedException error)
+        catch (StorageFailedException error) when (FileErrors.IsDamage(error))
         {
             throw Unreadable(offset, error);
         }
@@ -212,11 +212,12 @@ internal sealed class Table(TableFolder folder, long generation, TableInfo info,
                 ? opened
                 : throw Damaged(0, "the file's length or header differs from what was written");
         }
-        catch (ReplicationException)
+        catch (ReplicationException error)
         {
             opened?.Dispose();
             ObjectDisposedException.ThrowIf(file.IsClosed, this);
-            if (opened is null && !folder.Files.List(folder.Directory).Contains(FilePath.Name(Path)))
+            if (opened is null && FileErrors.IsDamage(error)
+                && !folder.Files.List(folder.Directory).Contains(FilePath.Name(Path)))
             {
                 throw Damaged(0, "the file is missing");
             }

@@ -1,6 +1,7 @@
 using Replication.Primitives;
 using Replication.Raft.Members;
 using Replication.Raft.Primitives;
+using Replication.Storage.Files;
 using Replication.Storage.Records;
 
 namespace Replication.Storage.Wal;
@@ -41,7 +42,7 @@ internal sealed class DormantLog
 
     /// <summary>Copies some entries from below an address, or releases that part of the log once none is left.
     /// </summary>
-    /// <returns>Whether that part is released.</returns>
+    /// <returns>Whether nothing more can be copied.</returns>
     public bool Clean(long below)
     {
         WalBatch batch = new();
@@ -50,7 +51,16 @@ internal sealed class DormantLog
         {
             if (_entries[at].Address < below)
             {
-                batch.Copy(_id, _log.Read(_entries[at]), _entries[at].Address);
+                try
+                {
+                    batch.Copy(_id, _log.Read(_entries[at]), _entries[at].Address);
+                }
+                catch (Exception error) when (FileErrors.IsDamage(error))
+                {
+                    // The entry keeps its segment, and the log reports the damage. The running groups do not need it.
+                    break;
+                }
+
                 copied.Add(at);
                 bytes += _entries[at].Length;
             }

@@ -38,8 +38,10 @@ internal sealed class WriteAheadLog : IDisposable
     // How many of the pending batches belong to flushes that were begun.
     private int _flushing;
 
-    private WriteAheadLog(IRecordLog log, RecordLogOptions options, RecordLogReport report, WalReplay replay)
+    private WriteAheadLog(
+        IRecordLog log, IFileSystem files, RecordLogOptions options, RecordLogReport report, WalReplay replay)
     {
+        Repair = new WalRepair(log, files, options);
         _log = log;
         _geometry = new RecordGeometry(options);
         _groups = replay.Groups;
@@ -58,14 +60,19 @@ internal sealed class WriteAheadLog : IDisposable
     /// <summary>Gets what the opening found, and what it cut.</summary>
     public RecordLogReport Report { get; }
 
+    public WalRepair Repair { get; }
+
     /// <summary>Gets whether something was appended that no flush has covered.</summary>
     public bool NeedsFlush => _pending.Count > _flushing;
 
     /// <summary>Gets whether the next flush may be one of <see cref="BeginFlush"/>: it gives no segments up.</summary>
-    public bool CanBeginFlush => !_compacted;
+    public bool CanBeginFlush => !_compacted && !Repair.NeedsFlush;
 
     /// <summary>Gets the error that stopped the log; null while it is well.</summary>
     public Exception? Fault { get; private set; }
+
+    /// <summary>Gets the address of the first record.</summary>
+    public long BeginAddress => _log.BeginAddress;
 
     /// <summary>Gets the address of the next record.</summary>
     public long TailAddress => _log.TailAddress;
@@ -79,7 +86,7 @@ internal sealed class WriteAheadLog : IDisposable
 
     /// <summary>Gets the address of the first segment that stays if the log is cleaned: what is needed of the records
     /// before is to be copied. 0 if the log is short enough. Callable from any thread.</summary>
-    public long CleanBelow => Math.Max(CleanBelowBeyond(SegmentsMax), PlainBelow);
+    public long CleanBelow => Math.Max(CleanBelowBeyond(SegmentsMax), Math.Max(PlainBelow, Repair.CleanBelow));
 
     // An encrypted log cleans its plain segments, however short it is.
     private long PlainBelow => _log is EncryptedRecordLog log && log.BeginAddress < log.PlainBelow ? log.PlainBelow : 0;
@@ -88,7 +95,9 @@ internal sealed class WriteAheadLog : IDisposable
     /// freeing.</summary>
     /// <param name="copyBytesMax">The most bytes that may be copied for it.</param>
     public long CleanBelowWhenFull(long copyBytesMax) =>
-        Volatile.Read(ref _neededBytes) <= copyBytesMax ? CleanBelowBeyond(segments: 2) : 0;
+        Volatile.Read(ref _neededBytes) <= copyBytesMax
+            ? Math.Max(CleanBelowBeyond(segments: 2), Repair.CleanBelow)
+            : 0;
 
     /// <summary>Opens the log and reads what it holds.</summary>
     /// <param name="factory">The record logs.</param>
@@ -103,7 +112,7 @@ internal sealed class WriteAheadLog : IDisposable
         try
         {
             replay.Finish();
-            return new WriteAheadLog(log, options, report, replay);
+            return new WriteAheadLog(log, files, options, report, replay);
         }
         catch
         {
@@ -155,6 +164,7 @@ internal sealed class WriteAheadLog : IDisposable
         {
             try
             {
+                _compacted |= Repair.BeforeFlush();
                 long begin = _compacted ? CarryForward() : 0;
                 _compacted = false;
                 _log.Flush();
@@ -162,6 +172,8 @@ internal sealed class WriteAheadLog : IDisposable
                 {
                     _log.TruncatePrefix(begin);
                 }
+
+                Repair.AfterFlush();
             }
             catch (Exception exception)
             {
@@ -222,7 +234,16 @@ internal sealed class WriteAheadLog : IDisposable
     public LogEntry Read(RecordLocation location)
     {
         byte[] payload = new byte[location.Length];
-        _log.Read(location.Address, payload);
+        try
+        {
+            _log.Read(location.Address, payload);
+        }
+        catch (Exception error) when (FileErrors.IsDamage(error) && Fault is null)
+        {
+            Repair.Report(location.Address);
+            throw;
+        }
+
         WalOperation operation = WalRecord.Read(payload);
         return operation.Kind is WalOperationKind.Entry or WalOperationKind.Copy
             ? operation.Entry with { Payload = payload.AsMemory(WalRecord.EntryHeadBytes) }

@@ -1,0 +1,28 @@
+using Replication.Grpc.Surveys;
+
+namespace Replication.Grpc.Doctor;
+
+/// <summary>The rules about a node's files, other than damaged tables. Pure.</summary>
+internal static class FileRules
+{
+    public static IEnumerable<Finding> Check(SurveyedNode node)
+    {
+        if (node.Report is { DamagedFile: { Length: > 0 } file })
+        {
+            yield return new(
+                FindingKind.DamagedData, Severity.Critical,
+                $"The file '{file}' of node {node.Id} is damaged or missing, so the node may not start again.",
+                "Keep the node running with free disk space: it repairs the file by itself. If this lasts for minutes, "
+                    + $"take a backup, start an empty node and run 'replication node replace {node.Id} ADDRESS'. "
+                    + "Check the disk in either case.");
+        }
+
+        if (node.Report is { FileAccessProblem: { Length: > 0 } problem })
+        {
+            yield return new(
+                FindingKind.InaccessibleFile, Severity.Critical, $"Node {node.Id} cannot access {problem}",
+                "Give the node's user read and write access, raise its open-file limit, or free memory. The file is "
+                    + "not damaged, and the node continues without a restart.");
+        }
+    }
+}

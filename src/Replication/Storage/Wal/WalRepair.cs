@@ -1,0 +1,118 @@
+using Replication.Storage.Encrypting;
+using Replication.Storage.Files;
+using Replication.Storage.Records;
+
+namespace Replication.Storage.Wal;
+
+/// <summary>Finds damage in the open write-ahead log, and has the log move past it.</summary>
+/// <remarks>The writer fills up the damaged segment if it is the last one. The ordinary cleaning then copies what the
+/// groups need, and deletes the segment. Terms, votes and bases come from memory. Thread-safe, except for the two
+/// methods of the writer.</remarks>
+internal sealed class WalRepair(IRecordLog log, IFileSystem files, RecordLogOptions options)
+{
+    private const long None = -1;
+
+    // Null for a custom log, whose files are unknown.
+    private readonly RecordLog? _records = (log as EncryptedRecordLog)?.Stored ?? log as RecordLog;
+    private readonly RecordGeometry _geometry = new(options);
+    private long _lastDamage = None;
+    private long _cleanBelow;
+    private int _count;
+    private volatile bool _isStateDamaged;
+
+    /// <summary>Gets the file that the next start could refuse; null if there is none.</summary>
+    public string? DamagedFile => LastDamage is not None and long address
+        ? SegmentFiles.FileName(options.Directory, _geometry.SegmentOf(address))
+        : _isStateDamaged ? FilePath.Combine(options.Directory, LogStateFile.Name) : null;
+
+    /// <summary>Gets how often damage was found.</summary>
+    public int Count => Volatile.Read(ref _count);
+
+    /// <summary>Gets the end of the damaged segments once the durable log has passed it; otherwise 0.</summary>
+    public long CleanBelow => Volatile.Read(ref _cleanBelow);
+
+    /// <summary>Gets whether the writer has work that it does with its next flush.</summary>
+    public bool NeedsFlush => _isStateDamaged || DamageEnd > CleanBelow;
+
+    private long LastDamage => Volatile.Read(ref _lastDamage);
+
+    private long DamageEnd =>
+        LastDamage is not None and long address ? _geometry.SegmentStart(_geometry.SegmentOf(address) + 1) : 0;
+
+    /// <summary>Verifies all that is durable now. Each element is a step, and tells the bytes that it read.</summary>
+    public IEnumerable<long> Scrub()
+    {
+        if (_records is null)
+        {
+            yield break;
+        }
+
+        if (!_isStateDamaged && _records.IsStateDamaged(files, options.Directory))
+        {
+            _isStateDamaged = true;
+            Interlocked.Increment(ref _count);
+        }
+
+        SegmentCheck check = new(log, files, options);
+        while (check.Step(Report) is > 0 and int bytes)
+        {
+            yield return bytes;
+        }
+    }
+
+    /// <summary>Notes that the record at an address is damaged.</summary>
+    public void Report(long address)
+    {
+        for (long known = LastDamage; address > known; known = LastDamage)
+        {
+            if (Interlocked.CompareExchange(ref _lastDamage, address, known) == None)
+            {
+                Interlocked.Increment(ref _count);
+            }
+        }
+    }
+
+    /// <summary>The writer's work before a flush. It waits for disk space, because a failed write stops the node.
+    /// </summary>
+    /// <returns>Whether segments may have become free.</returns>
+    public bool BeforeFlush()
+    {
+        if (!NeedsFlush)
+        {
+            return false;
+        }
+
+        long spareBytes = files.GetFreeBytes() - _geometry.PageBytes - (2 * LogStateFile.SlotDistance);
+        if (_isStateDamaged && spareBytes > 0)
+        {
+            _records!.RewriteState(files, options.Directory);
+            _isStateDamaged = false;
+        }
+
+        long end = DamageEnd;
+        _records?.NeverRecycleBefore(_geometry.SegmentOf(end));
+        if (end > log.TailAddress && spareBytes > 2 * (end - log.TailAddress))
+        {
+            _records?.FillSegment();
+        }
+
+        if (end > log.TailAddress)
+        {
+            return false;
+        }
+
+        log.Flush();
+        Volatile.Write(ref _cleanBelow, end);
+        return true;
+    }
+
+    /// <summary>The writer's work after a flush and its truncation.</summary>
+    public void AfterFlush()
+    {
+        if (LastDamage is not None and long address && address < log.BeginAddress)
+        {
+            Interlocked.CompareExchange(ref _lastDamage, None, address);
+            Volatile.Write(ref _cleanBelow, 0);
+        }
+    }
+}

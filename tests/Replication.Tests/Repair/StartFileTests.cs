@@ -1,0 +1,107 @@
+using Replication.Groups.Shell;
+using Replication.Primitives;
+using Replication.Storage.Files;
+using Replication.Storage.Identity;
+using Replication.Tests.Encrypting;
+using Replication.Tests.StateMachines;
+using static Replication.Tests.Hosting.HostCluster;
+
+namespace Replication.Tests.Repair;
+
+/// <summary>Damage to the files that a start needs, other than tables.</summary>
+public sealed class StartFileTests : RepairTest
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_single_node_starts_again_after_all_of_them_were_damaged(bool isEncrypted)
+    {
+        TestKeys? keys = isEncrypted ? new() : null;
+        Configure = options => options.KeyWrapper = keys;
+        Define = node => node.StateMachines.Add("x", new CountingMachine());
+        await StartAsync(1);
+        await UntilAsync(async () =>
+            (await Node(1).StateMachine<CountingMachine>("x").ProposeAsync(Value)).Outcome == WriteOutcome.Committed);
+        ((HostedGroupClient)Node(1).FindGroup("x")!.Client).RequestCheckpoint();
+        await UntilAsync(() => Node(1).Status("x").CheckpointId.Index.Value > 0);
+        await PutAsync(1, "only in the log", Value);
+        Assert.Equal(0, Node(1).Scrub.Count);
+
+        string[] paths =
+        [
+            .. from folder in new[] { "", DirectoryLayout.Catalog, FolderOf("x"), FolderOf(Audit), DirectoryLayout.Log }
+               from name in Disk(1).List(folder)
+               where name is not ("lock" or "wal" or "groups" or "snapshots" or "catalog")
+                   && Path.GetExtension(name) != ".tmp"
+               select FilePath.Combine(folder, name),
+        ];
+        Array.ForEach(paths, path => Overwrite(1, path));
+        await UntilAsync(() => Node(1).Fault is not null || !paths.Any(path => IsOverwritten(1, path)));
+        Assert.Null(Node(1).Fault);
+        await UntilAsync(() => Node(1).Scrub is { Count: > 3, DamagedFile: null });
+        await StopAsync(1);
+        await RestartAsync(1);
+
+        await ServesAsync(1, "only in the log");
+        Assert.Single(((CountingMachine)Node(1).FindGroup("x")!.Own!).Commands);
+    }
+
+    [Fact]
+    public async Task A_leader_sends_a_snapshot_in_place_of_a_damaged_entry()
+    {
+        ScrubInterval = TimeSpan.Zero;
+        Configure = options => options.EntryCacheBytesMax = 1 << 20;
+        await StartAsync(3);
+        await StopAsync(3);
+        await PutAsync(1, "missed", Value);
+        for (int i = 0; i < 4; i++)
+        {
+            await PutAsync(1, "filler", new byte[400 << 10]);
+        }
+
+        await ServesAsync(2, "missed");
+        int leader = (await Cluster.LeaderAsync()).NodeId.Value;
+        using (IFile file = Disk(leader).Open("wal/log.0", FileOpenMode.Existing))
+        {
+            byte[] bytes = new byte[file.Length];
+            file.Read(0, bytes);
+            file.Write(bytes.AsSpan().LastIndexOf(Value.Span), Garbage);
+        }
+
+        await RestartAsync(3);
+
+        await ServesAsync(3, "missed");
+        await UntilAsync(() => Node(leader).Scrub is { Count: > 0, DamagedFile: null });
+        await StopAsync(leader);
+        await RestartAsync(leader);
+        await ServesAsync(leader, "missed");
+    }
+
+    private static ReadOnlySpan<byte> Garbage => "garbage!"u8;
+
+    // Hits each sector in use, and so the first record of every flush.
+    private void Overwrite(int node, string path)
+    {
+        using IFile file = Disk(node).Open(path, FileOpenMode.Existing);
+        byte[] bytes = new byte[file.Length];
+        file.Read(0, bytes);
+        for (int offset = bytes.AsSpan().LastIndexOfAnyExcept((byte)0) & ~4095; offset >= 0; offset -= 4096)
+        {
+            file.Write(offset, Garbage);
+        }
+    }
+
+    private bool IsOverwritten(int node, string path)
+    {
+        try
+        {
+            using IFile file = Disk(node).Open(path, FileOpenMode.Existing);
+            byte[] start = new byte[Garbage.Length];
+            return file.Read(0, start) == start.Length && Garbage.SequenceEqual(start);
+        }
+        catch (Errors.StorageFailedException)
+        {
+            return false;
+        }
+    }
+}
