@@ -1,9 +1,11 @@
 using System.Security.Cryptography;
+using Replication.Errors;
 using Replication.Grpc.Doctor;
 using Replication.Kv;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
 using Replication.Storage.Identity;
+using Replication.Testing.Files;
 using Replication.Transport;
 using static Replication.Grpc.Doctor.FindingKind;
 
@@ -48,6 +50,27 @@ public sealed class DamageFindingTests : DoctorTest
 
         _mayRepair = true;
         await LoopbackCluster.UntilAsync(() => Task.FromResult(Cluster[3].Status("kv").Damage is null));
+        await Client.ExpectHealthyAsync();
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_file_that_a_start_needs_is_reported_while_it_cannot_be_read(bool isDenied)
+    {
+        Define = node => node.Options.ScrubInterval = TimeSpan.FromMilliseconds(50);
+        await StartAsync();
+        StorageFailedException error = new("Failed.", isDenied ? new UnauthorizedAccessException() : new IOException());
+        FaultsOf(3).FailOn(
+            call => call is { Operation: FileOperation.Read, Path: "identity" } && !_mayRepair ? throw error : false,
+            0, DiskError.InputOutput);
+
+        FindingKind kind = isDenied ? InaccessibleFile : DamagedData;
+        Diagnosis diagnosis = await Client.ExpectAsync([kind]);
+        Assert.True(diagnosis.Has(kind, Severity.Critical, 3));
+        Assert.Contains("'identity'", diagnosis.Only(kind).Evidence, StringComparison.Ordinal);
+
+        _mayRepair = true;
         await Client.ExpectHealthyAsync();
     }
 

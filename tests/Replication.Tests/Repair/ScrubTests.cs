@@ -1,3 +1,4 @@
+using Replication.Errors;
 using Replication.Groups.Repair;
 using Replication.Primitives;
 using Replication.Raft.Primitives;
@@ -6,6 +7,7 @@ using Replication.Storage.Engine;
 using Replication.Storage.Files;
 using Replication.Storage.Records;
 using Replication.Storage.Tables;
+using Replication.Tests.Storage.Engine;
 
 namespace Replication.Tests.Repair;
 
@@ -81,6 +83,49 @@ public sealed class ScrubTests
     }
 
     [Fact]
+    public void Compaction_and_the_scrub_put_off_a_file_that_they_may_not_open()
+    {
+        InterceptingFileSystem files = new(_files, _ => { });
+        using LsmEngine engine = Open(files);
+        engine.IsCompactedByOwner = true;
+        for (int index = 2; index < 10; index++)
+        {
+            LogId id = new(new Term(1), new LogIndex(index));
+            engine.Apply(
+                new ApplyContext(id, new HybridTimestamp(index)),
+                [.. _tables.Select(table => table.Info.FirstKey).Where(key => key.Length > 0)
+                    .Select(key => new KeyValueMutation(key, key, IsDelete: false))]);
+            IBackgroundWork checkpoint = engine.CaptureCheckpoint(id, default);
+            checkpoint.Run();
+            checkpoint.Completed();
+        }
+
+        int refusals = 0;
+        files.Reading = () =>
+        {
+            refusals++;
+            throw new StorageFailedException("Denied.", new UnauthorizedAccessException()) { IsRefusedRead = true };
+        };
+        Compact();
+        Assert.True(refusals > 0 && engine.Compactor.NeedsPolling);
+        Assert.False(engine.Scrubber.Step().RewroteManifest);
+        Assert.Null(engine.Store.Folder.Damage);
+
+        (files.Reading, long written) = (null, engine.Store.WrittenBytes);
+        Compact();
+        Assert.True(engine.Store.WrittenBytes > written);
+
+        void Compact()
+        {
+            do
+            {
+                engine.Compactor.Step();
+            }
+            while (engine.Compactor.IsDue);
+        }
+    }
+
+    [Fact]
     public void All_groups_share_one_rate()
     {
         ScrubBudget budget = new();
@@ -91,8 +136,8 @@ public sealed class ScrubTests
         }
     }
 
-    private LsmEngine Open() => (LsmEngine)new LsmEngineFactory(TableSizes.Tiny)
-        .Open(_files, new SegmentRecordLogFactory(), "state", new() { IsRepairedByOwner = true });
+    private LsmEngine Open(IFileSystem? files = null) => (LsmEngine)new LsmEngineFactory(TableSizes.Tiny)
+        .Open(files ?? _files, new SegmentRecordLogFactory(), "state", new() { IsRepairedByOwner = true });
 
     private void Overwrite(string path)
     {

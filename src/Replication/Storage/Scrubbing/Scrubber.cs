@@ -80,7 +80,7 @@ internal sealed class Scrubber(ManifestStore store)
             {
                 store.Commit(current =>
                 {
-                    isDamaged = !IsManifestIntact();
+                    isDamaged = store.Mark is null && !IsManifestIntact();
                     if (!isDamaged || !HasSpace)
                     {
                         return null;
