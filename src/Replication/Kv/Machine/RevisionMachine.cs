@@ -53,7 +53,8 @@ internal sealed class RevisionMachine
     public static RevisionMachine? TryEnable(
         IRevisionEngine engine, in ApplyContext context, in StoreCommand command, LeaseTimers timers)
     {
-        if (command.Kind is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
+        if (command.Kind
+                is not (StoreCommandKind.Begin or StoreCommandKind.Upgrade or StoreCommandKind.UpgradeToRecorded)
             || command.ReadNumbers() is not [long random, long incarnation, long chunkBytes, .. var rest]
             || chunkBytes is < 16 or > StoreHead.MaxChunkBytes || LimitsOf(rest) is not { } limits)
         {
