@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
@@ -11,6 +12,7 @@ namespace Replication.Grpc.Budgeting;
 
 /// <summary>The memory of one HTTP call, which is released when its response has been sent. Reused for later calls.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "End releases the reservation after each call.")]
 internal sealed class CallMemory(HttpContext http, ConnectionMemory connection, ResponseDrain drain)
 {
     /// <summary>The HTTP server's and gRPC's state for an open call.</summary>

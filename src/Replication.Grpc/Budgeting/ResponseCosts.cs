@@ -41,7 +41,7 @@ internal static class ResponseCosts
     private static long CountItems(IMessage message) => message switch
     {
         ScanResponse page => page.Items.Count,
-        LogReadResponse page => page.Records.Count,
+        LogReadResponse page => page.Records.Sum(record => record.Headers is { } map ? 2 + map.Entries.Count : 1),
         ChangesResponse batch => batch.Changes.Count,
         WriteResponse write => write.Results.Count / 4,
         TxnResponse txn => CountItems(txn),

@@ -19,7 +19,7 @@ internal sealed class LinkEndpoint : IDisposable
 {
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(5);
 
-    // Allows 80 MiB/s of compressed data at a round trip of 200 ms.
+    // From a 6 GiB heap, allows 80 MiB/s of compressed data at a round trip of 200 ms.
     private static readonly int StreamWindowBytes = 8 * StreamWindow.Bytes;
 
     // Registering a link makes the other node call back, and call the arbiter.

@@ -122,13 +122,22 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task Hundreds_of_refusals_do_not_break_their_connection()
+    public async Task Hundreds_of_refused_uploads_do_not_break_their_connection()
     {
         using MemoryReservation full = Fill(MemoryUse.Request), queue = Fill(MemoryUse.Receiving);
+        Marshaller<byte[]> raw = new(bytes => bytes, bytes => bytes);
+        Method<byte[], byte[]> put = new(MethodType.ClientStreaming, "replication.v1.KeyValue", "Put", raw, raw);
+        byte[] request = new PutRequest { Value = ByteString.CopyFrom(new byte[140_000]) }.ToByteArray();
 
-        await Parallel.ForAsync(0, 600, async (_, token) => await RejectedAsync(
-            RejectReason.Overloaded,
-            Kv.PutAsync(new() { Group = Group, Key = Key, Value = Large }, cancellationToken: token).ResponseAsync));
+        await Parallel.ForAsync(0, 800, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (_, token) =>
+        {
+            // The request is still open when the node decides.
+            using var call = _channel.CreateCallInvoker().AsyncClientStreamingCall(put, null, default);
+            await Record.ExceptionAsync(() => call.RequestStream.WriteAsync(request, token));
+            await Task.WhenAny(call.ResponseAsync, Task.Delay(100, token));
+            await call.RequestStream.CompleteAsync();
+            await RejectedAsync(RejectReason.Overloaded, call.ResponseAsync);
+        });
     }
 
     [Fact]
@@ -203,7 +212,7 @@ public sealed class CallMemoryTests : IAsyncLifetime, IDisposable
 
         await UntilAsync(() => Memory.UsedBytes == 18 << 20);
 
-        // Without a deadline they would be refused before the silent connection times out.
+        // They wait for 10 s at most, which is before the silent connection times out.
         await Task.WhenAll(
             Kv.GetAsync(get).ResponseAsync,
             Kv.PutAsync(new() { Group = Group, Key = Other, Value = Large }).ResponseAsync);

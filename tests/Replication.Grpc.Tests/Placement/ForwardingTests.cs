@@ -3,6 +3,7 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Replication.Errors;
+using Replication.Groups.Resources;
 using Replication.Grpc.Api;
 using Replication.Grpc.Api.V1;
 using Replication.Grpc.Calls;
@@ -41,6 +42,32 @@ public sealed class ForwardingTests
             string text = RoutingHeaders.Encode(route).TrimEnd('=');
             Assert.Equal(route, RoutingHeaders.Decode(text));
             Assert.NotEqual(route, RoutingHeaders.Decode(text[..random.Next(text.Length - 1)]));
+        }
+    }
+
+    [Fact]
+    public async Task A_forwarded_call_reserves_at_its_entry_and_never_waits_for_the_clients_of_the_replica()
+    {
+        await using PlacedCluster cluster = await PlacedCluster.StartAsync(3);
+        await cluster.CreateAsync("a", replicas: 1);
+        (int owner, int other) = (cluster.NodesOf("a")[0], cluster.NodeWithout("a"));
+        using NodeChannel entry = Dial(cluster, other);
+        using MemoryReservation requests = Fill(owner, MemoryUse.Request), responses = Fill(owner, MemoryUse.Response);
+        using MemoryReservation atEntry = Fill(other, MemoryUse.Response);
+        ByteString value = ByteString.CopyFrom(new byte[500_000]);
+
+        await entry.KeyValue.PutAsync(new() { Group = "a", Key = Bytes("k"), Value = value });
+        using var get = entry.KeyValue.GetAsync(new() { Group = "a", Key = Bytes("k") });
+        await LoopbackCluster.UntilAsync(() => Task.FromResult(atEntry.Budget.IsContended));
+        atEntry.Dispose();
+
+        Assert.Equal(value.Length, (await get).Value.Length);
+
+        MemoryReservation Fill(int node, MemoryUse use)
+        {
+            MemoryReservation all = new(cluster[node].RequestMemory, use);
+            all.Force(all.Budget.LimitBytes);
+            return all;
         }
     }
 

@@ -16,8 +16,8 @@ public sealed class KeyValueEngineOptions
     /// <summary>Gets or sets the largest size, in bytes, of the node's cache of keys, values, indexes and filters. All
     /// stores and logs share it, and it never exceeds a quarter of the memory limit.</summary>
     /// <value>The default value is 0, which follows the memory limit: a quarter of the host's <c>MemoryLimitBytes</c>
-    /// if that is set, or else the larger of 256 MiB and an eighth of the heap limit. A host passes 256 MiB to a
-    /// custom engine instead of 0. Other values must be at least 16 MiB.</value>
+    /// if that is set, or else the larger of 256 MiB and an eighth of the heap limit. Below 1 GiB the share falls to an
+    /// eighth. A host passes 256 MiB to a custom engine instead of 0. Other values must be at least 16 MiB.</value>
     public long ValueCacheBytesMax { get; set; }
 
     /// <summary>Gets or sets the share of dead bytes from which the engine's log is compacted.</summary>
