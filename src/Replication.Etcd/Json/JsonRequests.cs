@@ -38,8 +38,9 @@ internal sealed class JsonRequests(PipeReader body, long? contentLength, Request
             for (bool isComplete = false; !isComplete;)
             {
                 _held?.ExpectMore(text.WrittenCount);
-                ReadResult read = await body.ReadAsync(_held?.Token ?? cancellationToken).ConfigureAwait(false);
+                ReadResult read = await ReceiveAsync(cancellationToken).ConfigureAwait(false);
                 body.AdvanceTo(read.Buffer.GetPosition(scanner.Copy(read.Buffer, text)));
+                _held?.Token.ThrowIfCancellationRequested();
                 if (text.WrittenCount > MaxBytes)
                 {
                     throw EtcdErrors.RequestTooLarge();
@@ -86,6 +87,13 @@ internal sealed class JsonRequests(PipeReader body, long? contentLength, Request
             await _held.DisposeAsync().ConfigureAwait(false);
             _held = null;
         }
+    }
+
+    // After a read that a token has canceled, Kestrel cannot drain an HTTP/1.1 body, and logs an error.
+    private async ValueTask<ReadResult> ReceiveAsync(CancellationToken cancellationToken)
+    {
+        using CancellationTokenRegistration stall = _held?.Token.Register(body.CancelPendingRead) ?? default;
+        return await body.ReadAsync(_held is null ? cancellationToken : CancellationToken.None).ConfigureAwait(false);
     }
 
     private ValueTask HoldAsync(ArrayBufferWriter<byte> text, long tokens, bool isComplete, CancellationToken token)
