@@ -71,6 +71,8 @@ public sealed class DamageFindingTests : DoctorTest
         Assert.Contains("'identity'", diagnosis.Only(kind).Evidence, StringComparison.Ordinal);
 
         _mayRepair = true;
+        await LoopbackCluster.UntilAsync(
+            () => Task.FromResult(Cluster[3].Scrub is { DamagedFile: null, AccessProblem: null }));
         await Client.ExpectHealthyAsync();
     }
 
